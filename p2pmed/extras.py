@@ -24,6 +24,7 @@ class Extra(Enum):
         "this computer cannot read photographs yet; type the number under the code",
     )
     PRINT = ("reportlab",), "printing needs the package reportlab"
+    XRAY = ("pydicom", "PIL"), "this computer cannot show X-rays yet"
 
     @property
     def is_installed(self) -> bool:

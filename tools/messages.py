@@ -98,6 +98,7 @@ ELEMENTS = (
 """Elements of FHIR that are called by their own names."""
 RECORDED = (
     *("Answer to the referral", "Blood pressure", "First day of the last period", "date of death"),
+    "Reason for the visit",
     *VISITS.values(),
 )
 """What visits call their records, besides the usual measurements."""

@@ -6,6 +6,7 @@ is never carried on in the name of whoever comes next.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Iterator
 from contextvars import ContextVar
@@ -17,10 +18,13 @@ from p2pmed.medical.vault.messages import Begun
 __all__ = ["HINT", "Tasks"]
 
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
+HURRY_S: Final = 1.0
+"""A page that takes longer waits for something, perhaps for the very work that gives way."""
 
 _unattended: ContextVar[bool] = ContextVar("unattended", default=False)
 _acting: ContextVar[bytes | None] = ContextVar("acting", default=None)
 _served: ContextVar[bytes] = ContextVar("served", default=b"")
+_hurried: ContextVar[bool] = ContextVar("hurried", default=False)
 
 
 class Tasks:
@@ -29,6 +33,8 @@ class Tasks:
     def __init__(self) -> None:
         self._begun: Begun | None = None
         """Whoever is at the device."""
+        self._hurrying: dict[asyncio.Future[None], float] = {}
+        """Pages that are being made, and until when long work gives way to each."""
 
     @property
     def actor(self) -> bytes:
@@ -86,6 +92,30 @@ class Tasks:
             yield
         finally:
             _served.reset(token)
+
+    @contextlib.contextmanager
+    def hurrying(self) -> Iterator[None]:
+        """Somebody looks at the screen until the block ends: long work gives way."""
+        loop, token = asyncio.get_running_loop(), _hurried.set(True)
+        ended: asyncio.Future[None] = loop.create_future()
+        self._hurrying[ended] = loop.time() + HURRY_S
+        try:
+            yield
+        finally:
+            del self._hurrying[ended]
+            ended.set_result(None)
+            _hurried.reset(token)
+
+    def patience(self, seconds: float) -> float:
+        """How long this task waits for long work: not at all while that gives way to it."""
+        return 0 if _hurried.get() and self._hurrying else seconds
+
+    async def give_way(self) -> None:
+        """Between two steps of long work: other tasks get their turn, and pages are made first."""
+        await asyncio.sleep(0)
+        for ended, until in list(self._hurrying.items()):
+            if (left := until - asyncio.get_running_loop().time()) > 0:
+                await asyncio.wait([ended], timeout=left)
 
     def refuse_another(self) -> None:
         """Raises ``Locked`` if this task was ``serving`` another than who is at the device now."""

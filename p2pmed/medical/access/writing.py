@@ -5,7 +5,6 @@ Each is sealed as ``node.patients`` would seal it, under the keys of its own cat
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from p2pmed.ledger.drafts import Draft
@@ -18,7 +17,6 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
-    from p2pmed.medical.visits.resources import About
 
 __all__ = ["Together"]
 
@@ -60,13 +58,6 @@ class Together:
         )
         self._ends.append(len(self._drafts) - 1)
         return len(self._ends) - 1
-
-    def add_words(
-        self, about: About, make: Callable[[About, str], bytes], texts: Iterable[str]
-    ) -> None:
-        """Add a resource for each text that says something."""
-        for text in filter(None, map(str.strip, texts)):
-            self.add(make(about, text))
 
     async def write(self) -> list[Receipt]:
         """All receipts, in order; durable on return."""

@@ -13,7 +13,6 @@ import asyncio
 from collections.abc import AsyncIterable, AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from datetime import datetime
-from mimetypes import guess_type
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -33,9 +32,11 @@ from p2pmed.medical.patient_files.streams import (
     AttachmentWriter,
     blocks_of,
     size_of,
+    type_of,
 )
 from p2pmed.medical.record.attachments import (
     ATTACHMENT_BYTES_MAX,
+    DICOM,
     UNKNOWN_TYPE,
     Attached,
     ChunkCipher,
@@ -113,7 +114,7 @@ class Attachments:
         if not isinstance(source, AsyncIterable):
             path = Path(source)
             total = await in_thread(size_of, path)
-            title, type = title or path.name, type or guess_type(path.name)[0] or UNKNOWN_TYPE
+            title, type = title or path.name, type or await in_thread(type_of, path)
             source = blocks_of(path)
         type = type or UNKNOWN_TYPE
         secret = self._node.desk.entropy.token(32)
@@ -188,7 +189,7 @@ class Attachments:
         """
         self._node.patients.ring(patient)  # before anything is stored
         attached = await self.add(source, **options)
-        is_media = attached.type.startswith(("image/", "audio/", "video/")) and not kind
+        is_media = attached.type.startswith(("image/", "audio/", "video/", DICOM)) and not kind
         record = (
             attached.media(patient)
             if is_media

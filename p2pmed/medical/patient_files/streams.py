@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from hashlib import sha1
+from mimetypes import guess_type
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -16,7 +18,9 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction
 from p2pmed.medical.record.attachments import (
     ATTACHMENT_BYTES_MAX,
+    DICOM,
     PLAIN_BYTES,
+    UNKNOWN_TYPE,
     ChunkCipher,
     Link,
     plain_count,
@@ -27,7 +31,7 @@ from p2pmed.storage.shelf import Incoming
 if TYPE_CHECKING:
     from p2pmed.medical.patient_files.attachments import Attachments
 
-__all__ = ["AttachmentReader", "AttachmentWriter", "blocks_of", "size_of"]
+__all__ = ["AttachmentReader", "AttachmentWriter", "blocks_of", "size_of", "type_of"]
 
 BATCH_CHUNKS: Final = 16
 """Sealed and written in one go: a mebibyte, one hop to a thread."""
@@ -170,6 +174,16 @@ def size_of(path: Path) -> int:
             f"{path.name} has {size} bytes, and an attachment has 1 to {ATTACHMENT_BYTES_MAX}"
         )
     return size
+
+
+def type_of(path: Path) -> str:
+    """Blocking: a file's MIME type, by its name. An X-ray often has no ending, and says ``DICM``
+    after 128 bytes (DICOM PS3.10, 7.1).
+    """
+    with suppress(OSError), path.open("rb") as file:  # who reads it whole says what is wrong
+        if file.read(132)[128:] == b"DICM":
+            return DICOM
+    return guess_type(path.name)[0] or UNKNOWN_TYPE
 
 
 async def blocks_of(path: Path) -> AsyncIterator[bytes]:

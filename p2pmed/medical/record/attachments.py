@@ -44,6 +44,7 @@ from p2pmed.wire.fragments import FRAGMENTS_MAX, Layout, fragment_size
 
 __all__ = [
     "ATTACHMENT_BYTES_MAX",
+    "DICOM",
     "PLAIN_BYTES",
     "Attached",
     "ChunkCipher",
@@ -67,6 +68,7 @@ ATTACHMENT_BYTES_MAX: Final = chunk_count(FILE_BYTES_MAX) * PLAIN_BYTES
 """Of plaintext: two gigabytes less a thousandth."""
 SCHEME: Final = "p2pmed:file:"
 UNKNOWN_TYPE: Final = "application/octet-stream"
+DICOM: Final = "application/dicom"
 LINK_BYTES_MAX: Final = 640
 
 _URL: Final = re.compile(rb'"p2pmed:file:[A-Za-z0-9_-]{80,860}"')

@@ -93,8 +93,10 @@ class FirstLetters:
             self._reading = asyncio.create_task(self._read())
             self._reading.add_done_callback(self._ended)
         if (reading := self._reading) is not None:
-            is_long = found and len(self._waiting) > MANY
-            await asyncio.wait({reading}, timeout=MOMENT_S if is_long else PATIENCE_S)
+            patience = PATIENCE_S
+            if len(self._waiting) > MANY:
+                patience = self._node.sessions.patience(MOMENT_S if found else PATIENCE_S)
+            await asyncio.wait({reading}, timeout=patience)
             if not reading.done() or reading.cancelled():
                 self._node.sessions.must_be_open()
                 await self._keep()  # a command on a stopped home ends now, and the next goes on
@@ -117,7 +119,8 @@ class FirstLetters:
     async def born_since(self, day: date) -> list[bytes]:
         """Those who were born on a day or later; waits until all have been read."""
         while await self.refresh(found=False):
-            pass
+            if self._reading is not None:
+                await asyncio.wait({self._reading}, timeout=PATIENCE_S)
         first = day.isoformat()
         return [patient for patient, birth in self._births.items() if birth >= first]
 
@@ -165,7 +168,8 @@ class FirstLetters:
             async with self._node.reads.searched(entries_in(lives)):
                 for number, (patient, life) in enumerate(lives.items()):
                     if number % SLICE == 0:
-                        await asyncio.sleep(0)
+                        is_long = len(waiting) > MANY
+                        await (self._node.sessions.give_way() if is_long else asyncio.sleep(0))
                     raw = self._node.people.read(life) or b""
                     known = raw if raw and not is_directory(raw) else b""
                     names[patient] = names_as_written(known) if known else ""

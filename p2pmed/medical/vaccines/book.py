@@ -1,7 +1,7 @@
 """Vaccinated people of this place, kept in memory while the session is open.
 
 Rule of this file: nothing of it is on the disk. A question reads the doses of those it is about
-(who is small, or had a record written lately), and of these afterwards only who has changed: of the
+(who is small, or got a dose lately), and of these afterwards only who has changed: of the
 ten thousands who grew up nothing is opened. Whom nobody registered or saw here is left out.
 """
 
@@ -13,6 +13,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.access.bodies import open_all
@@ -25,6 +26,7 @@ from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.vaccines.doses import Child, Dose, dose_of
+from p2pmed.medical.visits import NEW_DOSE_DAYS
 from p2pmed.medical.wording.parts import objects, plain
 from p2pmed.medical.wording.stored import describe_person, is_directory
 
@@ -70,10 +72,12 @@ class VaccineBook:
         found = await self._node.search.born_since(day)
         return await self._those(found, of_all=False)
 
-    async def seen_since(self, since_ms: int) -> Sequence[Child]:
-        """Those of this place of whom somebody wrote a record since then."""
-        await self._node.catch_up()
+    async def vaccinated_since(self, since_ms: int) -> Sequence[Child]:
+        """Those of this place who got a dose since then, among others."""
         logs, agenda = self._node.desk.logs, self._node.visits.agenda
+        if since_ms >= self._node.desk.now_ms() - NEW_DOSE_DAYS * DAY_MS:
+            return await self._those(await agenda.vaccinated_since(since_ms), of_all=True)
+        await self._node.catch_up()  # long ago: everybody of whom a record was written
         found: dict[bytes, None] = {}
         for lane in list(logs):
             ours = agenda.is_ours(lane.key.author)

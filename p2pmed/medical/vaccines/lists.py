@@ -73,7 +73,7 @@ class VaccineLists(VaccineSums):
                 judged.of(child)
                 if number % AT_ONCE == 0:
                     await asyncio.sleep(0)
-            await self._seen_today()  # few, but on the day of an import
+            await self._vaccinated_today()
 
     def _judged(self, day: date) -> Judged:
         """What children lack on a day; today it is kept."""
@@ -87,14 +87,14 @@ class VaccineLists(VaccineSums):
     async def drawn(self) -> Mapping[str, int]:
         """See ``VialDesk.drawn``."""
         opened = [row.vial.at for _, row in self._open()]
-        return _drawn(await self.book.seen_since(min(opened))) if opened else {}
+        return _drawn(await self.book.vaccinated_since(min(opened))) if opened else {}
 
     async def singles(self) -> Mapping[tuple[str, str], int]:
         """See ``VialDesk.singles``."""
         now, agenda = today(self._node), self._node.visits.agenda
         doses = [
             dose
-            for child in await self._seen_today()
+            for child in await self._vaccinated_today()
             for dose in given_in(child.doses)
             if dose.day == now and dose.lot and not (dose.vial or dose.source)
         ]
@@ -106,9 +106,9 @@ class VaccineLists(VaccineSums):
             if accepts(vaccine, dose.products)
         )
 
-    async def _seen_today(self) -> Sequence[Child]:
+    async def _vaccinated_today(self) -> Sequence[Child]:
         days = self._desk.days
-        return await self.book.seen_since(days.begins_ms(days.this_day()))
+        return await self.book.vaccinated_since(days.begins_ms(days.this_day()))
 
     @act(words=words.due)
     async def due(
@@ -139,11 +139,15 @@ class VaccineLists(VaccineSums):
         return len(found.people) + found.more
 
     async def lots_today(self) -> Mapping[str, str]:
-        """The last lot of each vaccine that this device recorded today."""
+        """The last lot of each vaccine that this device recorded today; none is offered while
+        an import is still being read.
+        """
+        if await self._node.visits.agenda.refresh():
+            return {}
         now, found = today(self._node), dict[str, str]()
         doses = [
             dose
-            for child in await self._seen_today()
+            for child in await self._vaccinated_today()
             for dose in given_in(child.doses)
             if dose.day == now and dose.lot and dose.by_device == self._desk.key
         ]
@@ -157,7 +161,7 @@ class VaccineLists(VaccineSums):
         state, when = self._desk.state(), self._day(on)
         number = (when - EPOCH).days
         # A dose is written down on its day or later.
-        children = await self.book.seen_since(self._desk.days.begins_ms(number))
+        children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
         teams = team_days(state, own_place(self._desk), number, _drawn(children))
         return VaccineDay(
             day=when.isoformat(),

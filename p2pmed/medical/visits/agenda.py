@@ -8,11 +8,12 @@ rows it speaks of.
 Rows of ``Space.LOCAL``, after ``day.``:
 
 ====  ============================  ===========================================================
-key   nothing                       the key, wrapped to this device
+key   nothing                       the key, wrapped to this device (``day_key.py``)
 log   author log (48)               the first seq not read (8)
 who   patient (16)                  the day (4), then the sealed facts (``medical/visits/facts.py``)
 due   day (4) + patient (16)        nothing
 not   patient (16)                  nothing: some of it is closed; 1: never here, so nothing is read
+dos   first byte of patients (1)    sealed: who of them was vaccinated (``vaccinated.py``)
 gone  number of a certificate (8)   the device that withdrew it
 ====  ============================  ===========================================================
 """
@@ -26,19 +27,19 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from p2pmed.errors import DecodeError, Denied, Locked
+from p2pmed.errors import Locked
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.access.bodies import open_all
 from p2pmed.medical.record.consent import Purpose
-from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing, Wrapped
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
-from p2pmed.medical.record.sealed import Place, Sealed, body_keys, open_body_with, seal_body
+from p2pmed.medical.visits.day_key import PREFIX, DayKey
 from p2pmed.medical.visits.facts import Fact, What, facts_of, kept
 from p2pmed.medical.visits.lists import Row, listed_from, rows_of
-from p2pmed.medical.visits.unfinished import FORMS
+from p2pmed.medical.visits.unfinished import FORMS, WITHHELD
+from p2pmed.medical.visits.vaccinated import Vaccinated
 from p2pmed.mesh.membership import member
-from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
@@ -46,8 +47,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Agenda", "forget_day"]
 
-PREFIX: Final = b"day."
-KEY: Final = PREFIX + b"key"
 CURSOR: Final = PREFIX + b"log"
 WHO: Final = PREFIX + b"who"
 DUE: Final = PREFIX + b"due"
@@ -62,10 +61,9 @@ RECORDS: Final = frozenset({"record.add", "record.amend"})
 TAKEN_BACK: Final = frozenset({"record.retract", "record.shred", "shred.receipt"})
 OPENING: Final = ("patient.", "access.", "facility.", "emergency.")
 """Kinds after which something may be read that was closed."""
-PURPOSE: Final = "p2pmed/day"
-OWNER: Final = b"p2pmed/clinicday"
-"""In the place of a patient, whose key ring it would be."""
 SLICE: Final = 256
+AT_ONCE: Final = 8
+"""Patients read before other tasks get their turn."""
 SOON: Final = 2_048
 """So many entries are read while somebody waits; more, beside other work."""
 PATIENCE_S: Final = 0.1
@@ -80,7 +78,8 @@ class Agenda:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._key: CategoryKey | None = None
+        self._key = DayKey(node)
+        self._vaccinated = Vaccinated(node, self._key)
         self._reading: asyncio.Task[None] | None = None
         self._rows: dict[bytes, tuple[bytes, int, tuple[Row, ...]]] = {}
         """By patient: the sealed row and the day that they were worked out from."""
@@ -89,7 +88,8 @@ class Agenda:
 
     def forget(self) -> None:
         """The session is over: nothing of it stays open."""
-        self._key = None
+        self._key.forget()
+        self._vaccinated.forget()
         self._rows.clear()
         if self._reading is not None:
             self._reading.cancel()
@@ -114,7 +114,8 @@ class Agenda:
         reading = self._reading
         if reading is None:
             return True
-        await asyncio.wait([reading], timeout=None if self._left() <= SOON else PATIENCE_S)
+        patience = self._node.sessions.patience(PATIENCE_S)
+        await asyncio.wait([reading], timeout=None if self._left() <= SOON else patience)
         if not reading.done():
             return False
         self._reading = None
@@ -132,7 +133,7 @@ class Agenda:
 
     async def _read_all(self) -> None:
         node, disk = self._node, self._node.desk.disk
-        self._open_key()
+        self._key.open()
         with node.sessions.unattended():  # nobody asked to read these
             for lane in list(node.desk.logs):
                 name = CURSOR + lane.key.to_bytes()
@@ -142,8 +143,11 @@ class Agenda:
                     await self._take(list(node.desk.logs.entries(lane.key, at, until)))
                     at = until
                     disk.stage(Space.LOCAL, name, at.to_bytes(8, "big"))
-                    await asyncio.sleep(0)
+                    await self._pause()
         await node.desk.flush()
+
+    async def _pause(self) -> None:
+        await (self._node.sessions.give_way() if self._left() > SOON else asyncio.sleep(0))
 
     async def _take(self, entries: Sequence[Entry]) -> None:
         """Note what some entries of one log say."""
@@ -192,16 +196,23 @@ class Agenda:
     async def _read(self, records: dict[bytes, list[Entry]], whole: Mapping[bytes, None]) -> None:
         """Note what ``records`` say, by patient; of patients in ``whole``, read every record."""
         for patient in whole:
-            self._node.desk.disk.stage(Space.LOCAL, CLOSED + patient, None)
             about = self._node.desk.logs.about(patient)
             records[patient] = [e for e in about if e.kind in RECORDS and not e.is_blank]
         if not records:
             return
         every = [entry for several in records.values() for entry in several]
         async with self._node.reads.announced(every, purpose=Purpose.UPKEEP):
-            known = self.facts([patient for patient in records if patient not in whole])
-            for patient, several in records.items():
-                self._keep(patient, self._noted(known.get(patient, ()), several))
+            patients = list(records)
+            for at in range(0, len(patients), AT_ONCE):
+                if at:
+                    await self._pause()
+                some = patients[at : at + AT_ONCE]
+                known = self.facts([patient for patient in some if patient not in whole])
+                for patient in some:
+                    if patient in whole:
+                        self._node.desk.disk.stage(Space.LOCAL, CLOSED + patient, None)
+                        self._vaccinated.drop(patient)
+                    self._keep(patient, self._noted(known.get(patient, ()), records[patient]))
 
     def _note_withdrawn(self, entry: Entry) -> None:
         body = self._node.body(entry)
@@ -216,7 +227,8 @@ class Agenda:
 
     def _noted(self, facts: Sequence[Fact], entries: Sequence[Entry]) -> tuple[Fact, ...]:
         """``facts`` of a patient with those that ``entries`` add, and without what they replace."""
-        state, found = self._node.state(), list(facts)
+        again = {entry.id for entry in entries}  # a reading may have been cut off
+        state, found = self._node.state(), [fact for fact in facts if fact.record not in again]
         read: dict[bytes, tuple[str, bytes, Category]] = {}
         if entries:
             read = open_all(self._node.opener, entries[0].envelope.subject, entries)
@@ -236,10 +248,19 @@ class Agenda:
                 self.changed[entry.envelope.subject] = None
                 found = [fact for fact in found if fact.what is not What.DIED]
             told, mine = entry.envelope.hlc >> 16, self.is_ours(row.author)
+            if opened[0] == "Immunization":
+                self._vaccinated.note(entry.envelope.subject, opened[1], told)
             found += facts_of(opened[1], record=entry.id, told=told, mine=mine)
         return kept(found)
 
     # --- what is known ----------------------------------------------------------------------
+
+    async def vaccinated_since(self, since_ms: int) -> list[bytes]:
+        """Those of whom a new dose was written down since then; waits until all is read."""
+        while await self.refresh():
+            if self._reading is not None:
+                await asyncio.wait([self._reading])
+        return self._vaccinated.since(since_ms)
 
     def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[Fact, ...]]:
         """What matters of some patients, by patient; nothing of those of whom nothing does."""
@@ -291,74 +312,29 @@ class Agenda:
             return
         due = listed_from(facts, today)
         day = (NEVER if due is None else due).to_bytes(4, "big")
-        draft = seal_body(
-            msgspec.msgpack.encode(facts),
-            kind=PURPOSE,
-            key=self._open_key(),
-            place=self._place(patient),
-            entropy=self._node.desk.entropy,
-        )
-        assert not draft.parts  # some thirty facts, each a line
-        disk.stage(Space.LOCAL, WHO + patient, day + codec.encode(draft.inline))
+        sealed = self._key.sealed(patient, msgspec.msgpack.encode(facts))  # some thirty lines
+        disk.stage(Space.LOCAL, WHO + patient, day + sealed)
         if due is not None:
             disk.stage(Space.LOCAL, DUE + day + patient, b"")
 
     def _opened(self, sealed: Mapping[bytes, bytes]) -> Iterator[tuple[bytes, tuple[Fact, ...]]]:
-        if not sealed:
-            return
-        bodies = {patient: codec.decode(raw, Sealed) for patient, raw in sealed.items()}
-        keys = body_keys([*bodies.values()], self._open_key())
-        for (patient, body), key in zip(bodies.items(), keys, strict=True):
-            opened = open_body_with(body, key=key, place=self._place(patient))
-            yield patient, msgspec.msgpack.decode(opened.resource, type=tuple[Fact, ...])
-
-    # --- its key ----------------------------------------------------------------------------
-
-    def _place(self, patient: bytes) -> Place:
-        return Place(network=self._node.network, patient=patient, author=self._node.key)
-
-    def _open_key(self) -> CategoryKey:
-        """The key of this session; where none opens, all is read again. Raises ``Locked``."""
-        if self._key is None:
-            ring = self._held_ring() or self._new_ring()
-            self._key = ring.current(Category.GENERAL)
-        return self._key
-
-    def _held_ring(self) -> KeyRing | None:
-        boxes, raw = self._node.sessions.boxes(), self._node.desk.disk.get(Space.LOCAL, KEY)
-        with contextlib.suppress(Denied, DecodeError):
-            wrap = codec.decode(raw or b"", Wrapped)
-            if wrap.grantee in boxes:
-                box = boxes[wrap.grantee]
-                return self._node.opener.open_ring(box, wrap.wrapped, OWNER, PURPOSE)
-        return None
-
-    def _new_ring(self) -> KeyRing:
-        node, disk = self._node, self._node.desk.disk
-        for name, _ in list(rows_under(disk, Space.LOCAL, PREFIX)):
-            disk.stage(Space.LOCAL, PREFIX + name, None)
-        ring = KeyRing.generate(
-            OWNER,
-            node.desk.entropy,
-            categories=(Category.GENERAL,),
-            keeper=node.sessions.vault,
-        )
-        wrap = ring.wrap(node.keys.box_public, network=node.network, purpose=PURPOSE)
-        disk.stage(Space.LOCAL, KEY, codec.encode(wrap))
-        return ring
+        for patient, raw in self._key.opened(sealed):
+            yield patient, msgspec.msgpack.decode(raw, type=tuple[Fact, ...])
 
 
 def _number(raw: bytes | None) -> int:
     return int.from_bytes(raw or b"", "big")
 
 
-def forget_day(disk: Disk, patient: bytes) -> None:
+def forget_day(disk: Disk, patient: bytes, *, wholly: bool) -> None:
     """Drop what is known of ``patient``, of whom something was erased, and unfinished forms; what
-    is left of the record is read again.
+    is left of the record is read again. What waits for the card goes only if the patient is
+    erased ``wholly``.
     """
     raw = disk.get(Space.LOCAL, WHO + patient)
     if raw is not None:
         disk.stage(Space.LOCAL, DUE + raw[:4] + patient, None)
         disk.stage(Space.LOCAL, WHO + patient, None)
     for rest, _ in list(rows_under(disk, Space.LOCAL, FORMS + patient)):
-        disk.stage(Space.LOCAL, FORMS + patient + rest, None)
+        if wholly or not rest.startswith(WITHHELD):
+            disk.stage(Space.LOCAL, FORMS + patient + rest, None)

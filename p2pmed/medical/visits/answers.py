@@ -11,7 +11,17 @@ from p2pmed.medical.visits.numbers import Question
 from p2pmed.medical.visits.usual import Level
 from p2pmed.values import Discreet, Moment
 
-__all__ = ["BeforeVisit", "ClinicDay", "Corrected", "Listed", "Measured", "Person", "Recorded"]
+__all__ = [
+    "AllWithheld",
+    "BeforeVisit",
+    "ClinicDay",
+    "Corrected",
+    "Listed",
+    "Measured",
+    "Person",
+    "Recorded",
+    "Withheld",
+]
 
 
 class Person(Discreet, kw_only=True):
@@ -37,6 +47,20 @@ class Measured(Discreet, kw_only=True):
     record: bytes
 
 
+class Withheld(Discreet, kw_only=True):
+    """An entry of a visit that is not in the record yet: this device may not write its category."""
+
+    patient: bytes
+    day: str
+    text: str
+
+
+class AllWithheld(Discreet, kw_only=True):
+    """Several of them, the oldest first."""
+
+    entries: tuple[Withheld, ...]
+
+
 class Recorded(Written, Discreet, kw_only=True):
     """A visit that was written, and what its author should know."""
 
@@ -59,6 +83,8 @@ class Recorded(Written, Discreet, kw_only=True):
     """Of each pack that was not handed out by the rules, why."""
     allergies: tuple[str, ...]
     """Of each medicine that was given against an allergy in the record, which: it is saved."""
+    withheld: tuple[Withheld, ...]
+    """What waits for the patient's card: ``visits.complete``."""
     died: str
     note: str
 

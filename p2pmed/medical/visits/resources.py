@@ -26,7 +26,7 @@ from p2pmed.medical.record.typed_fields import (
     reference,
 )
 from p2pmed.medical.visits.danger import Danger
-from p2pmed.medical.visits.facts import LAST_PERIOD, SIGN, TASKS
+from p2pmed.medical.visits.facts import LAST_PERIOD, SIGN
 from p2pmed.medical.visits.numbers import Reading
 from p2pmed.medical.visits.supply import days_of_supply
 from p2pmed.medical.visits.typed_words import is_suspected, test_and_result
@@ -48,24 +48,24 @@ __all__ = [
     "encounter",
     "handed",
     "last_period",
-    "message",
     "note",
     "numbers",
     "problem",
     "readings_of",
+    "secret_reason",
     "sign",
     "taken",
-    "task",
     "test",
 ]
 
 PRESSURE: Final = "85354-9"
 """LOINC: blood pressure with all children optional."""
+REASON: Final = "29299-5"
+"""LOINC: reason for visit, in words."""
 PRESSURES: Final = frozenset({"upper", "lower"})
 RESTRICTED: Final = Coding("R", f"{TERMINOLOGY}v3-Confidentiality")
 LABORATORY: Final = ("sugar", "hba1c")
 DANGER: Final = "urn:p2pmed:danger"
-RECORD: Final = "urn:p2pmed:record"
 SIGNS: Final = "urn:p2pmed:sign"
 _WITH_CODE: Final = re.compile(r"(.*\S)\s*\(([A-Za-z]\d[0-9A-Za-z](?:\.[0-9A-Za-z]{1,4})?)\)")
 """Words and, in brackets, a code of ICD-10."""
@@ -115,6 +115,25 @@ def codes_of(text: str) -> list[str]:
     return list(codes_in(problem(text)))
 
 
+def _open(reasons: Sequence[str]) -> list[dict[str, Any]]:
+    """Those that every reader of the record may know; the others are each a ``secret_reason``."""
+    return [problem(each) for each in reasons if not usual().secret_of(each)]
+
+
+def secret_reason(about: About, text: str) -> bytes:
+    """Why somebody came, where that is closed to other places."""
+    return fhir_json(
+        resourceType="Observation",
+        meta=_labelled(text, None),
+        status="final",
+        code=concept(Coding(REASON, LOINC, "Reason for the visit")),
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        effectiveDateTime=about.at,
+        valueString=text,
+    )
+
+
 def encounter(
     about: About,
     *,
@@ -132,7 +151,7 @@ def encounter(
         **{"class": {"system": TERMINOLOGY + "v3-ActCode", "code": "AMB", "display": "Visit"}},
         subject=reference(about.patient),
         period={"start": start, **({"end": end} if end else {})},
-        reasonCode=[problem(each) for each in reasons],
+        reasonCode=_open(reasons),
         hospitalization={"dischargeDisposition": {"text": reason}} if reason else None,
     )
 
@@ -347,44 +366,11 @@ def appointment(about: About, planned: Next) -> bytes:
         resourceType="Appointment",
         status="booked",
         serviceType=[concept(Coding(each.code, LOINC, each.label)) for each in due],
-        reasonCode=[problem(each) for each in planned.reasons],
-        description=None if due or planned.reasons else "Next visit",
+        reasonCode=_open(planned.reasons),
+        description=None if due or _open(planned.reasons) else "Next visit",
         priority=1 if planned.urgent else None,
         start=planned.start,
         end=planned.end,
         created=about.at,
         participant=[who],
-    )
-
-
-def message(about: About, words: str, *, answers: bytes = b"") -> bytes:
-    """A question of the patient's; an answer, where it ``answers`` one, the record that asked."""
-    patient = reference(about.patient)
-    ends = {"identifier": {"system": RECORD, "value": answers.hex()}}
-    return fhir_json(
-        resourceType="Communication",
-        status="completed",
-        subject=patient,
-        sender=None if answers else patient,
-        recipient=[patient] if answers else None,
-        inResponseTo=[ends] if answers else None,
-        sent=about.at,
-        payload=[{"contentString": words}],
-    )
-
-
-def task(about: About, *, kind: str, result: str, record: bytes = b"", until: str = "") -> bytes:
-    """Something that was done for a patient outside a visit: a call, a result that was seen."""
-    words = {"call": "Call the patient", "seen": "Read a result"}
-    focus = {"identifier": {"system": RECORD, "value": record.hex()}} if record else None
-    return fhir_json(
-        resourceType="Task",
-        status="completed",
-        intent="order",
-        code={**concept(Coding(kind, TASKS)), "text": words[kind]},
-        focus=focus,
-        **{"for": reference(about.patient)},
-        authoredOn=about.at,
-        restriction={"period": {"start": until}} if until else None,
-        output=[{"type": {"text": "Result"}, "valueCode": result}],
     )

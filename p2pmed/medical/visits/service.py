@@ -1,4 +1,4 @@
-"""``node.visits``: a visit recorded in one act, who waits, calls, and results that were read.
+"""``node.visits``: a visit recorded in one act, and who waits.
 
 Rule of this file: a visit is one submission, and its Encounter comes last: whoever has that has all
 of it. Nothing that somebody typed stops the rest from being saved.
@@ -7,7 +7,7 @@ of it. Nothing that somebody typed stops the rest from being saved.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypedDict, Unpack
+from typing import Annotated, Final, TypeAlias, TypedDict, Unpack
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, P2pmedError
@@ -18,19 +18,16 @@ from p2pmed.medical.prescriptions.precautions import given_despite
 from p2pmed.medical.visits import resources as fhir
 from p2pmed.medical.visits import words
 from p2pmed.medical.visits.answers import Corrected, Measured, Recorded
-from p2pmed.medical.visits.asked import CallResult, ComingDay, Ended, NextVisit, Then
+from p2pmed.medical.visits.asked import ComingDay, Ended, NextVisit
 from p2pmed.medical.visits.before import Standing
 from p2pmed.medical.visits.danger import PREGNANT, Danger, find_danger, signs_in
 from p2pmed.medical.visits.facts import What
 from p2pmed.medical.visits.follow_up import days_until_again, is_urgent, needs_of
 from p2pmed.medical.visits.numbers import Reading, read_numbers
-from p2pmed.medical.visits.questions import Questions
 from p2pmed.medical.visits.resources import About
 from p2pmed.medical.visits.supply import days_of_supply
 from p2pmed.medical.visits.usual import Level, usual
-
-if TYPE_CHECKING:
-    pass
+from p2pmed.medical.visits.withheld import VisitRecords, WithheldEntries
 
 __all__ = ["Numbers", "Visits"]
 
@@ -70,7 +67,7 @@ class Numbers(TypedDict, total=False):
     hba1c: Annotated[str, Says(help="long-term sugar, %", limit=32)]
 
 
-class Visits(Questions):
+class Visits(WithheldEntries):
     """``node.visits``."""
 
     # --- the waiting list -------------------------------------------------------------------
@@ -89,9 +86,10 @@ class Visits(Questions):
         now = await self._standing(patient, at)
         reasons = reasons or now.came_for or now.planned_for
         danger = _danger(now, signs, (), pregnant=pregnant)
-        written = Together(self._node, patient)
+        written = VisitRecords(self._node, patient)
         self._mark(written, now, danger)
-        written.add_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
+        written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
+        written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
         start = now.start or now.about.at
         raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
         written.add(raw, instead=now.arrived, reason="came-again")
@@ -172,25 +170,27 @@ class Visits(Questions):
         readings = self._read(numbers, now, sure=sure)
         signs = (*signs, *signs_in(tests, now.months, pregnant=pregnant))
         danger = _danger(now, signs, readings, pregnant=pregnant)
-        written = Together(self._node, patient)
-        measured = {written.add(raw): of for of, raw in fhir.numbers(now.about, readings)}
+        written = VisitRecords(self._node, patient)
+        offered = [(written.offer(raw), of) for of, raw in fhir.numbers(now.about, readings)]
+        measured = {number: of for number, of in offered if number is not None}
+        saved = [each for each in readings if any(each.name in of for of in measured.values())]
         begun = self._date(last_period) if last_period is not None else ""
         told = ((fhir.condition, diagnoses), (fhir.test, tests), (fhir.closed_test, closed))
         more = ((fhir.note, (note,)), (fhir.taken, takes), (fhir.last_period, (begun,)))
         for resource, texts in (*told, *more):
-            written.add_words(now.about, resource, texts)
-        written.add_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
+            written.offer_words(now.about, resource, texts)
+        written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
         if next_visit is not None:
             written.add(self._planned(now, next_visit, [*reasons, *diagnoses]))
-        if not (written or reasons or danger.level or gives or packs or done):
+        if not (written or written.withheld or reasons or danger.level or gives or packs or done):
             raise ConfigError("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
         given, refused = await self._hand_out(patient, gives, packs)
         receipts = await self._finish(written, now, reasons, given)
         return Recorded(
             receipt=receipts[-1],
-            measured=_told(readings, measured, receipts, self._date(now.day)),
-            questions=tuple(each.question for each in readings if each.question),
+            measured=_told(saved, measured, receipts, self._date(now.day)),
+            questions=tuple(each.question for each in saved if each.question),
             danger=danger,
             planned=self._date(next_visit) if next_visit is not None else "",
             given=tuple(drug for drug in gives if not any(r.startswith(drug) for r in refused)),
@@ -198,6 +198,7 @@ class Visits(Questions):
             again=days_until_again(readings) if next_visit is None else 0,
             packs=refused,
             allergies=await self._despite(patient, gives, packs),
+            withheld=written.withheld,
             died=now.person.died,
             note=usual().note,
         )
@@ -214,10 +215,11 @@ class Visits(Questions):
         return {drug: self._date(day) for drug, day in ends.items() if day < (next_visit or 0)}
 
     async def _finish(
-        self, written: Together, now: Standing, reasons: Texts, given: Texts
+        self, written: VisitRecords, now: Standing, reasons: Texts, given: Texts
     ) -> list[Receipt]:
         """Write the visit, with the medicines that were ``given`` and its Encounter at the end."""
-        written.add_words(now.about, fhir.handed, given)
+        written.offer_words(now.about, fhir.handed, given)
+        written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
         times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
         why = reasons or now.came_for
         raw = fhir.encounter(now.about, status="finished", reasons=why, **times)
@@ -320,31 +322,6 @@ class Visits(Questions):
             danger = Danger(level=Level(fact.code), words=(fact.text,))
             raw = fhir.danger_flag(now.about, danger, ended=done.words, start=self._time(fact))
             written.add(raw, instead=fact.record, reason="settled")
-
-    # --- calls and results ------------------------------------------------------------------
-
-    @act(example="3f2a comes --until 2027-03-31")
-    async def call(
-        self, patient: Patient, result: CallResult, *, until: NextVisit = None
-    ) -> Receipt:
-        """Say what came of a call to somebody who missed a visit."""
-        now = await self._standing(patient, None)
-        day = self._date(until) if until is not None else ""
-        written = Together(self._node, patient)
-        written.add(fhir.task(now.about, kind="call", result=result.value, until=day))
-        return (await written.write())[-1]
-
-    @act(example="77c0 --then call")
-    async def seen(self, record: Record, *, then: Then = Then.NOTHING) -> Receipt:
-        """Say that somebody has read a result, and what follows."""
-        entry = self._node.find(record)
-        assert entry is not None  # it was found here
-        patient = entry.envelope.subject
-        now = await self._standing(patient, None)
-        written = Together(self._node, patient)
-        for each in await self._results(patient, record):
-            written.add(fhir.task(now.about, kind="seen", result=then.value, record=each))
-        return (await written.write())[-1]
 
 
 def _danger(

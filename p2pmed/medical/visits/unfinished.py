@@ -2,8 +2,8 @@
 
 Rule of this file: a form is sealed to this device's own key, which works while it is locked too;
 it opens for whoever unlocks the device next. Rows of ``Space.LOCAL``: ``form.`` + patient (16), and
-which form (8) if it is no visit's -> when it was kept, in milliseconds since 1970 (8), and the
-sealed fields. ``node.visits.unfinished``.
+which form (8 or 16) if it is no visit's -> when it was kept, in milliseconds since 1970 (8), and
+the sealed fields. ``node.visits.unfinished``.
 """
 
 from __future__ import annotations
@@ -21,10 +21,12 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["FORMS", "Fields", "Unfinished"]
+__all__ = ["FORMS", "WITHHELD", "Fields", "Unfinished"]
 
 Fields = Mapping[str, Sequence[str]]
 FORMS: Final = b"form."
+WITHHELD: Final = b"withheld"
+"""How the forms of ``withheld.py`` begin; random bytes follow."""
 DOMAIN: Final = "unfinished form"
 PATIENT_BYTES: Final = 16
 KEPT_MS: Final = 7 * 86_400_000
@@ -61,6 +63,13 @@ class Unfinished:
         found = {patient: int.from_bytes(raw[:8], "big") for patient, raw in rows}
         ordered = sorted(found.items(), key=lambda pair: (-pair[1], pair[0]))
         return {one: kept for one, kept in ordered if kept >= since and len(one) == PATIENT_BYTES}
+
+    def forms(self, begins: bytes, patient: bytes = b"") -> list[tuple[bytes, bytes]]:
+        """Patient and name of the forms whose name ``begins`` so, the oldest first, however old."""
+        rows = rows_under(self._node.desk.disk, Space.LOCAL, FORMS + patient)
+        keys = [key for _, key in sorted((raw[:8], patient + rest) for rest, raw in rows)]
+        named = [(key[:PATIENT_BYTES], key[PATIENT_BYTES:]) for key in keys]
+        return [(one, form) for one, form in named if form.startswith(begins)]
 
     def fields(self, patient: bytes, form: bytes = b"") -> Fields:
         """What was typed; empty if nothing was, or another device's key is needed."""

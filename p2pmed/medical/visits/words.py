@@ -8,7 +8,16 @@ from typing import Any, Final
 from p2pmed.medical.columns import columns, day, death, moment
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = ["LISTS", "before", "corrected", "recorded", "today"]
+__all__ = [
+    "LISTS",
+    "before",
+    "completed",
+    "corrected",
+    "discarded",
+    "recorded",
+    "today",
+    "withheld",
+]
 
 LISTS: Final = {
     "waiting": say("Waiting"),
@@ -68,7 +77,26 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
     if answer["died"]:
         lines.append(say("this patient {0}", death(answer)))
     lines += [say("not handed out: {0}", each) for each in answer["packs"]]
+    lines += [say("NOT IN THE RECORD YET: {0}", each["text"]) for each in answer["withheld"]]
+    if answer["withheld"]:
+        lines.append(say("it needs the patient's card: `p2pmed visits complete`"))
     return [*lines, *_alarms(answer)]
+
+
+def withheld(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each entry that waits."""
+    rows = [(each["patient"][:8], each["day"], each["text"]) for each in answer["entries"]]
+    return columns(rows, empty=say("nothing waits for a card"))
+
+
+def completed(answer: Mapping[str, Any]) -> list[str]:
+    """What is in the record now."""
+    return [say("saved: {0}", each["text"]) for each in answer["entries"]]
+
+
+def discarded(answer: Mapping[str, Any]) -> list[str]:
+    """What will be in no record."""
+    return [say("deleted: {0}", each["text"]) for each in answer["entries"]]
 
 
 def corrected(answer: Mapping[str, Any]) -> list[str]:

@@ -201,7 +201,7 @@ class Shredding:
             if patient in self._erased:
                 forget_people(self._disk, patient)
             forget_records(self._disk, patient, gone)
-            forget_day(self._disk, patient)
+            forget_day(self._disk, patient, wholly=patient in self._erased)
             self._disk.scrub()
             turn.staged = True
         self.mending.forget(gone.values())

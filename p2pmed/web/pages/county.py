@@ -6,16 +6,18 @@ Rule: no patient is named here. Whoever may read one finds the person as everybo
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from typing import Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.claims.adjudication import PRODUCTS
 from p2pmed.medical.claims.answers import AllClaims, Claim
 from p2pmed.medical.claims.spelled_rules import spelled_rule
 from p2pmed.medical.columns import money
+from p2pmed.medical.drugs.answers import RecalledLot
 from p2pmed.medical.drugs.packs import Recall
 from p2pmed.medical.drugs.queries import holders_of_lot
 from p2pmed.medical.drugs.rows import LOTS
@@ -80,7 +82,7 @@ class Contract(Value, kw_only=True):
 
 
 def add_county(site: Site) -> None:
-    """The page, and the payment of claims that agree with their contracts."""
+    """The page and its forms: a contract is signed, claims are settled, a lot is recalled."""
 
     async def shown(request: web.Request) -> web.StreamResponse:
         return _page(site, request)
@@ -91,6 +93,8 @@ def add_county(site: Site) -> None:
             signed = await site.node.claims.approve(site.handles.patient(str(form["product"])))
             refusal = [] if signed.receipt.verdict.applied else [signed.receipt.meaning]
             return _page(site, request, refused=refusal)
+        if "lot" in form:
+            return await _recall(site, request, {name: str(each) for name, each in form.items()})
         named = {site.handles.patient(str(each)) for each in form.getall("claim", [])}
         claims = [each for each in _to_settle(site.node) if _counts_here(site.node, each)]
         wanted = [each for each in claims if each.claim in named]
@@ -103,8 +107,27 @@ def add_county(site: Site) -> None:
     site.add("/county", shown, changes=pressed)
 
 
+async def _recall(site: Site, request: web.Request, typed: Mapping[str, str]) -> web.StreamResponse:
+    """Stop a lot everywhere; the answer says who has it, and which lots are spelled alike."""
+    try:
+        answer = await site.node.drugs.recall(
+            typed.get("pack", "").strip(), typed["lot"].strip(), typed.get("reason") or "other"
+        )
+    except P2pmedError as error:
+        return _page(site, request, refused=[f"{error}. {error.hint}".strip()], typed=typed)
+    if not answer.receipt.verdict.applied:
+        return _page(site, request, refused=[answer.receipt.meaning], typed=typed)
+    return _page(site, request, stopped=answer)
+
+
 def _page(
-    site: Site, request: web.Request, *, settled: int = 0, refused: list[str] | None = None
+    site: Site,
+    request: web.Request,
+    *,
+    settled: int = 0,
+    refused: list[str] | None = None,
+    stopped: RecalledLot | None = None,
+    typed: Mapping[str, str] | None = None,
 ) -> web.StreamResponse:
     node, claims = site.node, _to_settle(site.node)
     ready = [each for each in claims if _agrees(each) and _counts_here(node, each)]
@@ -122,6 +145,9 @@ def _page(
         contracts=_contracts(node),
         may_sign=may_write(node, "product.approve"),
         may_settle=may_write(node, "claim.adjudicate"),
+        may_recall=may_write(node, "drug.recall"),
+        stopped=stopped,
+        typed=typed or {},
         recalled=_recalled(node),
         openings=[each for each in node.emergency.overview().emergencies if not each.finding],
         contradictions=len(node.contradictions.unresolved().discrepancies),

@@ -15,6 +15,7 @@ from p2pmed.web.pages.consult import add_consulting
 from p2pmed.web.pages.county import add_county
 from p2pmed.web.pages.dispense import add_dispensing
 from p2pmed.web.pages.equipment import add_equipment
+from p2pmed.web.pages.files import add_files
 from p2pmed.web.pages.find import add_finding
 from p2pmed.web.pages.forms import add_forms
 from p2pmed.web.pages.gifts import add_gifts
@@ -50,6 +51,7 @@ def add_pages(app: web.Application, node: Node) -> Site:
     add_finding(site)
     add_registration(site)
     add_record(site)
+    add_files(site)
     add_then(site)
     add_identity(site)
     add_allergy(site)

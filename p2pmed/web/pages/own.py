@@ -35,7 +35,7 @@ from p2pmed.web.pages.refer import places_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import is_aside, story, told
 
-__all__ = ["add_own"]
+__all__ = ["add_own", "opened_card"]
 
 IDLE_S: Final = 180.0
 """Without a touch for so long, whoever held the card has gone."""
@@ -121,7 +121,9 @@ def add_own(site: Site) -> None:
             raise web.HTTPSeeOther("/mine")
         try:
             if act == "open":
-                table.put(browser, await _opened(site.node, form))
+                table.put(
+                    browser, await opened_card(site.node, form.get("card", ""), form.get("pin", ""))
+                )
             elif act == "pack" and hand is not None:
                 checked = site.node.drugs.verify(form.get("pack", ""), card=hand)
                 scanned = form.get("pack", "")
@@ -139,10 +141,10 @@ def add_own(site: Site) -> None:
     site.add_for_patients("/mine", shown, changes=pressed)
 
 
-async def _opened(node: Node, form: dict[str, str]) -> Hand:
+async def opened_card(node: Node, card: str, pin: str) -> Hand:
     """The hand behind a card's text and PIN."""
     try:
-        return await node.cards.open(form.get("card", ""), pin=form.get("pin", ""))
+        return await node.cards.open(card, pin=pin)
     except DecodeError:
         raise ConfigError("that is no card", hint="scan the square code on your card") from None
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.errors import DecodeError
-from p2pmed.medical.record.attachments import Link, read_link
+from p2pmed.medical.record.attachments import DICOM, Link, read_link
 from p2pmed.medical.wording.parts import plain
 from p2pmed.values import Discreet
 
@@ -41,7 +41,9 @@ class Picture(Discreet, kw_only=True):
 
     @property
     def shows(self) -> str:
-        """``image``, ``audio`` or ``video``; empty for what is only kept."""
+        """``image``, ``audio``, ``video`` or ``x-ray``; empty for what is only kept."""
+        if self.type == DICOM:
+            return "x-ray"
         return self.type.partition("/")[0] if self.type in SHOWN else ""
 
     def read(self) -> bytes:

@@ -17,10 +17,11 @@ from p2pmed.medical.wording.long_texts import long_texts
 from p2pmed.web.pages.certificate import drawn
 from p2pmed.web.pages.charts import begins, charts
 from p2pmed.web.pages.curves import curves
+from p2pmed.web.pages.files import send_file, xrays_of
 from p2pmed.web.pages.mending import REASONS, correct, may_mend, numbers_of, take_back
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import Person
-from p2pmed.web.pages.pictures import Picture, pictures
+from p2pmed.web.pages.pictures import pictures
 from p2pmed.web.pages.refer import place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import days, is_aside, moment_of, story, told
@@ -29,7 +30,6 @@ __all__ = ["add_record"]
 
 SHOWN: Final = 40
 """Entries on the first page; a tap shows all."""
-PIECE: Final = 1024 * 1024
 
 
 def add_record(site: Site) -> None:
@@ -100,6 +100,7 @@ async def _page(
         ),
         referrals=[(each, place_named(site.node, each.row.to)) for each in referrals],
         pathways=await site.node.pathways.followed(person.items),
+        withheld=site.node.visits.withheld(patient=person.patient).entries,
         handle=site.handles.handle,
     )
 
@@ -154,6 +155,7 @@ async def _entry(
     _, members = person.said[item.id]
     texts = list(long_texts(members))
     codes = [text for _, text in texts if text.startswith(PREFIX)]
+    files = [] if codes else list(pictures(members))
     return site.show(
         request,
         "entry.html",
@@ -167,7 +169,8 @@ async def _entry(
         paper=await site.node.certificates.check(codes[0]) if codes else None,
         code=drawn(codes[0]) if codes else "",
         curves=curves(members),
-        pictures=[] if codes else list(pictures(members)),
+        pictures=files,
+        xrays=await xrays_of(site.node, files),
         handle=site.handles.handle,
         may_mend=may_mend(site.node, person, item),
         numbers=numbers_of(members),
@@ -184,27 +187,4 @@ async def _file(site: Site, request: web.Request) -> web.StreamResponse:
     number = int(request.match_info["number"])
     if number >= len(files):
         raise web.HTTPNotFound
-    picture = files[number]
-    headers = {"Content-Type": picture.type if picture.shows else "application/octet-stream"}
-    if not picture.shows:
-        headers["Content-Disposition"] = 'attachment; filename="file"'
-    if picture.link is None:
-        return web.Response(body=picture.read(), headers=headers)
-    return await _streamed(site, request, picture, headers)
-
-
-async def _streamed(
-    site: Site, request: web.Request, picture: Picture, headers: dict[str, str]
-) -> web.StreamResponse:
-    """A file that is kept beside the record: sent as it is read, a piece at a time."""
-    assert picture.link is not None
-    async with site.node.attachments.open(picture.link) as reader:
-        first = await reader.read(0, PIECE)
-        answer = web.StreamResponse(headers=headers)
-        answer.content_length = reader.size
-        await answer.prepare(request)
-        await answer.write(first)
-        for at in range(PIECE, reader.size, PIECE):
-            await answer.write(await reader.read(at, PIECE))
-    await answer.write_eof()
-    return answer
+    return await send_file(site, request, files[number])

@@ -113,7 +113,7 @@ class Site:
                     )
                 self.node.sessions.touch()
                 try:
-                    with self.node.sessions.serving():
+                    with self.node.sessions.serving(), self.node.sessions.hurrying():
                         return await asked(request)
                 except Locked:
                     raise web.HTTPSeeOther("/signin") from None
@@ -179,7 +179,7 @@ class Site:
             try:
                 if of and of not in self._offered():
                     raise not_offered(of)
-                with self.node.sessions.serving():
+                with self.node.sessions.serving(), self.node.sessions.hurrying():
                     return await page(request)
             except Locked:
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}") from None

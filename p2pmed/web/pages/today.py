@@ -5,6 +5,7 @@ Rule: what somebody decides about a row is a form on that row; the row goes when
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from datetime import UTC, date, datetime
 from enum import Enum
@@ -41,6 +42,12 @@ BY_ITSELF: Final = (
     *("record.reseal", "shred."),
 )
 """How the kinds begin that a node writes without being told."""
+SPENT: Final = {
+    **dict.fromkeys(("drug.dispense", "drug.part"), "packs"),
+    "prescription.give": "prescriptions",
+    "claim.submit": "claims",
+}
+"""Kinds that a neighbour's entry can still contradict, by the template's word for them."""
 LISTS: Final = ("waiting", "open", "missed", "results", "calls", "asked", "confirm", "came", "sent")
 
 
@@ -93,7 +100,8 @@ def add_today(site: Site, saved: Saved) -> None:
     async def shown(request: web.Request) -> web.StreamResponse:
         day = await visits.today(limit=SHOWN_MAX if "all" in request.query else SHOWN)
         news, unfinished = saved.news(), visits.unfinished.all()
-        people = await visits.people([*unfinished, *filter(None, [news])])
+        withheld = dict.fromkeys(each.patient for each in visits.withheld().entries)
+        people = await visits.people([*unfinished, *withheld, *filter(None, [news])])
         begun = [
             (people[who], site.handles.handle(who), at)
             for who, at in unfinished.items()
@@ -109,8 +117,10 @@ def add_today(site: Site, saved: Saved) -> None:
             visit=saved.visit(news) if news else None,
             coming=_coming(site.node, saved.visit(news)) if news else (),
             unfinished=begun,
+            withheld=[(people.get(who), site.handles.handle(who)) for who in withheld],
             numbers=_numbers(saved.visit(news)) if news else (),
             copies=_copies(site.node),
+            provisional=_provisional(site.node),
             late_vaccines=await site.node.vaccines.late(),
             brought=site.node.phones.count(),
             recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
@@ -176,6 +186,18 @@ def _copies(node: Node) -> dict[str, int]:
     for entry in node.desk.logs.entries(own, max(0, end - COUNTED), end):
         if not entry.kind.startswith(BY_ITSELF) and entry.envelope.hlc >> 16 >= begun:
             found["elsewhere" if node.receipt(entry.id).copies else "here"] += 1
+    return found
+
+
+def _provisional(node: Node) -> Counter[str]:
+    """How much of what can be spent only once was spent here, on any day, and is not final."""
+    own, found = node.desk.own_log, Counter[str]()
+    end = node.desk.logs.next_seq(own)
+    for entry in reversed(list(node.desk.logs.entries(own, max(0, end - COUNTED), end))):
+        if node.final_height(entry) is not None:  # and so is all before it
+            break
+        if entry.kind in SPENT:
+            found[SPENT[entry.kind]] += 1
     return found
 
 

@@ -45,9 +45,10 @@ def add_visit(site: Site, saved: Saved) -> None:
             return await _form(site, request, typed, 400, f"{error}. {error.hint}".strip())
         await visits.unfinished.drop(patient)
         danger = visit.danger.level or visit.danger.again
-        checks = bool(visit.questions or danger or visit.packs or visit.short or visit.allergies)
+        warned = visit.packs or visit.short or visit.allergies or visit.withheld
+        checks = bool(visit.questions or danger or warned)
         saved.keep(patient, visit, news=not checks)
-        if typed.get("then") == ["refer"] and not visit.allergies:
+        if typed.get("then") == ["refer"] and not (visit.allergies or visit.withheld):
             raise web.HTTPSeeOther(f"/refer?for={handle}")
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved" if checks else "/today")
 

@@ -9,6 +9,7 @@ import pytest
 
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.visits import resources as fhir
+from p2pmed.medical.visits.contacts import message, task
 from p2pmed.medical.visits.danger import Danger
 from p2pmed.medical.visits.facts import What, facts_of, kept
 from p2pmed.medical.visits.follow_up import is_pregnant
@@ -34,13 +35,13 @@ def resources():
         fhir.handed(ABOUT, "Metformin, 60 tablets, 2 a day"),
         fhir.danger_flag(ABOUT, Danger(level="first", words=("Very sleepy",))),
         fhir.appointment(ABOUT, planned),
-        fhir.task(ABOUT, kind="call", result="comes", until=DAY),
-        fhir.task(ABOUT, kind="seen", result="call", record=bytes(32)),
+        task(ABOUT, kind="call", result="comes", until=DAY),
+        task(ABOUT, kind="seen", result="call", record=bytes(32)),
         fhir.encounter(ABOUT, status="arrived", start=ABOUT.at, reasons=["Fever"]),
         fhir.encounter(ABOUT, status="finished", start=DAY, reasons=["Fever"]),
         fhir.last_period(ABOUT, DAY),
         fhir.sign(ABOUT, "Confused"),
-        fhir.message(ABOUT, "Before food?"),
+        message(ABOUT, "Before food?"),
         b'{"resourceType": "Patient", "deceasedBoolean": true}',
     ]
 
@@ -56,7 +57,7 @@ def test_lists_do_not_say_what_others_must_not_read():
     """By the code or the words; the record says it, and the visit's form."""
     for reason, shown in (
         ("Tuberculosis (A15.0)", "Planned visit"),
-        ("her HIV tablets", "Planned visit"),
+        ("her tuberculosis tablets", "Planned visit"),
         ("Pregnancy check", "Planned visit"),
         ("Cough", "Cough"),
     ):

@@ -72,7 +72,7 @@ async def test_a_follow_up_visit_takes_eight_keys(browser: Any, served: Any, siz
     assert max(planned) == day + 28
     medicines = (await node.visits.before(patient)).medicines
     assert medicines == ("Amlodipine 5 mg, 30 tablets",)
-    assert await browser.run("return document.documentElement.scrollWidth <= innerWidth")
+    assert await browser.run("return document.documentElement.scrollWidth") <= size[0]
 
 
 async def test_a_danger_sign_at_the_door_comes_first(browser: Any, served: Any) -> None:

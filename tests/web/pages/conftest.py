@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import AsyncIterator
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +16,7 @@ from p2pmed.web.server import serve_http
 
 sys.path.append(str(Path(__file__).parents[1] / "browser"))  # window.py
 
+from person import faults as faults
 from window import PASSPHRASE, chromium
 from window import Browser as Window
 
@@ -80,19 +80,3 @@ async def signed_in(browser: Any, clinic: Any, size: tuple[int, int], path: str)
     await browser.size(*size)
     await browser.go(f"{clinic.origin}/signin?to={path}")
     await browser.enter("[name=words]", PASSPHRASE)
-
-
-async def faults(browser: Any) -> list[str]:
-    """What the checker axe-core calls serious, and whatever is wider than the screen."""
-    found = find_spec("axe_core_python")
-    if found is None or found.origin is None:
-        pytest.skip("the accessibility checker is not here: pip install axe-core-python")
-    await browser.run(Path(found.origin).with_name("axe.min.js").read_text("utf-8"))
-    script = "axe.run().then(arguments[arguments.length - 1])"
-    told = await browser.ask("POST", "/execute/async", script=script, args=[])
-    wide = await browser.run("return document.documentElement.scrollWidth > innerWidth")
-    return [
-        f"{each['id']}: {each['nodes'][0]['html'][:120]}"
-        for each in told["violations"]
-        if each["impact"] in ("serious", "critical")
-    ] + ["wider than the screen"] * wide

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
@@ -65,49 +65,6 @@ async def test_find_read_and_register(clinic: Any, browser: Any, size: tuple[int
     await browser.press("[name=same]")
     assert "not asked yet" in await browser.text("#allergy")
     assert len(clinic.node.patients.known()) == 2
-
-
-MORE: Final = (
-    *("register", "dispense", "vaccines", "consult", "appointments", "theatre", "county"),
-    *("phones", "forms", "certificate", "gifts", "equipment", "no-such-page"),
-)
-OF_PATIENT: Final = (
-    *("vaccines", "prescribe", "certificate", "operate", "claim", "book", "form", "then"),
-)
-"""Read in Arabic only: what is wrong there is wrong in English, too."""
-
-
-@pytest.mark.timeout(600)  # a checker reads many pages
-@pytest.mark.parametrize("language", ["en", "ar"])
-async def test_every_page_can_be_read_by_everybody(
-    clinic: Any, browser: Any, language: str
-) -> None:
-    """Nothing serious for the checker, and nothing wider than a phone."""
-    await _known(clinic.node)
-    await signed_in(browser, clinic, PHONE, "/find")
-    if language != "en":
-        await browser.press(f"[value={language}]")
-    await browser.enter("#who", "wang mei")
-    here = await browser.run("return location.pathname")
-    handle = here.rpartition("/")[2]
-    others = [
-        "/today",
-        "/medicines",
-        "/shelf",
-        "/cold",
-        "/supplies",
-        "/waste",
-        "/refer",
-        "/mesh",
-        "/acts",
-        f"/medicines?for={handle}",
-    ]
-    others += [f"/refer?for={handle}", *(f"{here}/{name}" for name in ("who", "allergy", "visit"))]
-    if language == "ar":
-        others += [f"/{name}" for name in MORE] + [f"{here}/{name}" for name in OF_PATIENT]
-    for path in others:
-        await browser.go(clinic.origin + path)
-        assert await faults(browser) == [], path
 
 
 async def test_a_page_is_small_and_asks_no_other_host(clinic: Any, browser: Any) -> None:

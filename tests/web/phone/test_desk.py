@@ -69,6 +69,6 @@ async def test_the_page_on_a_phone_and_a_laptop(browser: Any, open_clinic: Any) 
         if size == PHONE:
             await browser.enter("[name=words]", PASSPHRASE)
         await browser.find("#lend")
-        assert await browser.run("return document.documentElement.scrollWidth <= innerWidth")
+        assert await browser.run("return document.documentElement.scrollWidth") <= size[0]
         if SHOTS:
             await browser.picture(Path(SHOTS) / f"phones-{size[0]}.png")

@@ -1,0 +1,396 @@
+"""A day in the village, role by role. People work on the pages; the nodes say what came of it."""
+
+from __future__ import annotations
+
+import io
+import json
+import math
+import re
+import wave
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pydicom
+from person import Person
+from village import Village
+
+from p2pmed.medical import (
+    AllergyIntolerance,
+    ClaimCondition,
+    Demographics,
+    PatientName,
+    ProductPublish,
+)
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.record.keyring import Category
+from p2pmed.testing.homes import until
+
+GTIN = "09506000134352"
+PIN = "4711"
+XRAY = Path(pydicom.__file__).parent / "data" / "test_files" / "examples_overlay.dcm"
+TEAM = ("Dr Aung", "Ko Min", "Ma Aye")
+
+
+class Day:
+    """The village, whoever sits at the browser, and what the roles hand to each other."""
+
+    def __init__(self, village: Village, person: Person, folder: Path) -> None:
+        self.village, self.person, self.folder = village, person, folder
+        self.clinic, self.pharmacy, self.insurer, self.county = (each.node for each in village)
+        self.mei = self.child = b""
+        self.card = self.prescription = ""
+
+    def day(self, after: int) -> str:
+        return (today(self.clinic) + timedelta(days=after)).isoformat()
+
+    async def record(self, node: Any = None) -> str:
+        """All that can be read of Wang Mei."""
+        items = await (node or self.clinic).timelines.of(self.mei)
+        return b"".join(each.resource or b"" for each in items).decode()
+
+
+async def before(day: Day) -> None:
+    """What happened on earlier days."""
+    clinic, days = day.clinic, day.clinic.desk.days
+    who = Demographics(
+        patient=clinic.patients.new_pseudonym(),
+        names=(PatientName(family="Wang", given=("Mei",)), PatientName(text="王梅")),
+        birth_date="1968-03-01",
+        gender="female",
+        phone="0005550119",
+    )
+    made = await clinic.cards.enrol(who, pin=PIN)
+    day.mei, day.card = made.patient, made.card.text
+    await clinic.patients.add(AllergyIntolerance(patient=day.mei, substance="penicillin"))
+    for month in (3, 2, 1):
+        await clinic.visits.record(
+            day.mei,
+            diagnoses=("High blood pressure",) * (month == 3),
+            upper=str(136 + 6 * month),
+            lower=str(84 + 3 * month),
+            weight=str(71 + month),
+            gives=("Amlodipine 5 mg, 30 tablets",),
+            at=days.begins_ms(days.this_day() - 28 * month),
+            next_visit=days.this_day() - 28 * (month - 1),
+        )
+    late = Demographics(
+        patient=clinic.patients.new_pseudonym(),
+        names=(PatientName(text="Amina Yusuf"), PatientName(text="أمينة يوسف")),
+        birth_date="1975",
+        phone="0005550142",
+    )
+    await clinic.patients.register(late)
+    at, missed = days.begins_ms(days.this_day() - 40), days.this_day() - 12
+    await clinic.visits.record(late.patient, diagnoses=("Diabetes",), at=at, next_visit=missed)
+    await clinic.patients.add(json.dumps(_ecg(day.day(-28))).encode(), patient=day.mei)
+    await clinic.stock.receive("mr", "3 vials", lot="MR1", expiry=day.day(300))
+    await day.county.products.publish(
+        f"gtin,name,unit,units,maker,keeping\n{GTIN},Paracetamol 500 mg,tablet,20,,\n"
+    )
+    await day.village.in_step()
+    await day.county.appointments.offer(
+        clinic.key, "Eye clinic", days.this_day() + 3, at=(540, 600), weeks=1
+    )
+    for name in TEAM:
+        await day.county.sessions.add(name, f"words of {name}")
+    terms = ProductPublish(
+        product="basic",
+        version=1,
+        insurer=day.insurer.key,
+        hospital=day.county.key,
+        conditions=(ClaimCondition(reason="too-many", rule=["<=", ["var", "quantity"], 10]),),
+        allowed=["min", ["var", "amount"], 1000],
+        ceiling=100_000,
+        currency="CNY",
+        waiting_days=0,
+    )
+    product = (await day.insurer.claims.product(terms)).receipt.id
+    await day.village.in_step()
+    await day.person.sign_in(day.village.county.url, "")
+    await day.person.go("/county", "a contract to sign")
+    await day.person.press("[name=product] + button")
+    await day.village.in_step()
+    start = days.this_day()
+    issued = await day.insurer.claims.policy(
+        product, members=(day.mei,), start=start, end=start + 300
+    )
+    assert issued.receipt.verdict.applied, issued.receipt.meaning
+    await day.village.in_step()
+
+
+def _ecg(when: str) -> dict[str, Any]:
+    beats = (math.exp(-((each % 80 - 30) ** 2) / 4) for each in range(400))
+    origin = {"value": 0, "unit": "mV", "code": "mV", "system": "http://unitsofmeasure.org"}
+    data = " ".join(f"{each:.2f}" for each in beats)
+    return {
+        "resourceType": "Observation",
+        "status": "final",
+        "code": {"text": "ECG"},
+        "effectiveDateTime": when,
+        "valueSampledData": {"origin": origin, "period": 10, "dimensions": 1, "data": data},
+    }
+
+
+def _sound(path: Path) -> str:
+    written = io.BytesIO()
+    with wave.open(written, "wb") as sound:
+        sound.setparams((1, 1, 8_000, 0, "NONE", ""))
+        sound.writeframes(bytes(128 + each % 40 for each in range(8_000)))
+    path.write_bytes(written.getvalue())
+    return str(path)
+
+
+async def nurse_at_the_door(day: Day) -> None:
+    """Calls who is late, finds people, and registers a child with a danger sign."""
+    me = day.person
+    await me.sign_in(day.village.clinic.url, "today, in the morning")
+    await me.send("form:has([name=call]) .go", call="comes")
+    await me.go("/find", "find")
+    await me.find("王", "found by one sign")
+    await me.find("Wa", "found by two letters")
+    await me.go("/register", "register")
+    await me.send("main .go", "is it one of these", name="Wang Mei", year="1968")
+    await me.go("/register")
+    born = today(day.clinic) - timedelta(days=300)
+    parts = {"year": str(born.year), "month": str(born.month), "day": str(born.day)}
+    await me.send("main .go", "a new patient", name="Zaw Zaw", sex="male", **parts)
+    child = await me.path()
+    await me.press("[href$='/allergy']", "allergy")
+    await me.press("[name=none]")
+    await me.press("[href$='/who']", "who it is")
+    await me.send("[action$='/card'] .go", "a new card", pin="2580")
+    assert await me.find(await me.printed_code()) == child
+    await me.go(f"{child}/arrive", "has come")
+    await me.tap("[name=sign]")
+    await me.send(".save .go", "today, somebody waits", reason="Fever")
+    (waiting,) = (await day.clinic.visits.today()).waiting
+    assert (waiting.name, waiting.level) == ("Zaw Zaw", "first")
+    day.child = waiting.patient
+    await me.go(f"{child}/visit", "visit of a child")
+    await me.send(".save .go", "a number is asked about", done="treated", temperature="385")
+    await me.press(".check .go")
+    assert [each.text for each in (await day.clinic.visits.before(day.child)).measured] == [
+        "38.5 °C"
+    ]
+    await me.go("/no-such-page", "no such page", 404)
+
+
+async def nurse_with_a_patient(day: Day) -> None:
+    """A follow-up visit, with pictures, papers, and letters to others."""
+    me = day.person
+    at = await me.find(day.card, "patient")
+    await me.press("[href$='/visit']", "visit")
+    await me.tap("[name=give]")
+    await me.send(".save .go", "today, a visit is saved", upper="138", lower="84")
+    await me.press("[href$='/slip']", "slip")
+    await me.go(at)
+    await me.press(".log a.button", "ECG")
+    await me.go(f"{at}/file", "add a file")
+    await me.send("main .go", "X-ray", file=str(XRAY), title="Belly")
+    await me.browser.run("document.images[0].scrollIntoView(); return document.images[0].decode()")
+    await me.go(f"{at}/file")
+    await me.send("main .go", "sound", file=_sound(day.folder / "heart.wav"), title="Heart")
+    played = "const sound = document.querySelector('audio'); sound.muted = true;"
+    assert await me.browser.run(f"{played} return sound.play().then(() => sound.duration)") == 1
+    await me.go(f"{at}/then", "what was known then")
+    await me.go(f"{at}/form", "forms of a patient")
+    await me.press("a[href$=antenatal]", "a form")
+    await me.go("/forms", "forms")
+    await me.go(f"{at}/certificate", "certificates")
+    await me.send("main .go", "sick note", until=day.day(3))
+    code = await me.printed_code()
+    await me.go("/certificate", "check a certificate")
+    await me.send("main .go", "a certificate is genuine", code=code)
+    assert await me.browser.count(".done") == 1
+    await me.go(f"{at}/prescribe", "prescribe")
+    order = {"dose": "1", "days": "5"}
+    await me.send("main button.go", "do not prescribe", 400, medicine="Penicillin V", **order)
+    await me.go(f"{at}/prescribe")
+    await me.send("main button.go", "prescription", medicine="Metformin 500 mg", **order)
+    day.prescription = await me.printed_code()
+    await me.go(at)
+    await me.press("[href^='/refer?for']", "refer")
+    await me.send("main .go", "referral, sent", to="shan", question="Sees worse at dusk. Why?")
+    await me.go(at)
+    await me.press("[href^='/consult?for']", "ask a specialist")
+    await me.send("main .go", "question, sent", to=day.county.key.hex(), question="Another dose?")
+    await me.go(f"{at}/book", "book")
+    await me.tap("[name=slot]")
+    await me.send("main .go", "appointment slip", why="Eyes")
+    assert await me.printed_code()
+    await me.go(f"{at}/claim", "claim")
+    await me.send("main .go", "claimed", item0="Long visit", price0="15")
+    record = await day.record()
+    for written in ("138", "application/dicom", "audio/", "Metformin 500 mg"):
+        assert written in record, written
+
+
+async def vaccinator(day: Day) -> None:
+    """Opens a vial, gives a dose, prints the card, and ends the session."""
+    me = day.person
+    await me.go("/vaccines", "vaccinations, at once")
+    await until(day.clinic.vaccines.is_read, "the children are read", seconds=600)
+    await me.go("/vaccines", "vaccinations")
+    await me.press("[name=item]", "a vial is open")
+    at = await me.find("Zaw Zaw")
+    await me.press("[href$='/vaccines']", "vaccinate")
+    await me.press("form:has([name=vaccine][value=mr]) .go", "vaccinated")
+    await me.press("[value=paper]", "vaccination card")
+    assert await me.printed_code()
+    await me.go(f"{at}/vaccines")
+    await me.go("/vaccines?late=1", "late for a vaccine")
+    await me.press("[value=evening]", "the evening of a session")
+    assert (await day.clinic.vaccines.day()).protected == {"Measles-rubella": 1}
+
+
+async def storekeeper(day: Day) -> None:
+    """Takes in packs and goods, gives a pack, reads the refrigerator, and seals waste."""
+    me = day.person
+    await me.go("/medicines", "medicines")
+    packs = {"pack": GTIN, "lot": "M22", "expiry": "2099-05", "serial": "A1 A2 A3"}
+    await me.send("[value=take]", "packs taken in", **packs)
+    await me.find(day.card)
+    await me.press("[href^='/medicines?for']", "give medicine")
+    await me.send("[value=check]", "a good pack", pack=f"(01){GTIN}(17)990531(10)M22(21)A1")
+    await me.press("[value=give]", "handed out")
+    assert "Paracetamol 500 mg" in await day.record()
+    await me.go("/shelf", "shelf")
+    await me.go("/cold", "refrigerators")
+    await me.send("[value=read]", "a temperature", sensor="Fridge 1", now="4,5")
+    await me.go("/supplies", "supplies")
+    await me.send("[value=name]", name="Bed net")
+    await me.send("[value=receive]", "goods came", item="Bed net", quantity="50")
+    await me.go("/gifts", "gifts")
+    await me.send("[value=pledge]", "a gift", giver="Rotary", item="Bed net", quantity="100")
+    await me.go("/equipment", "equipment")
+    await me.send("[value=register]", "a device", name="Refrigerator", litres="60")
+    await me.go("/waste", "waste")
+    await me.send("[value=seal]", "a bag", kind="sharps", number="0010", weight="2.1")
+    await me.go("/acts", "everything else")
+    await me.press("[href='/acts/visits.before']", "a form of an act")
+    await me.send("main .go", "its answer", patient=day.mei.hex())
+    await me.go("/mesh", "neighbours")
+
+
+async def pharmacist(day: Day) -> None:
+    """Fills the prescription from the code on its sheet."""
+    me = day.person
+    await day.village.in_step()
+    await me.sign_in(day.village.pharmacy.url, "the pharmacy's counter")
+    await me.send("form:has(#code) .go", "a prescription is read", code=day.prescription)
+    await me.press("[value=give]", "a prescription is filled")
+    await me.go("/medicines", "the pharmacy's medicines")
+    await day.village.in_step()
+    assert "MedicationDispense" in await day.record()
+
+
+async def doctor(day: Day) -> None:
+    """Answers letter and question, receives the patient, and operates."""
+    me = day.person
+    usual = (Category.DEMOGRAPHICS, Category.GENERAL, Category.MEDICATION, Category.SURGERY)
+    await day.clinic.consent.grant(day.mei, day.county.keys.box_public, categories=usual)
+    await day.village.in_step()
+    me.url = day.village.county.url
+    await me.go("/today", "today, at the hospital")
+    await me.go("/refer", "referrals")
+    await me.press(".rows .name", "referral, came")
+    await me.press("[value=accept]")
+    await me.send("[value=answer]", "referral, answered", answer="Both retinas are clean.")
+    await me.go("/consult", "questions")
+    await me.press(".rows .name", "question, came")
+    await me.send("[value=answer]", "question, answered", answer="Keep the dose.")
+    await me.go("/appointments", "appointments")
+    at = await me.find(day.card, "a patient with closed entries")
+    await me.go(f"{at}/visit")
+    await me.fill("[name='test HIV test']", "negative")
+    await me.send(".save .go", "a result waits for the card", upper="134", lower="82")
+    await me.go("/today", "today, a result waits")
+    await me.press("[href$='/complete']", "save with the card")
+    await me.send("main .go", card=day.card, pin=PIN)
+    await me.go(f"{at}/operate", "plan an operation")
+    await me.send("main .go", "checklist", what="Cataract, left eye")
+    await me.browser.run("document.querySelectorAll('[value=yes]').forEach((yes) => yes.click())")
+    signed = {}
+    for number in re.findall(r'name="name(\d)"', await me.browser.ask("GET", "/source")):
+        name = TEAM[int(number) - 1]
+        signed |= {f"name{number}": name, f"words{number}": f"words of {name}"}
+    await me.send("[value=sign]", "checklist, signed", **signed)
+    await me.go("/theatre", "operations")
+    await day.village.in_step()
+    record = await day.record()
+    for written in ("Both retinas", "Keep the dose.", "HIV test", "Cataract"):
+        assert written in record, written
+
+
+async def insurer(day: Day) -> None:
+    """Settles the claim as its contract says."""
+    me = day.person
+    await me.sign_in(day.village.insurer.url, "the insurer's desk")
+    await me.press("[name=claim] + button", "a claim is settled")
+    await day.village.in_step()
+    (claim,) = day.clinic.claims.cover(day.mei).claims
+    assert (claim.adjudicated, claim.allowed) == (True, 1000)
+
+
+async def county_officer(day: Day) -> None:
+    """Recalls a lot; the clinic calls who has a pack of it."""
+    me = day.person
+    me.url = day.village.county.url
+    await me.go("/county", "the county's desk")
+    await me.send("#recall button", "a lot is recalled", pack=GTIN, lot="M22", reason="too-weak")
+    await me.go("/mesh", "the county's neighbours")
+    await day.village.in_step()
+    me.url = day.village.clinic.url
+    await me.go("/today", "today, with a recall and results")
+    await me.press("[value=calls]", "whom to call")
+    await me.send("[value=called]", reason="stopped")
+    assert (await day.clinic.drugs.patients(GTIN, "M22")).reached == 1
+
+
+async def patient(day: Day) -> None:
+    """Reads her record, checks her pack, and leaves a question, which the nurse answers."""
+    me = day.person
+    await me.press("[action='/patients'] button", "the patient's card")
+    await me.send("[value=open]", "my record", card=day.card, pin=PIN)
+    assert await me.printed_code()
+    await me.send("[value=pack]", "my pack", pack=f"(01){GTIN}(17)990531(10)M22(21)A1")
+    await me.send("[value=ask]", words="May I take them before food?")
+    await me.press("[value=done]")
+    await me.sign_in(day.village.clinic.url, "today, a patient asks")
+    await me.send("form:has([name=question]) .go", answer="Yes, with water.")
+    assert "Yes, with water." in await day.record()
+
+
+async def health_worker(day: Day) -> None:
+    """Takes a list along, and brings a visit back."""
+    me, browser = day.person, day.person.browser
+    await me.go("/phones", "phones")
+    await me.send("[name=find]", who="Zaw Zaw")
+    if not await browser.count("[name=patient]:checked"):
+        await me.tap("[name=patient]")
+    await me.send("[action='/phones'] .go", "the slip of a phone", by="Ma Aye", pin="271828")
+    code = await browser.text(".sheet .big")
+    await me.go("/day/", "phone, locked")
+    await me.fill("[name=pin]", "271828")
+    await me.fill("[name=code]", code)
+    await me.tap("#open .go")
+    await browser.find("#people:not([hidden]) #rows button")
+    await me.look("phone, the list")
+    await me.tap("#rows button")
+    await me.fill("#note", "Drinks well again")
+    await me.look("phone, a visit")
+    await me.tap("#visit .go")
+    await browser.find("[data-say=saved]:not([hidden])")
+    await me.tap("#hand-in")
+    await browser.find("[data-say=back]:not([hidden])")
+    await me.look("phone, handed in")
+    await me.go("/phones", "a visit came back")
+    await me.press("[action='/phones/came'] .go", "it is in the record")
+    assert not day.clinic.phones.count()
+
+
+ROLES = (
+    *(before, nurse_at_the_door, nurse_with_a_patient, vaccinator, storekeeper, pharmacist),
+    *(doctor, insurer, county_officer, patient, health_worker),
+)
