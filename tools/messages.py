@@ -23,7 +23,7 @@ from p2pmed.medical.contradictions import deciding
 from p2pmed.medical.record.calendars import Calendar
 from p2pmed.medical.supplies import judging
 from p2pmed.medical.surgery.checklist import QUESTIONS, STEPS
-from p2pmed.medical.visits.lists import PLANNED
+from p2pmed.medical.visits.lists import IN_THE_RECORD, PLANNED
 from p2pmed.medical.visits.usual import usual
 from p2pmed.medical.wording import standing
 from p2pmed.medical.wording.codes import VISITS, concept_text
@@ -98,7 +98,7 @@ ELEMENTS = (
 """Elements of FHIR that are called by their own names."""
 RECORDED = (
     *("Answer to the referral", "Blood pressure", "First day of the last period", "date of death"),
-    "Reason for the visit",
+    *("Reason for the visit", "Specialist's answer", IN_THE_RECORD),
     *VISITS.values(),
 )
 """What visits call their records, besides the usual measurements."""

@@ -91,6 +91,7 @@ def decided() -> Iterator[str]:
     yield "GTIN {0}, lot {1}, pack {2}"
     yield from ("{0} typed, not taken as a value", "no value: {0}", "vital signs")
     yield from ("typed: {0}", "lot {0}, pack {1}", "not answered")
+    yield from ("a series of {0} measurements", "a series of {0} measurements around {1}")
     yield from (f"by the clock today is {{0}}: {CLOCK_HINT}", "{0}: {1} is still to come")
     yield "if it is a {0} date, it is {1} in ours: write it so"
     yield (

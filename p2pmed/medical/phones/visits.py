@@ -22,6 +22,7 @@ from p2pmed.medical.visits.answers import Recorded
 from p2pmed.medical.visits.usual import usual
 from p2pmed.medical.wording.parts import objects, plain
 from p2pmed.medical.wording.stored import describe_person
+from p2pmed.sentences import joined, say
 from p2pmed.values import Moment, replace
 from p2pmed.wire.hashing import digest
 
@@ -250,11 +251,14 @@ def _line(visit: CarriedVisit) -> str:
     if "upper" in numbers and "lower" in numbers:
         numbers["upper"] += f"/{numbers.pop('lower')}"
     labels = {each.name: each.label for each in usual().measurements}
-    parts = [f"{labels.get(name, name)} {text}" for name, text in numbers.items()]
+    parts: list[str] = [
+        say("{0} {1}", say(labels[name]) if name in labels else name, text)
+        for name, text in numbers.items()
+    ]
     parts += [*visit.signs, *visit.reasons, *visit.diagnoses, *visit.gives]
     parts += [" ".join(filter(None, each)) for each in visit.vaccines]
-    parts += [f"next visit {visit.next}"] if visit.next else []
-    return ", ".join([*parts, *filter(None, [visit.note])])
+    parts += [say("next visit: {0}", visit.next)] if visit.next else []
+    return joined(", ", [*parts, *filter(None, [visit.note])])
 
 
 def _day(text: str) -> int | None:

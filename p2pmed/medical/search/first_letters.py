@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import date
 from itertools import islice
 from typing import TYPE_CHECKING, Final, TypeAlias
@@ -31,13 +31,16 @@ __all__ = ["FirstLetters"]
 
 log = logging.getLogger("p2pmed.node")
 
-Copy: TypeAlias = tuple[list[tuple[bytes, int]], dict[bytes, str], dict[bytes, str]]
-"""Up to where each log was followed, and names and birth dates by patient."""
+Copy: TypeAlias = tuple[list[tuple[bytes, int]], dict[bytes, str], dict[bytes, str], list[bytes]]
+"""Up to where each log was followed, names and birth dates by patient, and who is still to be read.
+"""
 
-LAYOUT: Final = "2"
+LAYOUT: Final = "3"
 """Another one after a change of ``written_names``: copies are then made again."""
-AT_ONCE: Final = 128
-SLICE: Final = 16
+AT_ONCE: Final = 32
+SLICE: Final = 8
+FOLLOWED_AT_ONCE: Final = 256
+"""Entries of a log; to go through them takes as long as to read a few names."""
 PATIENCE_S: Final = 2.0
 """For names that were not read yet; after that the reading goes on beside other work."""
 MANY: Final = 1_000
@@ -45,7 +48,7 @@ MOMENT_S: Final = 0.1
 """Patience while many names are read, for whoever found somebody without them."""
 KEPT_FROM: Final = 32
 """Names read since the last copy: fewer are soon read again."""
-KEPT_AT_ONCE: Final = 512
+KEPT_AT_ONCE: Final = 2_048
 """A copy is made after so many, though more wait."""
 CHANGING: Final = ("patient.", "access.", "facility.", "refer", "record.r", "record.s", "shred.")
 """How kinds begin after which a name may be another one, open or closed."""
@@ -78,6 +81,8 @@ class FirstLetters:
         self._births: dict[bytes, str] = {}
         """By patient, of those who have one."""
         self._waiting: dict[bytes, None] = {}
+        self._in_hand: list[bytes] = []
+        """Who is being read."""
         self._heard: dict[LaneKey, int] | None = None
         self._new = 0
 
@@ -88,8 +93,8 @@ class FirstLetters:
         async with self._changing:
             if self._heard is None:
                 await self._begin()
-            self._follow()
-        if self._waiting and self._reading is None:
+            await self._follow()
+        if (self._waiting or self._new >= KEPT_FROM) and self._reading is None:
             self._reading = asyncio.create_task(self._read())
             self._reading.add_done_callback(self._ended)
         if (reading := self._reading) is not None:
@@ -99,7 +104,8 @@ class FirstLetters:
             await asyncio.wait({reading}, timeout=patience)
             if not reading.done() or reading.cancelled():
                 self._node.sessions.must_be_open()
-                await self._keep()  # a command on a stopped home ends now, and the next goes on
+                if patience:  # a command on a stopped home ends now, and the next goes on
+                    await self._keep()
                 return max(1, len(self._waiting))
             reading.result()
         return 0
@@ -130,28 +136,39 @@ class FirstLetters:
         raw = await self._file.load()
         if session != self._node.sessions.number:  # it is another person's
             raw = b""
-        heard, names, births = msgspec.msgpack.decode(raw, type=Copy) if raw else ([], {}, {})
-        self._names, self._births = names, births
-        self._heard = {LaneKey.from_bytes(lane): seq for lane, seq in heard}
-        if not raw:
-            self._heard.update(self._node.desk.logs.frontier())
-        self._waiting = {each: None for each in self._node.patients.known() if each not in names}
+        if raw:
+            heard, self._names, self._births, waiting = msgspec.msgpack.decode(raw, type=Copy)
+            self._heard = {LaneKey.from_bytes(lane): seq for lane, seq in heard}
+        else:
+            self._heard, waiting = (
+                dict(self._node.desk.logs.frontier()),
+                self._node.patients.known(),
+            )
+        self._waiting = dict.fromkeys(waiting)
 
-    def _follow(self) -> None:
+    async def _follow(self) -> None:
         """Note whose names are to be read again."""
         logs, heard = self._node.desk.logs, self._heard
         assert heard is not None  # it has begun
-        for lane in logs:
+        for lane in list(logs):
+            while (at := heard.get(lane.key, 0)) + FOLLOWED_AT_ONCE < lane.durable_next:
+                self._note(logs.entries(lane.key, at, at + FOLLOWED_AT_ONCE))
+                heard[lane.key] = at + FOLLOWED_AT_ONCE
+                self._new += 8  # a copy spares the next session this too
+                await asyncio.sleep(0)
+                if heard is not self._heard:  # the session ended
+                    return
             # What is not on the disk yet is looked at too, and comes again.
-            for entry in logs.entries(lane.key, heard.get(lane.key, 0), lane.next_seq):
-                if not self._may_rename(entry):
-                    continue
-                if patient := entry.envelope.subject:
-                    self._waiting[patient] = None
-                else:  # a facility's key, say
-                    closed = (each for each, names in self._names.items() if not names)
-                    self._waiting.update(dict.fromkeys(closed))
+            self._note(logs.entries(lane.key, at, lane.next_seq))
             heard[lane.key] = lane.durable_next
+
+    def _note(self, entries: Iterable[Entry]) -> None:
+        for entry in filter(self._may_rename, entries):
+            if patient := entry.envelope.subject:
+                self._waiting[patient] = None
+            else:  # a facility's key, say
+                closed = (each for each, names in self._names.items() if not names)
+                self._waiting.update(dict.fromkeys(closed))
 
     def _may_rename(self, entry: Entry) -> bool:
         return entry.kind.startswith(CHANGING) or (
@@ -161,7 +178,7 @@ class FirstLetters:
     async def _read(self) -> None:
         names, waiting = self._names, self._waiting
         while waiting:
-            some = list(islice(waiting, AT_ONCE))
+            self._in_hand = some = list(islice(waiting, AT_ONCE))
             for patient in some:  # who is changed from here on waits again
                 del waiting[patient]
             lives = self._node.people.lives(some)
@@ -176,9 +193,11 @@ class FirstLetters:
                     self._births.pop(patient, None)
                     if known and (birth := birth_as_written(known)):
                         self._births[patient] = birth
+            self._in_hand = []
             self._new += len(some)
-            if self._new >= (KEPT_AT_ONCE if waiting else KEPT_FROM):
+            if self._new >= KEPT_AT_ONCE:
                 await self._keep()
+        await self._keep()
 
     async def _keep(self) -> None:
         """Make a copy, if there is more to keep than in the last one."""
@@ -186,8 +205,12 @@ class FirstLetters:
             return
         self._new = 0
         heard = [(lane.to_bytes(), seq) for lane, seq in (self._heard or {}).items()]
-        read = {each: names for each, names in self._names.items() if each not in self._waiting}
-        copied = msgspec.msgpack.encode((heard, read, self._births))
+        waiting = [*self._in_hand, *self._waiting]
+        read, births = dict(self._names), dict(self._births)
+        for patient in waiting:  # they may have been erased
+            read.pop(patient, None)
+            births.pop(patient, None)
+        copied = msgspec.msgpack.encode((heard, read, births, waiting))
         try:
             async with self._keeping:
                 await self._file.save(lambda: copied)

@@ -203,13 +203,14 @@ class IndexTable:
         """An entry is indexed, or cannot be: it is not looked at again."""
         self._disk.stage(Space.LOCAL, UNINDEXED + entry_id, None)
 
-    def new_people(self, everybody: Iterable[bytes]) -> list[bytes]:
-        """Whom nobody has looked at since they came, or were put right; the first time, all."""
+    def new_people(self, everybody: Iterable[bytes], limit: int) -> list[bytes]:
+        """Some whom nobody has looked at since they came, or were put right; at first, all."""
         if self._disk.get(Space.LOCAL, PEOPLE) is None:
             for patient in everybody:
                 self._disk.stage(Space.LOCAL, PEOPLE + patient, b"")
             self._disk.stage(Space.LOCAL, PEOPLE, b"")
-        return [key[2:] for key, _ in self._walk(PEOPLE) if key != PEOPLE]
+        rows = self._disk.scan(Space.LOCAL, PEOPLE + b"\x00", PEOPLE + LAST, limit=limit)
+        return [key[2:] for key, _ in rows]
 
     def settle_person(self, patient: bytes) -> None:
         """Somebody was looked at."""

@@ -7,9 +7,12 @@ could lead to them again is kept as keyed hashes, of which only this device make
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.medical.access.people import entries_in
 from p2pmed.medical.importing.journal import Journal, journal_key
 from p2pmed.medical.record.matching import (
@@ -19,20 +22,23 @@ from p2pmed.medical.record.matching import (
     likeness_of,
 )
 from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.medical.record.terms import person_of_resource
+from p2pmed.medical.record.terms import birth_as_written, person_of_resource
 from p2pmed.medical.search.sealed import FoundPatient
+from p2pmed.medical.wording.stored import describe_person
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["namesakes"]
+__all__ = ["Learning", "namesakes"]
 
 OPENED_MAX: Final = 24
 """People who share the most with the new one are opened, and held against that one."""
-LEARNED_AT_ONCE: Final = 64
-LEARNED_MAX: Final = 2_000
-"""New people read for one registration: a second. In a larger place the rest come with the next."""
+LEARNED_AT_ONCE: Final = 32
+FEW: Final = 256
+"""So many new people are read while somebody waits; more, beside other work."""
+PATIENCE_S: Final = 2.0
+"""For a command on a stopped home, after which nothing goes on."""
 
 
 async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:
@@ -40,13 +46,14 @@ async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:
     node.sessions.must_be_open()
     await node.catch_up()
     journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
-    await _learn(node, journal)
+    is_whole = await node.search.learning.done()
     person = person_of_resource(raw)
     votes: Counter[bytes] = Counter()
     for block in blocks_of(person):
         people = journal.referred(_name(block))
         votes.update(people if len(people) <= BLOCK_MAX else ())
     nearest = sorted(votes, key=lambda patient: (-votes[patient], patient))[:OPENED_MAX]
+    nearest += [] if is_whole else await _by_tokens(node, raw)
     lives = node.people.lives(nearest)
     found = []
     async with node.reads.searched(entries_in(lives)):
@@ -60,13 +67,63 @@ async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:
     return sorted(found, key=lambda one: (-one.score, one.patient))
 
 
-async def _learn(node: Clinic, journal: Journal) -> None:
-    """Take in those who came, or were put right, since somebody was last registered."""
-    table, disk = node.search.table, node.desk.disk
-    await table.refresh()
-    new = table.new_people(patient for patient, _ in PATIENTS.scan(node.state()))[:LEARNED_MAX]
-    for at in range(0, len(new), LEARNED_AT_ONCE):
-        lives = node.people.lives(new[at : at + LEARNED_AT_ONCE])
+async def _by_tokens(node: Clinic, raw: bytes) -> list[bytes]:
+    """Whom a search by name and birth date finds, while many are still to be read."""
+    name, birth = describe_person(raw)["name"], birth_as_written(raw)
+    try:
+        found = await node.search.patients(name=name, birth=birth, beginnings=False)
+    except (ConfigError, Denied):  # no name, or no index
+        return []
+    return [each.patient for each in found.patients]
+
+
+class Learning:
+    """Takes in those who came, or were put right: ``node.search.learning``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self._task: asyncio.Task[None] | None = None
+
+    def forget(self) -> None:
+        """The session is over."""
+        if self._task is not None:
+            self._task.cancel()
+        self._task = None
+
+    def begin(self) -> asyncio.Task[None]:
+        """Do it beside other work, unless that is under way."""
+        if self._task is None or self._task.done():
+            self._task = asyncio.create_task(self._learn_all())
+        return self._task
+
+    async def done(self) -> bool:
+        """Whether everybody is known, after a wait for the few that are not."""
+        await self._node.search.table.refresh()
+        if len(self._new(FEW + 1)) > FEW:
+            await asyncio.wait([self.begin()], timeout=self._node.sessions.patience(PATIENCE_S))
+            return not self._new(1)
+        while some := self._new(LEARNED_AT_ONCE):
+            await self._learn(some)
+        return True
+
+    def _new(self, limit: int) -> list[bytes]:
+        everybody = (patient for patient, _ in PATIENTS.scan(self._node.state()))
+        return self._node.search.table.new_people(everybody, limit)
+
+    async def _learn_all(self) -> None:
+        with suppress(P2pmedError), self._node.sessions.unattended():  # who asks next is told
+            await self._node.search.table.refresh()
+            await self._node.catch_up()
+            while len(self._new(FEW + 1)) > FEW // 2:  # the rest when somebody is registered
+                await self._learn(self._new(LEARNED_AT_ONCE))
+                await self._node.sessions.give_way()
+
+    async def _learn(self, patients: list[bytes]) -> None:
+        node, disk = self._node, self._node.desk.disk
+        journal, lives = (
+            Journal(disk, journal_key(node.keys.signing_seed)),
+            node.people.lives(patients),
+        )
         async with node.reads.searched(entries_in(lives)):
             for patient, life in lives.items():
                 known = node.people.read(life)
@@ -74,7 +131,7 @@ async def _learn(node: Clinic, journal: Journal) -> None:
                 leads = journal.leads(map(_name, blocks), patient)
                 for key, value in journal.added(leads).items():
                     disk.stage(Space.LOCAL, key, value)
-                table.settle_person(patient)
+                node.search.table.settle_person(patient)
 
 
 def _name(block: str) -> str:

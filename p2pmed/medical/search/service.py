@@ -21,7 +21,7 @@ from p2pmed.medical.search.answers import (
     RecordFound,
     RecordsFound,
 )
-from p2pmed.medical.search.namesakes import namesakes
+from p2pmed.medical.search.namesakes import Learning, namesakes
 from p2pmed.medical.search.sealed import FOUND_MAX, FoundPatient, Search
 from p2pmed.medical.wording.stored import describe_person
 from p2pmed.mesh.membership import member
@@ -46,6 +46,12 @@ class Finding(Search):
     def __init__(self, node: Clinic) -> None:
         super().__init__(node)
         self._node = node
+        self.learning = Learning(node)
+
+    def forget_keys(self) -> None:
+        """See ``Search.forget_keys``."""
+        super().forget_keys()
+        self.learning.forget()
 
     @act(name="patient", example="王小明", words=told.people)
     async def find_people(

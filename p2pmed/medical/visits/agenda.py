@@ -36,7 +36,7 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
 from p2pmed.medical.visits.day_key import PREFIX, DayKey
 from p2pmed.medical.visits.facts import Fact, What, facts_of, kept
-from p2pmed.medical.visits.lists import Row, listed_from, rows_of
+from p2pmed.medical.visits.lists import Row, expected_for, listed_from, rows_of
 from p2pmed.medical.visits.unfinished import FORMS, WITHHELD
 from p2pmed.medical.visits.vaccinated import Vaccinated
 from p2pmed.mesh.membership import member
@@ -295,12 +295,8 @@ class Agenda:
             if int.from_bytes(name[:4], "big") > day + SOON_DAYS:
                 break
             found.append(name[4:])
-        return {
-            patient: fact.text
-            for patient, facts in self.facts(found).items()
-            for fact in facts
-            if fact.what is What.PLANNED and fact.mine and fact.day == day
-        }
+        why = {patient: expected_for(facts, day) for patient, facts in self.facts(found).items()}
+        return {patient: text for patient, text in why.items() if text is not None}
 
     def _keep(self, patient: bytes, facts: tuple[Fact, ...]) -> None:
         disk, today = self._node.desk.disk, self._node.desk.days.this_day()

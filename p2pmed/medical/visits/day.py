@@ -20,7 +20,7 @@ from p2pmed.medical.visits import words
 from p2pmed.medical.visits.agenda import Agenda
 from p2pmed.medical.visits.answers import ClinicDay, Listed, Person
 from p2pmed.medical.visits.facts import What
-from p2pmed.medical.visits.lists import DayList, Row, order, rows_of
+from p2pmed.medical.visits.lists import ANSWER, DayList, Row, order, rows_of
 from p2pmed.medical.visits.unfinished import Unfinished
 from p2pmed.medical.wording.names import is_former_name, name_text
 from p2pmed.medical.wording.parts import objects, plain
@@ -148,7 +148,7 @@ class DayLists:
         facts = self.agenda.facts([referral.patient]).get(referral.patient, ())
         seen = {each.code for each in facts if each.what is What.SEEN}
         new = [each for each in referral.results if each.hex() not in seen]
-        text, more = f"Answer from {referral.row.to}", len(new) - 1
+        text, more = ANSWER + referral.row.to, len(new) - 1
         return [
             (
                 referral.patient,

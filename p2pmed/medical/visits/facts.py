@@ -17,6 +17,7 @@ from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import Number, parse
+from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.record.calendars import EPOCH
@@ -188,11 +189,12 @@ def _reasons(members: Members) -> dict[str, Any]:
     concepts = objects(members.get("reasonCode"))
     text = _words(concepts)
     codes = [code for each in concepts for code in codes_in(each)]
-    spoken = re.findall(r"\w+", text.lower())
-    private = any(code.startswith(usual().private) for code in codes) or any(
-        word in spoken for word in usual().private_words
-    )
+    private = any(code.startswith(usual().private) for code in codes) or _is_private(text)
     return {"text": text, "private": private}
+
+
+def _is_private(text: str) -> bool:
+    return not set(usual().private_words).isdisjoint(re.findall(r"\w+", text.lower()))
 
 
 def _inner(members: Any, *names: str) -> Any:
@@ -242,7 +244,10 @@ def _observation(members: Members) -> Read:
 def _result(members: Members) -> Read:
     told = {code for each in objects(members.get("interpretation")) for code in codes_in(each)}
     urgent = not ABNORMAL.isdisjoint(told)
-    yield What.RESULT, {"text": describe(members).line(), "urgent": urgent}
+    text = describe(members).line()
+    is_closed = labelled_category(labels_in(members)) is not None or bool(usual().secret_of(text))
+    private = is_closed or _is_private(text)
+    yield What.RESULT, {"text": text, "urgent": urgent, "private": private}
 
 
 def _appointment(members: Members) -> Read:

@@ -14,7 +14,17 @@ from p2pmed.medical.visits.facts import Fact, What, when
 from p2pmed.medical.visits.usual import usual
 from p2pmed.values import Discreet
 
-__all__ = ["EARLY_DAYS", "DayList", "Row", "listed_from", "order", "rows_of"]
+__all__ = [
+    "ANSWER",
+    "EARLY_DAYS",
+    "IN_THE_RECORD",
+    "DayList",
+    "Row",
+    "expected_for",
+    "listed_from",
+    "order",
+    "rows_of",
+]
 
 EARLY_DAYS: Final = 7
 """Who comes so soon before the planned day has come."""
@@ -24,6 +34,9 @@ HIDDEN_DAYS: Final = 7
 """After "will come" without a day."""
 TRIES: Final = 3
 GRACE_DAYS: Final = 3
+IN_THE_RECORD: Final = "Read it in the record"
+ANSWER: Final = "Answer from "
+"""Before the place that answered a referral."""
 PLANNED: Final = "Planned visit"
 SERIOUS: Final = {"upper": 180, "lower": 110}
 """The last pressure of somebody who is called before others."""
@@ -119,7 +132,7 @@ def _results(facts: Sequence[Fact]) -> Iterator[Row]:
             record=fact.record,
             day=fact.day,
             told=fact.told,
-            text=fact.text,
+            text=IN_THE_RECORD if fact.private else fact.text,
             level="first" if any(each.urgent for each in new) else "",
             more=len(new) - 1,
         )
@@ -174,6 +187,12 @@ def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
 def _shown(fact: Fact) -> str:
     """Why somebody comes, as others may read it on the screen."""
     return PLANNED if fact.private else fact.text
+
+
+def expected_for(facts: Sequence[Fact], day: int) -> str | None:
+    """Why somebody is to come on a day; ``None`` if the last plan is for another."""
+    plan = _plan(facts)
+    return _shown(plan) if plan is not None and plan.day == day else None
 
 
 def _plan(facts: Sequence[Fact]) -> Fact | None:

@@ -365,9 +365,11 @@ def appointment(about: About, planned: Next) -> bytes:
     return fhir_json(
         resourceType="Appointment",
         status="booked",
-        serviceType=[concept(Coding(each.code, LOINC, each.label)) for each in due],
+        serviceType=[
+            {"text": "Next visit"},
+            *(concept(Coding(each.code, LOINC, each.label)) for each in due),
+        ],
         reasonCode=_open(planned.reasons),
-        description=None if due or _open(planned.reasons) else "Next visit",
         priority=1 if planned.urgent else None,
         start=planned.start,
         end=planned.end,

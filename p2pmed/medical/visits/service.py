@@ -171,9 +171,7 @@ class Visits(WithheldEntries):
         signs = (*signs, *signs_in(tests, now.months, pregnant=pregnant))
         danger = _danger(now, signs, readings, pregnant=pregnant)
         written = VisitRecords(self._node, patient)
-        offered = [(written.offer(raw), of) for of, raw in fhir.numbers(now.about, readings)]
-        measured = {number: of for number, of in offered if number is not None}
-        saved = [each for each in readings if any(each.name in of for of in measured.values())]
+        measured, saved = _offer_numbers(written, now.about, readings)
         begun = self._date(last_period) if last_period is not None else ""
         told = ((fhir.condition, diagnoses), (fhir.test, tests), (fhir.closed_test, closed))
         more = ((fhir.note, (note,)), (fhir.taken, takes), (fhir.last_period, (begun,)))
@@ -322,6 +320,15 @@ class Visits(WithheldEntries):
             danger = Danger(level=Level(fact.code), words=(fact.text,))
             raw = fhir.danger_flag(now.about, danger, ended=done.words, start=self._time(fact))
             written.add(raw, instead=fact.record, reason="settled")
+
+
+def _offer_numbers(
+    written: VisitRecords, about: About, readings: Sequence[Reading]
+) -> tuple[dict[int, tuple[str, ...]], list[Reading]]:
+    """The names of measurements by their record's number, and the readings that are saved."""
+    offered = [(written.offer(raw), of) for of, raw in fhir.numbers(about, readings)]
+    measured = {number: of for number, of in offered if number is not None}
+    return measured, [each for each in readings if any(each.name in of for of in measured.values())]
 
 
 def _danger(

@@ -68,7 +68,7 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
     """What was saved, what to look at again, and who must be seen first."""
     lines = [say("LOOK AT ONCE: {0}", each) for each in answer["allergies"]]
     lines.append(say("saved: visit {0}", answer["visit"][:16]))
-    lines += [say("  {0} {1}", each["label"], each["text"]) for each in answer["measured"]]
+    lines += [say("  {0} {1}", say(each["label"]), each["text"]) for each in answer["measured"]]
     if answer["planned"]:
         lines.append(say("next visit: {0}", day(answer["planned"])))
     lines += [
@@ -119,10 +119,11 @@ def before(answer: Mapping[str, Any]) -> list[str]:
     """Who it is, and what is known."""
     who = joined(" ", filter(None, (answer["name"], answer["birth_date"], death(answer))))
     lines = [who]
-    for name in ("allergies", "problems", "medicines"):
-        lines += [say("{0}: {1}", name, joined(", ", answer[name]))] if answer[name] else []
+    lines += [say("allergy: {0}", each) for each in answer["allergies"]]
+    lines += [say("problem: {0}", each) for each in answer["problems"]]
+    lines += [say("medicine: {0}", each) for each in answer["medicines"]]
     lines += [
-        say("last {0}: {1} ({2})", e["label"], e["text"], e["day"]) for e in answer["measured"]
+        say("last {0}: {1} ({2})", say(e["label"]), e["text"], e["day"]) for e in answer["measured"]
     ]
     lines += [say("next visit: {0}", answer["planned"])] if answer["planned"] else []
     return lines

@@ -16,6 +16,7 @@ from p2pmed.medical.answers import Written
 from p2pmed.medical.prescriptions.answers import Gave, Shown
 from p2pmed.medical.prescriptions.questions import BoxUnseen
 from p2pmed.values import Discreet
+from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 
 __all__ = ["add_dispensing"]
@@ -44,11 +45,10 @@ def add_dispensing(site: Site) -> None:
         return _page(site, request, {}, Done())
 
     async def pressed(request: web.Request) -> web.StreamResponse:
-        form = await request.post()
-        typed = {name: str(form.get(name, "")).strip() for name in FIELDS}
-        act, empty = str(form.get("act", "")), "empty" in form
+        typed = dict.fromkeys(FIELDS, "")
         try:
-            done = await _do(site, act, typed, box_empty=empty)
+            typed |= await posted(request, "code")
+            done = await _do(site, typed.get("act", ""), typed, box_empty="empty" in typed)
         except P2pmedError as error:
             done = Done(fault=error)
         return _page(site, request, typed, done)

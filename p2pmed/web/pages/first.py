@@ -39,6 +39,7 @@ from p2pmed.web.pages.today import Saved, add_today
 from p2pmed.web.pages.vaccines import add_vaccines
 from p2pmed.web.pages.visit import add_visit
 from p2pmed.web.pages.waste import add_waste
+from p2pmed.web.pages.withheld import add_withheld
 from p2pmed.web.phone.day import add_day
 from p2pmed.web.phone.desk import add_phones
 
@@ -59,6 +60,7 @@ def add_pages(app: web.Application, node: Node) -> Site:
     add_today(site, saved)
     add_visit(site, saved)
     add_saved_visit(site, saved)
+    add_withheld(site)
     add_phones(site, saved)
     add_day(site, app)
     add_certificates(site)

@@ -37,7 +37,7 @@ WRITTEN: Final = re.compile(
 FLAG: Final = re.compile(r"\s*[(（]--[^)）]*[)）]")
 """What a terminal needs besides a sentence, and a page does not."""
 UNMEASURED: Final = re.compile(
-    r"^(?:no value|typed): | typed, not taken as a value$|^lot .*, pack "
+    r"^(?:no value|typed): | typed, not taken as a value$|^lot .*, pack |^a series of "
 )
 """How records say that what was typed is no number."""
 WARNS: Final = re.compile(
@@ -51,6 +51,8 @@ REPORTED: Final = re.compile(r"(\d{4}-\d\d-\d\d) ([^:]*)(?:: (.*))?", re.DOTALL)
 """What came back of a referral: its day, what it is, and what it says."""
 DAY_LAST: Final = re.compile(r"(.+), (\d{4}-\d\d-\d\d)", re.DOTALL)
 """A record with its day behind it."""
+MARKS_LAST: Final = re.compile(r"(.+) \[([a-z ]+)\]", re.DOTALL)
+"""The same with how it stands."""
 WHOLE: Final = re.compile(
     r"(?<![\w.-])(?:\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d)?|\+\d[\d ]{6,18}\d"
     r"|\d[\d.,]* (?:[mµ]?g|kg|ml|mmHg|[A-Z]{3}))(?![\w-])"
@@ -180,8 +182,12 @@ class Language:
         """What a record found, or how a medicine is taken."""
         if UNMEASURED.search(text):
             return self.told(text)
-        said = self.dose(text)
-        return said if said != text else PRESSURE.sub(r"\1/\2 mmHg", text)
+        if text in results():
+            return self.gettext(text)
+        dose, semicolon, amount = text.partition("; ")
+        if (said := self.dose(dose)) != dose:
+            return said + semicolon + self.amount(amount)
+        return PRESSURE.sub(r"\1/\2 mmHg", text)
 
     def dose(self, text: str) -> str:
         """How a medicine is taken, with the English beside the translation."""
@@ -244,11 +250,14 @@ class Language:
         parts = line.split(", ")
         if signs().issuperset(parts):
             return Markup(", ").join(map(self.care, parts))
-        head, colon, dose = line.rpartition(": ")
-        said = self.dose(dose) if colon else ""
-        if not said or said == dose:
-            return Markup("<bdi>{}</bdi>").format(self.dated(line))
-        return Markup("<bdi>{}</bdi>: {}").format(self.dated(head), said)
+        if found := MARKS_LAST.fullmatch(line):
+            return Markup("{} [{}]").format(self.recorded(found[1]), self.gettext(found[2]))
+        what, colon, value = line.rpartition(": ")
+        what, value = (what, value) if colon else (line, "")
+        said = Markup("<bdi>{}</bdi>").format(self.dated(self._complaint(what)))
+        if not colon:
+            return said
+        return said + Markup(': <bdi class="value">{}</bdi>').format(self.value(self.dated(value)))
 
     def reported(self, line: str) -> str:
         """A line of what came back of a referral."""
@@ -319,6 +328,12 @@ class Language:
         )
         for name in names.split():
             yield name, getattr(self, name)
+
+
+@cache
+def results() -> frozenset[str]:
+    """What visits offer as the result of a test."""
+    return frozenset(text for each in usual().tests.values() for text in each)
 
 
 @cache

@@ -23,6 +23,7 @@ from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 from p2pmed.web.pages.person import Person, person_of
+from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.recalls import recalled_here
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
@@ -78,12 +79,10 @@ def add_medicines(site: Site) -> None:
         return await _shown(site, request, Told(), {})
 
     async def pressed(request: web.Request) -> web.StreamResponse:
-        form = await request.post()
-        typed = {name: str(form.get(name, "")).strip() for name in FIELDS}
-        typed["act"] = str(form.get("act", "check"))
-        act = ACTS.get(typed["act"], _check)
+        typed = dict.fromkeys(FIELDS, "") | {"act": "check"}
         try:
-            told = await act(site, request, typed)
+            typed |= await posted(request, "pack")
+            told = await ACTS.get(typed["act"], _check)(site, request, typed)
         except P2pmedError as error:
             told = Told(fault=error)
         return await _shown(site, request, told, typed)
@@ -202,7 +201,7 @@ async def _come(site: Site, request: web.Request, typed: Form) -> Told:
 
 async def _scan(site: Site, request: web.Request, typed: Form) -> Told:
     """A box, or one pack of it, was scanned: all of its shipment has come."""
-    shipment = find_shipment(site.node.desk, typed["shipment"])
+    shipment = find_shipment(site.node.desk, typed["shipment"] or typed["pack"])
     return _outcome("came", await site.node.drugs.receive(shipment))
 
 

@@ -31,6 +31,7 @@ from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import GONE, person_of
+from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.refer import places_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import is_aside, story, told
@@ -113,20 +114,18 @@ def add_own(site: Site) -> None:
         return await _record(site, request, hand)
 
     async def pressed(request: web.Request) -> web.StreamResponse:
-        form = {name: str(value).strip() for name, value in (await request.post()).items()}
         browser = site.visitors.name(request)
-        hand, act = table.hand(browser), form.get("act")
-        if act == "done":
-            table.take(browser)
-            raise web.HTTPSeeOther("/mine")
+        hand = table.hand(browser)
         try:
-            if act == "open":
-                table.put(
-                    browser, await opened_card(site.node, form.get("card", ""), form.get("pin", ""))
-                )
+            form = dict(await posted(request, "photographed"))
+            act = form.get("act")
+            scanned = form.get("photographed") or form.get("card") or form.get("pack", "")
+            if act == "done":
+                table.take(browser)
+            elif act == "open":
+                table.put(browser, await opened_card(site.node, scanned, form.get("pin", "")))
             elif act == "pack" and hand is not None:
-                checked = site.node.drugs.verify(form.get("pack", ""), card=hand)
-                scanned = form.get("pack", "")
+                checked = site.node.drugs.verify(scanned, card=hand)
                 return await _record(site, request, hand, checked=checked, scanned=scanned)
             elif hand is not None:
                 with site.node.opener.lent(hand.patient, hand.secrets):

@@ -114,7 +114,7 @@ async def person_of(
         cards=tuple(
             fallback_number(card)
             for card, row in node.cards.known(patient).items()
-            if not row.revoked and row.kind is CardKind.PATIENT
+            if not row.revoked and row.kind == CardKind.PATIENT
         ),
         allergies=Allergies(),
         items=tuple(items),

@@ -21,8 +21,9 @@ from p2pmed.web.pages.files import send_file, xrays_of
 from p2pmed.web.pages.mending import REASONS, correct, may_mend, numbers_of, take_back
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import Person
+from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.pictures import pictures
-from p2pmed.web.pages.refer import place_named
+from p2pmed.web.pages.rights import place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import days, is_aside, moment_of, story, told
 
@@ -40,8 +41,9 @@ def add_record(site: Site) -> None:
 
     async def opened(request: web.Request) -> web.StreamResponse:
         """The same while the patient's card is on the table."""
-        patient, form = site.handles.patient(request.match_info["handle"]), await request.post()
-        card, pin = (str(form.get(name, "")).strip() for name in ("card", "pin"))
+        patient = site.handles.patient(request.match_info["handle"])
+        form = await posted(request, "card")
+        card, pin = form.get("card", ""), form.get("pin", "")
         try:
             async with site.node.cards.present(card, pin=pin) as hand:
                 if hand.patient not in site.node.linking.person(patient):

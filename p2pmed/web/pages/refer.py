@@ -31,11 +31,11 @@ from p2pmed.web.pages.allergies import allergies
 from p2pmed.web.pages.now import holding, now
 from p2pmed.web.pages.people import Row, rows_of
 from p2pmed.web.pages.person import GONE, Person, person_of
-from p2pmed.web.pages.rights import is_of_here
+from p2pmed.web.pages.rights import is_of_here, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import Happening, is_shown, moment_of, story, told
 
-__all__ = ["add_referrals", "place_named", "places_of"]
+__all__ = ["add_referrals", "places_of"]
 
 LISTED_MAX: Final = 100
 ALONG_MAX: Final = 100
@@ -136,12 +136,6 @@ def places_of(node: Node, treating: frozenset[str] = CARERS) -> dict[str, str]:
         if treats and row.place and row.place != _own_place(node):
             found.setdefault(row.place, []).append(row.name)
     return {place: ", ".join(sorted(names)) for place, names in sorted(found.items())}
-
-
-def place_named(node: Node, place: str) -> str:
-    """A place by the names of its devices, or as it is written."""
-    names = [row.name for _, row in MEMBERS.scan(node.state()) if row.place == place]
-    return ", ".join(sorted(names)) or place
 
 
 # --- the letter -------------------------------------------------------------------------------

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.identity.roles import Role
-from p2pmed.mesh.membership import member
+from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 
-__all__ = ["desk_of", "is_of_here", "may_write", "oversees"]
+__all__ = ["desk_of", "is_of_here", "may_write", "oversees", "place_named"]
 
 TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
 OVERSEEING: Final = frozenset({Role.COUNTY, Role.INSURER})
@@ -50,3 +50,9 @@ def may_write(node: Node, kind: str) -> bool:
         and own is not None
         and (not known.roles or not known.roles.isdisjoint(own.roles))
     )
+
+
+def place_named(node: Node, place: str) -> str:
+    """A place by the names of its devices, or as it is written."""
+    names = [row.name for _, row in MEMBERS.scan(node.state()) if row.place == place]
+    return ", ".join(sorted(names)) or place

@@ -9,12 +9,10 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.visits.answers import Corrected, Recorded
 from p2pmed.medical.visits.usual import usual
 from p2pmed.values import replace
-from p2pmed.web.pages.own import opened_card
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, picked_day
 from p2pmed.web.pages.visit import NUMBERS, Typed, before_visit, texts_of, typed_form
@@ -38,35 +36,6 @@ def add_saved_visit(site: Site, saved: Saved) -> None:
             measured=shown,
             note=usual().note,
             withheld=site.node.visits.withheld(patient=person.patient).entries,
-        )
-
-    async def completed(request: web.Request) -> web.StreamResponse:
-        """What the visit had to leave out goes into the record, with the card."""
-        handle, form = request.match_info["handle"], await request.post()
-        patient, visits = site.handles.patient(handle), site.node.visits
-        if "discard" in form:
-            await visits.discard(patient)
-            raise web.HTTPSeeOther(f"/p/{handle}")
-        card, pin = (str(form.get(name, "")).strip() for name in ("card", "pin"))
-        try:
-            hand = await opened_card(site.node, card, pin) if card else None
-            await visits.complete(patient, card=hand)
-        except (ConfigError, Denied, LocalProtocolError) as error:
-            return await asked(request, error)
-        return await asked(request, saved=True)
-
-    async def asked(
-        request: web.Request, fault: P2pmedError | None = None, *, saved: bool = False
-    ) -> web.StreamResponse:
-        person = await site.person(request, strip=True)
-        return site.show(
-            request,
-            "complete.html",
-            400 if fault else 200,
-            person=person,
-            withheld=site.node.visits.withheld(patient=person.patient).entries,
-            fault=fault,
-            saved=saved,
         )
 
     async def corrected(request: web.Request) -> web.StreamResponse:
@@ -95,7 +64,6 @@ def add_saved_visit(site: Site, saved: Saved) -> None:
         raise web.HTTPSeeOther("/today")
 
     site.add("/p/{handle}/visit/next", lead, changes=planned, of="visits")
-    site.add("/p/{handle}/visit/complete", asked, changes=completed, of="visits")
     site.add("/p/{handle}/visit/slip", slip, of="visits")
     site.add("/p/{handle}/visit/saved", looked_at, changes=corrected, of="visits")
 

@@ -7,7 +7,7 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote, urlsplit
@@ -25,7 +25,7 @@ from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.person import Person, person_of
-from p2pmed.web.pages.rights import desk_of
+from p2pmed.web.pages.rights import desk_of, place_named
 from p2pmed.web.pages.visitors import Visitors
 
 __all__ = ["Site"]
@@ -144,6 +144,7 @@ class Site:
             "path": request.path,
             "works_with": self._offered(),
             "desk": desk_of(self.node),
+            "place_named": partial(place_named, self.node),
         }
         text = self._templates(request).get_template(template).render(known | words)
         return web.Response(text=text, status=status, content_type="text/html")

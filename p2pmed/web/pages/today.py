@@ -23,11 +23,11 @@ from p2pmed.medical.visits.answers import ClinicDay, Listed, Recorded
 from p2pmed.medical.visits.asked import CallResult, Ended, Then
 from p2pmed.medical.visits.day import SHOWN, SHOWN_MAX
 from p2pmed.medical.visits.follow_up import offered
+from p2pmed.medical.visits.lists import ANSWER
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import age
 from p2pmed.web.pages.recalls import recalled_here
-from p2pmed.web.pages.refer import place_named
 from p2pmed.web.pages.rights import oversees
 from p2pmed.web.pages.site import Site
 
@@ -98,6 +98,7 @@ def add_today(site: Site, saved: Saved) -> None:
     visits = site.node.visits
 
     async def shown(request: web.Request) -> web.StreamResponse:
+        site.node.search.learning.begin()  # so that the first search does not wait for it
         day = await visits.today(limit=SHOWN_MAX if "all" in request.query else SHOWN)
         news, unfinished = saved.news(), visits.unfinished.all()
         withheld = dict.fromkeys(each.patient for each in visits.withheld().entries)
@@ -124,7 +125,7 @@ def add_today(site: Site, saved: Saved) -> None:
             late_vaccines=await site.node.vaccines.late(),
             brought=site.node.phones.count(),
             recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
-            place_named=lambda place: place_named(site.node, place),
+            answer_from=ANSWER,
             oversees=oversees(site.node),
         )
 

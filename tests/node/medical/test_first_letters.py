@@ -15,7 +15,7 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Correction, Demographics, PatientName
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.shredding import ShredReason
-from p2pmed.medical.search import first_letters
+from p2pmed.medical.search import first_letters, namesakes
 from p2pmed.medical.search import words as told
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
@@ -163,3 +163,37 @@ async def test_whom_the_index_finds_is_told_before_all_names_are_read(
     people = await clinic.search.patients(name="Wang Mei")
     assert [each.patient for each in people.patients] == [wang]
     assert people.unread
+
+
+async def test_a_namesake_is_found_while_many_are_still_to_be_read(
+    clinic: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """By the search index, without a wait; the reading goes on beside other work."""
+    monkeypatch.setattr(namesakes, "FEW", 0)
+    names = (PatientName(family="Wang", given=("Mei",)),)
+    who = Demographics(
+        patient=clinic.patients.new_pseudonym(), names=names, birth_date="1968-03-01"
+    )
+    await clinic.patients.register(who)
+    await clinic.search.index()
+    never = asyncio.create_task(asyncio.Event().wait())
+    with monkeypatch.context() as patched, clinic.sessions.hurrying():
+        patched.setattr(clinic.search.learning, "begin", lambda: never)
+        found = await namesakes.namesakes(clinic, who.to_fhir())
+    never.cancel()
+    assert [each.patient for each in found] == [who.patient]
+    await clinic.search.learning.begin()
+    assert await clinic.search.learning.done()
+    assert len(await namesakes.namesakes(clinic, who.to_fhir())) == 1
+
+
+async def test_long_work_gives_way_to_a_page(clinic: Node) -> None:
+    """It goes on when the page is made, which does not wait for it."""
+    sessions = clinic.sessions
+    with sessions.hurrying():
+        work = asyncio.create_task(sessions.give_way())
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert (work.done(), sessions.patience(2)) == (False, 0)
+    await work
+    assert sessions.patience(2) == 2

@@ -280,3 +280,23 @@ async def test_a_neighbours_disk_says_nothing_of_who_got_what(
     assert {told.receipt.id} < {each.id for each in about}
     assert not any(child in each.raw or b"Mei" in each.raw for each in about)
     assert raw.plunder([box_of(clinic)]).opens(gave.receipt.id)
+
+
+async def test_a_session_opens_the_records_of_the_vaccinated_only(opened_at: Any) -> None:
+    """Not of who came for something else, or whose old doses were imported; also after a lock."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    child, ill, old = [await born(clinic, days) for days in (50, 9_000, 9_001)]
+    await clinic.visits.record(ill, reasons=("Cough",))
+    await clinic.vaccines.elsewhere(old, "mr", ago(clinic, 8_000))
+    await clinic.vaccines.give(child, "penta", lot="L42")
+    begun = clinic.desk.days.begins_ms(ago(clinic, 0))
+    for _ in range(2):
+        assert [each.patient for each in await clinic.vaccines.book.vaccinated_since(begun)] == [
+            child
+        ]
+        assert await clinic.vaccines.lots_today() == {"penta": "L42"}
+        clinic.visits.forget()
+        clinic.vaccines.book.forget()
+    long_ago = (await clinic.vaccines.day(on=ago(clinic, 8_000))).protected
+    assert long_ago == {"Measles-rubella": 1}

@@ -376,3 +376,16 @@ async def test_packs_leave_the_shelf_with_the_visit(opened_at):
     assert again.packs == ()
     (medicine,) = (await mu.visits.before(patient)).medicines
     assert medicine.startswith("Amoxicillin 250 mg")
+
+
+async def test_who_has_come_and_has_a_new_date_is_no_longer_expected(opened_at):
+    """A round does not go to her; and its list does not say what others must not read."""
+    clinic = await opened_at("clinic")
+    who = Demographics(patient=clinic.patients.new_pseudonym(), names=(PatientName(text="Mei"),))
+    await clinic.patients.register(who)
+    days = clinic.desk.days
+    day, before = days.this_day(), days.begins_ms(days.this_day() - 28)
+    await clinic.visits.record(who.patient, reasons=("Pregnancy check",), at=before, next_visit=day)
+    assert await clinic.phones.round() == [(who.patient, "Planned visit")]
+    await clinic.visits.record(who.patient, weight="61", next_visit=day + 5)
+    assert await clinic.phones.round() == []

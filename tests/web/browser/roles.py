@@ -38,8 +38,8 @@ class Day:
     def __init__(self, village: Village, person: Person, folder: Path) -> None:
         self.village, self.person, self.folder = village, person, folder
         self.clinic, self.pharmacy, self.insurer, self.county = (each.node for each in village)
-        self.mei = self.child = b""
-        self.card = self.prescription = ""
+        self.mei = b""
+        self.card = self.child_s_card = self.prescription = ""
 
     def day(self, after: int) -> str:
         return (today(self.clinic) + timedelta(days=after)).isoformat()
@@ -160,17 +160,17 @@ async def nurse_at_the_door(day: Day) -> None:
     await me.press("[name=none]")
     await me.press("[href$='/who']", "who it is")
     await me.send("[action$='/card'] .go", "a new card", pin="2580")
-    assert await me.find(await me.printed_code()) == child
+    day.child_s_card = await me.printed_code()
+    assert await me.find(day.child_s_card) == child
     await me.go(f"{child}/arrive", "has come")
     await me.tap("[name=sign]")
     await me.send(".save .go", "today, somebody waits", reason="Fever")
     (waiting,) = (await day.clinic.visits.today()).waiting
     assert (waiting.name, waiting.level) == ("Zaw Zaw", "first")
-    day.child = waiting.patient
     await me.go(f"{child}/visit", "visit of a child")
     await me.send(".save .go", "a number is asked about", done="treated", temperature="385")
     await me.press(".check .go")
-    assert [each.text for each in (await day.clinic.visits.before(day.child)).measured] == [
+    assert [each.text for each in (await day.clinic.visits.before(waiting.patient)).measured] == [
         "38.5 °C"
     ]
     await me.go("/no-such-page", "no such page", 404)
@@ -233,7 +233,7 @@ async def vaccinator(day: Day) -> None:
     await until(day.clinic.vaccines.is_read, "the children are read", seconds=600)
     await me.go("/vaccines", "vaccinations")
     await me.press("[name=item]", "a vial is open")
-    at = await me.find("Zaw Zaw")
+    at = await me.find(day.child_s_card)
     await me.press("[href$='/vaccines']", "vaccinate")
     await me.press("form:has([name=vaccine][value=mr]) .go", "vaccinated")
     await me.press("[value=paper]", "vaccination card")
@@ -366,9 +366,8 @@ async def health_worker(day: Day) -> None:
     """Takes a list along, and brings a visit back."""
     me, browser = day.person, day.person.browser
     await me.go("/phones", "phones")
-    await me.send("[name=find]", who="Zaw Zaw")
-    if not await browser.count("[name=patient]:checked"):
-        await me.tap("[name=patient]")
+    await me.send("[name=find]", who="Amina Yusuf")
+    await me.tap("[name=patient]:not(:checked)")
     await me.send("[action='/phones'] .go", "the slip of a phone", by="Ma Aye", pin="271828")
     code = await browser.text(".sheet .big")
     await me.go("/day/", "phone, locked")

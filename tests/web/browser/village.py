@@ -105,10 +105,14 @@ async def make_village(folder: Path, patients: int) -> None:
 async def read_all(nodes: list[Any]) -> None:
     """As on the morning after an import: names and the lists of a day were worked out."""
     for node in nodes:
-        while await node.visits.agenda.refresh():
-            pass
-    await nodes[0].search.born_since(date.min)
+        await node.visits.agenda.vaccinated_since(0)  # it waits until all is read
+        await node.search.born_since(date.min)
+        await node.search.learning.begin()
     await _in_step(nodes)
+    for node in nodes:  # and what each has told of its reading
+        await node.visits.agenda.vaccinated_since(0)
+        await node.search.born_since(date.min)
+        await node.search.table.refresh()
 
 
 @asynccontextmanager

@@ -116,3 +116,18 @@ async def test_a_clinic_claims_a_visit(clinic: Any) -> None:
     claims = page.partition('id="claims"')[2].partition("</section>")[0]
     assert ("Taken back" in claims, "paid" in claims) == (True, False)
     assert (await clinic.post(at, withdraw=claim))[0] == 400
+
+
+@pytest.mark.parametrize("clinic", [["clinic", "county"]], indirect=True)
+async def test_a_lot_is_recalled_at_the_county_s_desk(clinic: Any) -> None:
+    """Without a pack of it in hand; a lot that is only spelled like the known one is questioned."""
+    gtin = "09506000134352"
+    await clinic.node.drugs.commission(gtin, "M20", "2099-05", ("A1",))
+    _, _, page = await clinic.post("/county", pack="hello", lot="M20")
+    assert ('value="hello"' in page, "Recalled:" in page) == (True, False)
+    _, _, page = await clinic.post("/county", pack=gtin, lot="M2O", reason="too-weak")
+    assert "No pack of this lot is known here." in page
+    assert "Lot M20 is spelled alike, and is not recalled." in page
+    _, _, page = await clinic.post("/county", pack=gtin, lot="M20", reason="too-weak")
+    assert "Compare the lot" not in page
+    assert clinic.node.drugs.verify(gtin, "A1").recalled

@@ -72,3 +72,19 @@ def test_a_warning_has_its_english_beside_it() -> None:
     assert "CAREFUL" in chinese.said(say("CAREFUL: {0}", "x"))
     assert "span" not in chinese.said(say("number {0}", "DO NOT HOLD"))
     assert chinese.said(say_count(2, "pack")) == "2包"
+
+
+async def test_a_card_s_number_is_printed_as_it_is_typed(clinic: Any) -> None:
+    """Its two groups do not change places in Arabic."""
+    at = (await _patient(clinic)).replace("/prescribe", "/card")
+    await clinic.post("/language", language="ar", to="/today")
+    assert re.search(r'<bdi dir="ltr">\d{3} \d{4}</bdi>', (await clinic.post(at, pin=""))[2])
+
+
+def test_a_dose_with_its_amount_and_a_result_are_said_in_the_language() -> None:
+    """As a patient's page and a letter have them; the English stands beside the dose."""
+    chinese = Language("zh")
+    said = chinese.value("1 tablet once a day; 5 tablets")
+    assert re.search(r"每天1次.*1 tablet once a day.*; 5片$", said)
+    assert re.sub("<[^>]*>", "", chinese.recorded("HIV test: negative")) == "HIV检测: 阴性"
+    assert "138/84" in chinese.recorded("Blood pressure: upper 138 mmHg; lower 84 mmHg")

@@ -130,3 +130,15 @@ async def test_a_slip_in_a_date_is_corrected(clinic: Any) -> None:
     )
     assert "The date is corrected." in page
     assert "Too old" not in page
+
+
+async def test_the_day_says_what_is_not_settled_yet(clinic: Any) -> None:
+    """A pack that was handed out, until a mesh has ordered it."""
+    await _on_the_shelf(clinic)
+    await _patient(clinic)
+    assert "Not settled yet" not in await clinic.get("/today")
+    given = await clinic.node.drugs.dispense(GTIN, "M22-1", clinic.node.patients.known()[0])
+    assert re.search(r"1 pack handed out.*Not settled yet", await clinic.get("/today"))
+    await clinic.node.found_mesh()
+    await given.receipt.final(timeout=15)
+    assert "Not settled yet" not in await clinic.get("/today")

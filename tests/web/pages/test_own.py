@@ -167,3 +167,25 @@ async def test_patients_read_on_a_tablet_while_the_staff_work(clinic: Any) -> No
         await tablet.post("/signin", person="keeper", words=PASSPHRASE, to="/today")
         await tablet.post("/lock")
         assert not clinic.node.sessions.unlocked
+
+
+async def test_the_staff_see_a_card_and_can_say_that_it_was_lost(clinic: Any) -> None:
+    """No second first card is offered; the lost one opens nothing."""
+    made = await _with_card(clinic.node)
+    path, number = await clinic.find("Wang Mei"), made.card.number
+    assert f"Card {number[:3]} {number[3:]}." in await clinic.get(path)
+    page = await clinic.get(f"{path}/who")
+    assert (f'name="lost" value="{number}"' in page, "Make a card" in page) == (True, False)
+    await clinic.post(f"{path}/card", lost=number)
+    assert "reported lost" in (await clinic.post("/find", who=made.card.text))[2]
+
+
+async def test_the_pin_is_typed_after_the_scanner_s_enter(clinic: Any, browser: Any) -> None:
+    """The form is not sent without it."""
+    made = await _with_card(clinic.node)
+    await browser.go(f"{clinic.origin}/find")
+    await browser.enter("[name=words]", PASSPHRASE)
+    await browser.press("[action='/patients'] button")
+    await browser.type("[name=card]", f"{made.card.text}\ue007")
+    await browser.enter(":focus", "4711")
+    assert "penicillin" in await browser.text("main")

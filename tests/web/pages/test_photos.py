@@ -8,10 +8,12 @@ from typing import Any
 import aiohttp
 import pytest
 import segno
+import zxingcpp
 
 from p2pmed.errors import ConfigError
 from p2pmed.web.pages.photos import read_photo
 
+from .test_medicines import GTIN
 from .test_own import _with_card
 
 Image = pytest.importorskip("PIL.Image")
@@ -70,3 +72,48 @@ async def test_a_photographed_card_opens_its_person(clinic: Any) -> None:
     form.add_field("photo", photograph(made.card.text), filename="a.jpg", content_type="image/jpeg")
     async with clinic.client.post("/find", data=form, headers={"Origin": clinic.origin}) as page:
         assert page.url.path == at, await page.text()
+
+
+async def sent(clinic: Any, path: str, raw: bytes, **fields: str) -> tuple[int, str]:
+    """The answer to a form with a photograph."""
+    form = aiohttp.FormData(fields)
+    form.add_field("photo", raw, filename="a.jpg", content_type="image/jpeg")
+    async with clinic.client.post(path, data=form, headers={"Origin": clinic.origin}) as page:
+        return page.status, await page.text()
+
+
+def pack_with(symbol: str, serial: str) -> bytes:
+    """A photograph of a pack's code, as GS1 has it."""
+    if symbol == "Digital Link":
+        return photograph(f"https://id.gs1.org/01/{GTIN}/10/M22/21/{serial}?17=990531")
+    text = f"(01){GTIN}(17)990531(10)M22(21){serial}"
+    code = zxingcpp.create_barcode(text, zxingcpp.BarcodeFormat.DataMatrix, gs1=True)
+    drawn, taken = memoryview(code.to_image(scale=8)), io.BytesIO()
+    Image.frombytes("L", drawn.shape[::-1], drawn.tobytes()).save(taken, format="JPEG")
+    return taken.getvalue()
+
+
+@pytest.mark.parametrize("symbol", ["DataMatrix", "Digital Link"])
+async def test_a_clinic_needs_no_scanner_for_packs(clinic: Any, symbol: str) -> None:
+    """Taken in, checked, and shown by its patient, who opens her page with a photograph too."""
+    made = await _with_card(clinic.node)
+    pack = pack_with(symbol, "A1")
+    assert "Taken in." in (await sent(clinic, "/medicines", pack, act="take", serial="A1"))[1]
+    assert "Good to give." in (await sent(clinic, "/medicines", pack))[1]
+    assert "unknown here" in (await sent(clinic, "/medicines", pack_with(symbol, "Z9")))[1]
+    status, page = await sent(clinic, "/medicines", photograph())
+    assert (status, "no code was found" in page) == (400, True)
+    await clinic.node.drugs.dispense(GTIN, "A1", made.patient)
+    await clinic.post("/patients")
+    assert (await sent(clinic, "/mine", b"%PDF", act="open", pin="4711"))[0] == 403
+    _, page = await sent(clinic, "/mine", photograph(made.card.text), act="open", pin="4711")
+    assert "You are allergic to" in page
+    assert "the pack that you were given" in (await sent(clinic, "/mine", pack, act="pack"))[1]
+
+
+async def test_a_pharmacy_needs_none_for_prescriptions(clinic: Any) -> None:
+    """The sheet is read from its photograph."""
+    made = await _with_card(clinic.node)
+    issued = await clinic.node.prescriptions.issue(made.patient, "Ibuprofen 400 mg", "1", days=5)
+    _, page = await sent(clinic, "/dispense", photograph(issued.code))
+    assert "Hand it out" in page

@@ -7,11 +7,13 @@ import pytest
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
 
 from .test_two_places import signed_in
 
 USUAL = (Category.DEMOGRAPHICS, Category.GENERAL, Category.MEDICATION)
+WAITS = 'HIV test</bdi>: <bdi class="value">positive'
 
 
 @pytest.fixture
@@ -50,7 +52,7 @@ async def test_the_visit_is_saved_and_its_result_waits_for_the_card(two):
         status, at, page = await clinic.post(f"{path}/visit", then="refer", **typed)
         assert (status, at) == (200, f"{path}/visit/saved")
         waiting = page.partition("Not in the record yet")[2].partition("</div>")[0]
-        assert "HIV test: positive" in waiting
+        assert WAITS in waiting
         assert "6.1" in waiting
         assert b"138" in await readable(other, made.patient)
         day = await clinic.get("/today")
@@ -60,10 +62,10 @@ async def test_the_visit_is_saved_and_its_result_waits_for_the_card(two):
         await clinic.post("/lock")
         await clinic.post("/signin", person="keeper", words=PASSPHRASE, to="/find")
         path = await clinic.find("Wang Mei")
-        assert "HIV test: positive" in await clinic.get(path)
+        assert WAITS in await clinic.get(path)
         for card, pin in (("", ""), ("hello", ""), (made.card.text, "1")):
             status, _, page = await clinic.post(f"{path}/visit/complete", card=card, pin=pin)
-            assert (status, "HIV test: positive" in page) == (400, True)
+            assert (status, WAITS in page) == (400, True)
         _, _, page = await clinic.post(f"{path}/visit/complete", card=made.card.text, pin="4711")
         assert "Saved." in page
         assert "HIV" not in await clinic.get(path)
@@ -121,3 +123,35 @@ async def test_no_reason_tells_other_places_what_is_closed_to_them(two):
     assert b"Appointment" in theirs
     for secret in (b"Wants an HIV test", b"Syphilis", b"HIV infection"):
         assert (secret in theirs, secret in ours) == (False, True), secret
+
+
+async def test_the_day_s_list_does_not_show_a_closed_result(two):
+    """People who wait can see that screen; other results stand on it."""
+    home, other, made = two
+    card = await other.cards.open(made.card.text, pin="4711")
+    for typed, shown in (
+        ({"tests": ("HIV test: positive",)}, "Read it in the record"),
+        ({"closed": ("Sickle cell: positive",)}, "Read it in the record"),
+        ({"tests": ("Malaria test: positive",)}, "Malaria test: positive"),
+    ):
+        await other.visits.record(made.patient, **typed)
+        await other.visits.complete(made.patient, card=card)
+        await has_all(home, other)
+        (result,) = (await home.visits.today()).results
+        assert result.text == shown
+        await home.visits.seen(result.record)
+
+
+async def test_it_outlasts_the_erasure_of_another_entry_and_not_that_of_its_patient(two):
+    """Nobody asked to erase the one, and nothing may stay of the other."""
+    home, other, made = two
+    visit = await other.visits.record(made.patient, weight="70", tests=("HIV test: negative",))
+    await has_all(home, other)
+    card = await home.cards.open(made.card.text, pin="4711")
+    weight = visit.measured[0].record
+    wish = {"reason": ShredReason.PATIENT_WISH, "for_good": True, "by": card}
+    await home.erasure.erase_records((weight,), **wish)
+    await until(lambda: other.find(weight).is_blank, "the erasure")
+    assert len(other.visits.withheld().entries) == 1
+    await home.erasure.erase_patient(made.patient, **wish)
+    await until(lambda: not other.visits.withheld().entries, "the erasure of all")

@@ -1,5 +1,5 @@
 // A day's list away from the clinic: opened by PIN and code, worked on, handed in.
-import { fit, personOf, refill, typedIn, visitOf, warn } from './form.js';
+import { fit, personOf, refill, typedIn, visitOf, warn, worded } from './form.js';
 import { bytes, hex, keysOf, openList, sealList, sealVisit } from './seal.js';
 import { change, keys, read } from './store.js';
 
@@ -101,7 +101,7 @@ async function people() {
     const put = (what, text) => { row.querySelector(what).textContent = text || ''; };
     put('.name', person.name);
     put('.born', person.birth_date);
-    put('.why', [person.why, ...person.danger].filter(Boolean).join(', '));
+    put('.why', [worded(person.why), ...person.danger].filter(Boolean).join(', '));
     put('.where', person.address);
     const call = row.querySelector('.call');
     call.textContent = person.phone;

@@ -1,11 +1,14 @@
 // The form of a visit: fitted to the person, read, and filled again after a lock.
 const all = (inside, what) => [...inside.querySelectorAll(what)];
 
+// A usual complaint in the language of the page; other words as they are.
+export const worded = (text) => all(document, '#words option').find((each) => each.value === text)?.label ?? text;
+
 function choice(type, name, value) {
   const label = document.createElement('label');
   const input = Object.assign(document.createElement('input'), { type, name, value });
   const words = document.createElement('span');
-  words.textContent = value;
+  words.textContent = worded(value);
   words.dir = 'auto';
   label.append(input, words);
   return label;
