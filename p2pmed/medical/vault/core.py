@@ -27,6 +27,7 @@ from p2pmed.errors import (
     P2pmedError,
 )
 from p2pmed.identity import joint, sealing, staff
+from p2pmed.medical.record.blind_index import INDEX_PURPOSE
 from p2pmed.medical.record.category_keys import HANDLE_BYTES, CategoryKey, KeptRow
 from p2pmed.medical.record.emergency import SHARE_DOMAIN
 from p2pmed.medical.record.facilities import DOMAIN as FACILITY_DOMAIN
@@ -42,6 +43,9 @@ __all__ = ["ERRORS", "VaultCore"]
 
 KEYS_MAX: Final = 262_144
 """Keys open in one session; beyond it, rings of which no key was used for longest are dropped."""
+OWN_PURPOSES: Final = (INDEX_PURPOSE, "p2pmed/day")
+"""How the purposes begin of keys that are no patient's: a node holds them for its whole session."""
+OWN_MAX: Final = 65_536
 BOXES_MAX: Final = 4_096
 CONTEXT_MAX: Final = 16
 KEPT: Final = frozenset({KEYS_DOMAIN, FACILITY_DOMAIN, SHARE_DOMAIN, staff.DOMAIN})
@@ -75,6 +79,8 @@ class VaultCore:
         self._lent: Counter[bytes] = Counter()
         """How often each box was lent that is not the session's own."""
         self._keys: OrderedDict[bytes, bytes] = OrderedDict()
+        self._own: dict[bytes, bytes] = {}
+        """Keys that are not dropped, however many patients are opened meanwhile."""
         self._fellows: dict[bytes, tuple[bytes, ...]] = {}
         """The ring of a key: who uses one of them has a hand on all."""
         self._does: dict[type[Any], Callable[[Any], m.Answer]] = {
@@ -163,7 +169,7 @@ class VaultCore:
         return handle
 
     def _key(self, handle: bytes) -> bytes:
-        key = self._keys.get(handle)
+        key = self._own.get(handle) or self._keys.get(handle)
         if key is None:
             raise Denied("that key is not open any more", hint="ask for it again")
         for fellow in self._fellows.get(handle, (handle,)):
@@ -194,6 +200,8 @@ class VaultCore:
             network=ask.network,
             purpose=ask.purpose,
         )
+        if ask.purpose.startswith(OWN_PURPOSES) and len(self._own) < OWN_MAX:
+            self._own |= {self._keep(each.key): each.key for each in ring if each.key}
         return self._rows(ring)
 
     def _make_keys(self, ask: m.MakeKeys) -> m.Answer:
@@ -269,6 +277,7 @@ class VaultCore:
     def _drop_keys(self, ask: m.DropKeys) -> m.Answer:
         for handle in ask.handles:
             self._keys.pop(handle, None)
+            self._own.pop(handle, None)
             self._fellows.pop(handle, None)
         return m.Data(b"")
 

@@ -43,7 +43,10 @@ class DayKey:
     def open(self) -> CategoryKey:
         """The key of this session. Raises ``Locked``."""
         if self._key is None:
-            ring = self._held_ring() or self._new_ring()
+            ring = self._held_ring()
+            if ring is None:
+                made = self._new_ring()
+                ring = self._held_ring() or made  # a vault never drops what it opened as ours
             self._key = ring.current(Category.GENERAL)
         return self._key
 

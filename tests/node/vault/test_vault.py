@@ -21,12 +21,14 @@ from p2pmed.identity import sealing
 from p2pmed.identity.persons import check_countersignature
 from p2pmed.identity.staff import make_staff, open_staff, read_staff
 from p2pmed.identity.stretching import CHEAP
+from p2pmed.medical.record.blind_index import INDEX_PURPOSE
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.locks import Lock
 from p2pmed.medical.vault import core as vault_core
 from p2pmed.medical.vault import messages as m
 from p2pmed.medical.vault.core import VaultCore
 from p2pmed.medical.vault.face import KeptBox, Vault, inside
+from p2pmed.medical.visits import day_key
 from p2pmed.node.vault.child import HEAD_BYTES, spawn
 from p2pmed.node.vault.program import serve
 
@@ -218,6 +220,21 @@ def test_a_ring_in_use_stays_whole(monkeypatch: pytest.MonkeyPatch) -> None:
         KeyRing.generate(bytes([number]) * 16, ENTROPY, keeper=made)
         used.mac(b"a search")
     assert unused.mac(b"another")
+
+
+@pytest.mark.parametrize("purpose", [INDEX_PURPOSE, day_key.PURPOSE])
+def test_a_node_s_own_keys_outlast_those_of_many_patients(
+    monkeypatch: pytest.MonkeyPatch, purpose: str
+) -> None:
+    """Though they are not used meanwhile: after 22,000 names, no list of the day could be made."""
+    monkeypatch.setattr(vault_core, "KEYS_MAX", 40)
+    made = inside(ENTROPY)
+    begin(made)
+    wrapped = KeyRing.generate(PATIENT, ENTROPY).wrap(PUBLIC, network=NETWORK, purpose=purpose)
+    rows = made.open_keys(sealing.box_id(PUBLIC), wrapped.wrapped, NETWORK, PATIENT, purpose)
+    for number in range(20):
+        KeyRing.generate(bytes([number]) * 16, ENTROPY, keeper=made)
+    assert all(key.mac(b"a search") for key in KeyRing.kept(PATIENT, rows, made))
 
 
 # --- a process of its own ---------------------------------------------------------------------

@@ -63,6 +63,8 @@ class Person:
     def __init__(self, browser: Browser, language: str, pictures: Path | None) -> None:
         self.browser, self.language, self._pictures = browser, language, pictures
         self.url = ""
+        self.typed_a_secret = False
+        """Since the last page."""
         self.seen: list[Seen] = []
         self.wrong: list[str] = []
 
@@ -75,6 +77,7 @@ class Person:
         await self.look("sign in")
         if await self.browser.count("[type=radio][value=keeper]"):
             await self.tap("[value=keeper]")
+        self.typed_a_secret = True
         await self.browser.enter("[name=words]", PASSPHRASE)
         await self.look(name)
 
@@ -118,7 +121,9 @@ class Person:
         """Type; a date is picked, because each language types it in another order."""
         await self._reach(css)
         field = f"document.querySelector({css!r})"
-        match await self.browser.run(f"return {field}.type"):
+        kind = await self.browser.run(f"return {field}.type")
+        self.typed_a_secret |= kind == "password"
+        match kind:
             case "radio" | "checkbox":
                 await self.browser.click(f"label:has(> {css.rpartition(' ')[2]}[value='{text}'])")
             case "date" | "select-one":
@@ -156,6 +161,7 @@ class Person:
 
     async def look(self, name: str, status: int = 200) -> None:
         """Every page is measured; one that has a ``name`` is given to the checker too."""
+        self.typed_a_secret = False
         page: dict[str, Any] = await self.browser.run(LOADED)
         if page["status"] != status:
             raise AssertionError(f"{name}: {page['status']}: {await self.browser.text('main')}")

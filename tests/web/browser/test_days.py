@@ -15,6 +15,7 @@ from statistics import median
 import pytest
 from person import Person
 from roles import ROLES, Day
+from stopwatch import Stopwatch
 from village import make_village, village
 from window import LAPTOP, PHONE
 
@@ -22,25 +23,27 @@ from p2pmed.web.pages.site import HERE, Site
 
 MANY = 50_000
 MS_MAX = 300
+WITH_SECRET_MS_MAX = 1_000
 SIZES = {"phone": PHONE, "laptop": LAPTOP}
 ELSEWHERE = {"smart.html", "trust.html"}
 """Pages of nobody's day; ``test_smart.py`` and ``test_lan.py`` have them."""
 
 
-async def played(browser, folder, made, size, language):
-    """Whoever sat at the browser, after the whole day."""
+async def person_at(browser, size, language):
     pictures = None
     if wanted := os.environ.get("P2PMED_PICTURES"):
         pictures = Path(wanted) / f"{size}-{language}"
         pictures.mkdir(parents=True, exist_ok=True)
-    person = Person(browser, language, pictures)
     await browser.size(*SIZES[size])
+    return Person(browser, language, pictures)
+
+
+async def play(person, folder, made):
     async with village(folder / "village", made) as running:
         day = Day(running, person, folder)
         for role in ROLES:
             await role(day)
     shutil.rmtree(folder / "village")
-    return person
 
 
 @pytest.mark.timeout(900)  # a checker reads a hundred pages
@@ -57,7 +60,8 @@ async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, langua
 
     monkeypatch.setattr(Site, "show", noted)
     await make_village(tmp_path / "made", 40)
-    person = await played(browser, tmp_path, tmp_path / "made", size, language)
+    person = await person_at(browser, size, language)
+    await play(person, tmp_path, tmp_path / "made")
     assert person.wrong == []
     templates = (HERE / "templates").iterdir()
     pages = {each.name for each in templates if "{% extends" in each.read_text("utf-8")}
@@ -73,16 +77,23 @@ def kept(tmp_path_factory):
 @pytest.mark.timeout(7_200)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("language", ["en", "zh", "ar"])
-async def test_a_day_among_many_patients(browser, tmp_path, kept, size, language):
+async def test_a_day_among_many_patients(browser, tmp_path, monkeypatch, kept, size, language):
     """The same with 50,000 patients at every place, and no page takes longer than it may."""
     if not kept.exists():
         await make_village(tmp_path / "made", MANY)
         shutil.move(tmp_path / "made", kept)
-    person = await played(browser, tmp_path, kept, size, language)
-    seen = sorted(person.seen, key=lambda each: -each.ms)
-    largest = max(seen, key=lambda each: each.size)
-    print(f"\n{size}, {language}: {len(seen)} pages, median {median(x.ms for x in seen):.0f} ms")
-    print(f"largest: {largest.name}, {largest.size / 1_000:.0f} kB")
-    print("slowest:", ", ".join(f"{each.name} {each.ms:.0f} ms" for each in seen[:12]))
+    person = await person_at(browser, size, language)
+    stopwatch = Stopwatch(monkeypatch, person)
+    await play(person, tmp_path, kept)
+    took = sorted(stopwatch.took, key=lambda each: -each.ms)
+    pages = [each for each in took if not each.checks_a_secret and "/static/" not in each.name]
+    secrets = [each for each in took if each.checks_a_secret]
+    print(
+        f"\n{size}, {language}: {len(pages)} requests, median {median(x.ms for x in pages):.0f} ms"
+    )
+    for some in (pages[:6], secrets[:2]):
+        print("  slowest:", ", ".join(f"{each.name} {each.ms:.0f} ms" for each in some))
+    print(f"  largest first load: {max(each.size for each in person.seen) / 1_000:.0f} kB")
     assert person.wrong == []
-    assert [each for each in seen if each.ms >= MS_MAX] == []
+    assert pages[0].ms < MS_MAX
+    assert secrets[0].ms < WITH_SECRET_MS_MAX
