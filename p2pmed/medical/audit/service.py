@@ -256,28 +256,35 @@ class Reads:
         """
         return _in_order(filter(None, self._of(patient)))
 
-    async def all_of(self, patient: bytes) -> list[ReadEvent]:
-        """The same as ``of``, while other tasks get their turn."""
-        return await _beside_others(self._of(patient))
+    async def all_of(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
+        """The same as ``of``, while other tasks get their turn; with ``searches``, these are looked
+        for among so many of the newest entries of each device that has had to do with the patient.
+        """
+        return await _beside_others(self._of(patient, searches))
 
-    def _of(self, patient: bytes) -> Iterator[ReadEvent | None]:
-        secrets = self._patients_own(patient)
-        for entry in self._node.patients.entries(patient):
+    def _of(self, patient: bytes, newest: int = 0) -> Iterator[ReadEvent | None]:
+        secrets, logs = self._patients_own(patient), self._node.desk.logs
+        entries = self._node.patients.entries(patient)
+        for entry in entries:
             body = self._node.body(entry)
             if isinstance(body, AuditRead):
                 yield self._event(entry, body, secrets)
-        yield from self._searches(patient)
+        ends = {entry.lane: logs.next_seq(entry.lane) for entry in entries}
+        lately = (
+            e for log, end in ends.items() for e in logs.entries(log, max(0, end - newest), end)
+        )
+        yield from self._searches(patient, lately if newest else logs.about(SEARCHES))
 
-    def _searches(self, patient: bytes) -> Iterator[ReadEvent | None]:
+    def _searches(self, patient: bytes, among: Iterable[Entry]) -> Iterator[ReadEvent | None]:
         """Searches in which a record of ``patient`` was opened, where its keys are here."""
         ring: KeyRing | None = None
         with contextlib.suppress(Denied):
             ring = self._node.opener.ring(patient)
         of_day: dict[int, list[tuple[Category, bytes]]] = {}
-        for number, entry in enumerate(self._node.desk.logs.about(SEARCHES) if ring else ()):
+        for number, entry in enumerate(among if ring else ()):
             if number % LOOKED_AT_ONCE == 0:
                 yield None
-            body = self._node.body(entry)
+            body = self._node.body(entry) if entry.envelope.subject == SEARCHES else None
             if not isinstance(body, AuditSearch):
                 continue
             if body.day not in of_day:

@@ -42,6 +42,8 @@ IDLE_S: Final = 180.0
 """Without a touch for so long, whoever held the card has gone."""
 ENTRIES: Final = 30
 READERS: Final = 20
+SEARCHES: Final = 256
+"""Entries of a device that are looked through at once; a year's searches take seconds."""
 
 
 class Opened(Value, kw_only=True):
@@ -183,7 +185,9 @@ async def _record(
             if not is_aside(item) and not GONE.intersection(item.marks)
         ]
         happened = story(node, person, items[:ENTRIES])
-        opened = list(_readers(node, await node.reads.all_of(hand.patient)))
+        is_whole = "all" in request.query
+        events = await node.reads.all_of(hand.patient, searches=0 if is_whole else SEARCHES)
+        opened = list(_readers(node, events))
         allowed = list(_allowed(node, hand.patient))
         disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
         printed = await node.summaries.printed(hand.patient)
@@ -198,7 +202,8 @@ async def _record(
         now=now((said for _, said in person.standing()), today(node)),
         happened=happened,
         disputes=disputes,
-        opened=opened[:READERS],
+        opened=opened if is_whole else opened[:READERS],
+        is_whole=is_whole,
         allowed=allowed,
         places={
             place: name

@@ -6,10 +6,12 @@ import io
 import json
 import math
 import re
+import socket
 import wave
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlencode
 
 import pydicom
 from person import Person
@@ -334,12 +336,19 @@ async def insurer(day: Day) -> None:
 
 
 async def county_officer(day: Day) -> None:
-    """Recalls a lot; the clinic calls who has a pack of it."""
+    """Recalls a lot and decides a contradiction; the clinic calls who has a pack of it."""
     me = day.person
     me.url = day.village.county.url
     await me.go("/county", "the county's desk")
     await me.send("#recall button", "a lot is recalled", pack=GTIN, lot="M22", reason="too-weak")
-    await me.go("/mesh", "the county's neighbours")
+    await day.county.drugs.commission(GTIN, "P90", "2099-05", ("B1",))
+    for who in (day.mei, day.mei):  # by mistake, or one of the two packs is a copy
+        await (await day.county.drugs.dispense(GTIN, "B1", who)).receipt.final(timeout=30)
+    await until(day.county.discrepancies, "the contradiction")
+    await me.go("/mesh", "a contradiction")
+    decision = {"ruling": "first_stands", "reason": "looked-into"}
+    await me.send("form:has([name=ruling]) .go", "it is decided", **decision)
+    await until(lambda: not day.county.discrepancies(), "the decision")
     await day.village.in_step()
     me.url = day.village.clinic.url
     await me.go("/today", "today, with a recall and results")
@@ -389,7 +398,30 @@ async def health_worker(day: Day) -> None:
     assert not day.clinic.phones.count()
 
 
+async def volunteer(day: Day) -> None:
+    """Lets a program read one record, and phones open the pages."""
+    me = day.person
+    asked = {
+        "response_type": "code",
+        "client_id": "growth charts",
+        "scope": "patient/*.read",
+        "redirect_uri": f"{me.url}/today",
+        "state": "1",
+        "aud": f"{me.url}/fhir",
+        "code_challenge": "a" * 43,
+        "code_challenge_method": "S256",
+    }
+    await me.go(f"/smart/authorize?{urlencode(asked)}")
+    await me.send("[role=search] .go", "a program asks", who="0005550119")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    await day.clinic.pages.share(port=port)
+    await me.go("/phones", "the sheet for phones")
+    me.url = f"http://127.0.0.1:{port}"
+    await me.go("/", "trust the clinic")
+
+
 ROLES = (
     *(before, nurse_at_the_door, nurse_with_a_patient, vaccinator, storekeeper, pharmacist),
-    *(doctor, insurer, county_officer, patient, health_worker),
+    *(doctor, insurer, county_officer, patient, health_worker, volunteer),
 )

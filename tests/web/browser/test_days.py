@@ -25,8 +25,6 @@ MANY = 50_000
 MS_MAX = 300
 WITH_SECRET_MS_MAX = 1_000
 SIZES = {"phone": PHONE, "laptop": LAPTOP}
-ELSEWHERE = {"smart.html", "trust.html"}
-"""Pages of nobody's day; ``test_smart.py`` and ``test_lan.py`` have them."""
 
 
 async def person_at(browser, size, language):
@@ -65,7 +63,7 @@ async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, langua
     assert person.wrong == []
     templates = (HERE / "templates").iterdir()
     pages = {each.name for each in templates if "{% extends" in each.read_text("utf-8")}
-    assert pages - shown == ELSEWHERE
+    assert not pages - shown
 
 
 @pytest.fixture(scope="module")

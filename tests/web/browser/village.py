@@ -104,12 +104,13 @@ async def make_village(folder: Path, patients: int) -> None:
 
 async def read_all(nodes: list[Any]) -> None:
     """As on the morning after an import: names and the lists of a day were worked out."""
-    for node in nodes:
+    treating = nodes[0], nodes[-1]
+    for node in treating:
         await node.visits.agenda.vaccinated_since(0)  # it waits until all is read
         await node.search.born_since(date.min)
         await node.search.learning.begin()
     await _in_step(nodes)
-    for node in nodes:  # and what each has told of its reading
+    for node in treating:  # and what each has told of its reading
         await node.visits.agenda.vaccinated_since(0)
         await node.search.born_since(date.min)
         await node.search.table.refresh()
@@ -121,8 +122,8 @@ async def village(folder: Path, made: Path) -> AsyncIterator[Village]:
     shutil.copytree(made, folder)
     async with AsyncExitStack() as stack:
         nodes = await _opened(stack, folder)
-        for node in nodes:
-            await node.resume_voting()  # a copy does not vote by itself
+        for node in nodes:  # a copy does not vote by itself; the original must not run meanwhile
+            await node.resume_voting()
         ports = [await stack.enter_async_context(serve_http(node, 0)) for node in nodes]
         urls = [f"http://127.0.0.1:{port}" for port in ports]
         yield Village(*map(Place, nodes, urls))

@@ -10,6 +10,7 @@ import pytest
 
 from p2pmed.medical import AllergyIntolerance, Condition, Demographics, PatientName
 from p2pmed.testing.homes import local_network
+from p2pmed.web.pages import own
 
 from .conftest import PASSPHRASE, Clinic
 from .test_two_places import signed_in
@@ -189,3 +190,27 @@ async def test_the_pin_is_typed_after_the_scanner_s_enter(clinic: Any, browser: 
     await browser.type("[name=card]", f"{made.card.text}\ue007")
     await browser.enter(":focus", "4711")
     assert "penicillin" in await browser.text("main")
+
+
+async def test_old_searches_are_one_press_away(clinic: Any, monkeypatch: Any) -> None:
+    """The first page looks through the newest only."""
+    made = await _with_card(clinic.node)
+    monkeypatch.setattr(clinic.node.reads, "is_own", lambda entry: False)  # as on a later day
+    await clinic.find("Wang Mei")
+    await clinic.node.stock.item("net", "Bed net")
+    monkeypatch.setattr(own, "SEARCHES", 1)
+    await clinic.post("/patients")
+    await clinic.post("/mine", act="open", card=made.card.text, pin="4711")
+    asked, all_of = [], clinic.node.reads.all_of
+
+    async def noted(patient: bytes, *, searches: int) -> Any:
+        asked.append(searches)
+        return await all_of(patient, searches=searches)
+
+    monkeypatch.setattr(clinic.node.reads, "all_of", noted)
+    assert "/mine?all=1" in await clinic.get("/mine")
+    assert "/mine?all=1" not in await clinic.get("/mine?all=1")
+    assert asked == [1, 0]
+    every = await all_of(made.patient)
+    assert len(await all_of(made.patient, searches=1)) < len(every)
+    assert await all_of(made.patient, searches=1_000) == every
