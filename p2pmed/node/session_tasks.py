@@ -24,7 +24,6 @@ HURRY_S: Final = 1.0
 _unattended: ContextVar[bool] = ContextVar("unattended", default=False)
 _acting: ContextVar[bytes | None] = ContextVar("acting", default=None)
 _served: ContextVar[bytes] = ContextVar("served", default=b"")
-_hurried: ContextVar[bool] = ContextVar("hurried", default=False)
 
 
 class Tasks:
@@ -33,8 +32,8 @@ class Tasks:
     def __init__(self) -> None:
         self._begun: Begun | None = None
         """Whoever is at the device."""
-        self._hurrying: dict[asyncio.Future[None], float] = {}
-        """Pages that are being made, and until when long work gives way to each."""
+        self._hurrying: dict[object, tuple[asyncio.Future[None], float]] = {}
+        """By the task that makes a page: its end, and until when long work gives way to it."""
 
     @property
     def actor(self) -> bytes:
@@ -96,24 +95,25 @@ class Tasks:
     @contextlib.contextmanager
     def hurrying(self) -> Iterator[None]:
         """Somebody looks at the screen until the block ends: long work gives way."""
-        loop, token = asyncio.get_running_loop(), _hurried.set(True)
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
         ended: asyncio.Future[None] = loop.create_future()
-        self._hurrying[ended] = loop.time() + HURRY_S
+        self._hurrying[task] = ended, loop.time() + HURRY_S
         try:
             yield
         finally:
-            del self._hurrying[ended]
+            del self._hurrying[task]
             ended.set_result(None)
-            _hurried.reset(token)
 
     def patience(self, seconds: float) -> float:
         """How long this task waits for long work: not at all while that gives way to it."""
-        return 0 if _hurried.get() and self._hurrying else seconds
+        return 0 if asyncio.current_task() in self._hurrying else seconds
 
     async def give_way(self) -> None:
         """Between two steps of long work: other tasks get their turn, and pages are made first."""
         await asyncio.sleep(0)
-        for ended, until in list(self._hurrying.items()):
+        if asyncio.current_task() in self._hurrying:
+            return
+        for ended, until in list(self._hurrying.values()):
             if (left := until - asyncio.get_running_loop().time()) > 0:
                 await asyncio.wait([ended], timeout=left)
 

@@ -254,16 +254,22 @@ class Reads:
         keeps the key of a patient without one. Looks through every search that is here: a program
         that does other things meanwhile asks ``all_of``.
         """
-        return _in_order(filter(None, self._of(patient)))
+        return _in_order(filter(None, self._of(patient, self._patients_own(patient))))
 
-    async def all_of(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
-        """The same as ``of``, while other tasks get their turn; with ``searches``, these are looked
-        for among so many of the newest entries of each device that has had to do with the patient.
+    async def all_of(self, patient: bytes) -> list[ReadEvent]:
+        """The same as ``of``, while other tasks get their turn."""
+        return await _beside_others(self._of(patient, self._patients_own(patient)))
+
+    async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
+        """Who read and when, without opening what was read. With ``searches``, these are looked for
+        among so many of the newest entries of each device that has had to do with the patient.
         """
-        return await _beside_others(self._of(patient, searches))
+        return await _beside_others(self._of(patient, {}, searches))
 
-    def _of(self, patient: bytes, newest: int = 0) -> Iterator[ReadEvent | None]:
-        secrets, logs = self._patients_own(patient), self._node.desk.logs
+    def _of(
+        self, patient: bytes, secrets: Mapping[bytes, bytes | BoxSecret], newest: int = 0
+    ) -> Iterator[ReadEvent | None]:
+        logs = self._node.desk.logs
         entries = self._node.patients.entries(patient)
         for entry in entries:
             body = self._node.body(entry)

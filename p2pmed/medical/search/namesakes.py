@@ -114,8 +114,9 @@ class Learning:
         with suppress(P2pmedError), self._node.sessions.unattended():  # who asks next is told
             await self._node.search.table.refresh()
             await self._node.catch_up()
-            while len(self._new(FEW + 1)) > FEW // 2:  # the rest when somebody is registered
-                await self._learn(self._new(LEARNED_AT_ONCE))
+            # The last few are read when somebody is registered.
+            while len(some := self._new(LEARNED_AT_ONCE)) == LEARNED_AT_ONCE:
+                await self._learn(some)
                 await self._node.sessions.give_way()
 
     async def _learn(self, patients: list[bytes]) -> None:

@@ -131,13 +131,14 @@ class Search:
         ranked = sorted(votes, key=lambda patient: (-votes[patient], patient))
         strong = sum(vote > WEIGHT[Field.WORD] for vote in votes.values())
         room = min(OPENED_MAX, strong + WEAK_OPENED_MAX)
-        opened = ranked[:room]
         begun, unread = [], 0
         if beginnings and asked.is_name and self._is_admitted():
             unread = await self._letters.refresh(found=bool(ranked))
-            fitting = self._letters.proposed(asked.begun)
-            begun = list(islice(fitting, len(opened) + limit + 1))
-            begun = [patient for patient in begun if patient not in opened]
+            begun = list(islice(self._letters.proposed(asked.begun), room + limit + 1))
+            if len(begun) > room + limit:  # a common name: the page is full anyway
+                room = min(room, strong + limit)
+        opened = ranked[:room]
+        begun = [patient for patient in begun if patient not in opened]
         found, closed = await self._fitting(asked, opened + begun[:limit])
         more = len(ranked) > room or len(begun) > limit or len(found) > limit
         return FoundPatients(

@@ -115,6 +115,11 @@ class Summaries:
         any time.
         """
         items = await self._node.timelines.of(patient, person=True, bundles=True)
+        return await self._assembled(patient, items, made_ms)
+
+    async def _assembled(
+        self, patient: bytes, items: Sequence[TimelineItem], made_ms: int | None = None
+    ) -> Summary:
         closed = sum(item.resource is None for item in items)
         opened = {item.id: item.resource for item in items}
         people = self._node.people
@@ -127,9 +132,14 @@ class Summaries:
         kept = [replace(each, members=named[each.record]) for each in kept]
         return assemble(patient, kept, maker=self.maker(), closed=closed, made_ms=made_ms, who=who)
 
-    async def printed(self, patient: bytes) -> PrintedSummary:
-        """The summary with the signed text of its QR code. Raises as ``assemble``."""
-        summary = await self.assemble(patient)
+    async def printed(
+        self, patient: bytes, *, items: Sequence[TimelineItem] = ()
+    ) -> PrintedSummary:
+        """The summary with the signed text of its QR code. Raises as ``assemble``.
+
+        ``items``: the person's whole timeline with bundles, if the caller has just opened it.
+        """
+        summary = await (self._assembled(patient, items) if items else self.assemble(patient))
         person = describe_person(spelled(summary.patient), today(self._node).isoformat())
         code = code_of(summary, network=self._node.network, person=person)
         text = print_code(code, seed=self._node.keys.signing_seed, signer=self._node.key)

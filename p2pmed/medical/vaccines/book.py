@@ -41,8 +41,9 @@ TELLING: Final = ("record.", "patient.", "access.", "facility.", "shred.", "emer
 LINKING: Final = frozenset({"patient.link", "patient.unlink"})
 LOOKED_BACK: Final = 5_000
 """Entries of each device of this place in which visitors are looked for."""
-TOLD_TOGETHER: Final = 256
+READ_TOGETHER: Final = 16
 """Patients whose readings are announced in one go."""
+PAGE: Final = 256
 AT_ONCE: Final = 8
 """Patients read before other tasks get their turn."""
 
@@ -98,16 +99,23 @@ class VaccineBook:
             async for each in _in_turns(patients):
                 if each in self._known or of_all or self._is_ours(each):
                     wanted |= dict.fromkeys(self._linked.get(each) or person_of(state, each))
-            missing = [each for each in wanted if each not in self._known]
-            for at in range(0, len(missing), TOLD_TOGETHER):
-                some = missing[at : at + TOLD_TOGETHER]
-                found = await self._taken(some)
-                for each in some:
-                    self._known[each] = found.get(each)
-                    if len(group := person_of(state, each)) > 1:
-                        self._linked[each] = group
-            known = self._known.get
-            return [child for each in wanted if (child := known(each)) and self._is_one(each)]
+        while missing := [each for each in wanted if each not in self._known]:
+            for at in range(0, len(missing), READ_TOGETHER):
+                await self._know(missing[at : at + READ_TOGETHER])
+                if len(missing) > READ_TOGETHER:
+                    await self._node.sessions.give_way()
+        known = self._known.get
+        return [child for each in wanted if (child := known(each)) and self._is_one(each)]
+
+    async def _know(self, patients: Sequence[bytes]) -> None:
+        """Read a few; whoever asks about one child need not wait for all the others."""
+        async with self._reading:
+            some = [each for each in patients if each not in self._known]
+            found = await self._taken(some)
+            for each in some:
+                self._known[each] = found.get(each)
+                if len(group := person_of(self._node.state(), each)) > 1:
+                    self._linked[each] = group
 
     def _is_one(self, patient: bytes) -> bool:
         """Whether this is the first registration of the person, of those that open here."""
@@ -228,8 +236,8 @@ def born_within(years: int, day: date) -> date:
 
 def _newest(logs: Any, lane: Any, end: int) -> Iterator[Entry]:
     """The entries of an author log, the newest first."""
-    for last in range(end, 0, -TOLD_TOGETHER):
-        yield from reversed(list(logs.entries(lane, max(0, last - TOLD_TOGETHER), last)))
+    for last in range(end, 0, -PAGE):
+        yield from reversed(list(logs.entries(lane, max(0, last - PAGE), last)))
 
 
 async def _in_turns(patients: Iterable[bytes]) -> AsyncIterator[bytes]:

@@ -72,7 +72,7 @@ class VaccineLists(VaccineSums):
             ):
                 judged.of(child)
                 if number % AT_ONCE == 0:
-                    await asyncio.sleep(0)
+                    await self._node.sessions.give_way()
             await self._vaccinated_today()
 
     def _judged(self, day: date) -> Judged:

@@ -186,14 +186,15 @@ async def _record(
         ]
         happened = story(node, person, items[:ENTRIES])
         is_whole = "all" in request.query
-        events = await node.reads.all_of(hand.patient, searches=0 if is_whole else SEARCHES)
+        events = await node.reads.readers(hand.patient, searches=0 if is_whole else SEARCHES)
         opened = list(_readers(node, events))
         allowed = list(_allowed(node, hand.patient))
         disputes = {each.record: each for each in await node.disputes.of(hand.patient)}
-        printed = await node.summaries.printed(hand.patient)
+        printed = await node.summaries.printed(hand.patient, items=person.items)
         cover = node.claims.cover(hand.patient)
         recalled = node.drugs.recalled_from(hand.patient)
-    code = segno.make_qr(printed.code, error="l").svg_inline(omitsize=True)
+    # Packed data looks random under any mask, and trying all eight takes a tenth of a second.
+    code = segno.make_qr(printed.code, error="l", mask=0).svg_inline(omitsize=True)
     return site.show(
         request,
         "own.html",

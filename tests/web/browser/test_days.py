@@ -7,6 +7,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 from pathlib import Path
@@ -19,6 +20,7 @@ from stopwatch import Stopwatch
 from village import make_village, village
 from window import LAPTOP, PHONE
 
+from p2pmed.aio.loop import GARBAGE_AFTER
 from p2pmed.web.pages.site import HERE, Site
 
 MANY = 50_000
@@ -71,7 +73,19 @@ def kept(tmp_path_factory):
     return Path(os.environ.get("P2PMED_VILLAGE") or tmp_path_factory.mktemp("kept")) / str(MANY)
 
 
+@pytest.fixture
+def as_a_program():
+    """Garbage is collected at the pace of ``p2pmed run``."""
+    before = gc.get_threshold()
+    gc.freeze()
+    gc.set_threshold(GARBAGE_AFTER)
+    yield
+    gc.set_threshold(*before)
+    gc.unfreeze()
+
+
 @pytest.mark.slow
+@pytest.mark.usefixtures("as_a_program")
 @pytest.mark.timeout(7_200)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("language", ["en", "zh", "ar"])

@@ -127,8 +127,9 @@ class Browser:
         return await self.ask("POST", "/execute/sync", script=script, args=[])
 
     async def picture(self, path: Path) -> None:
-        """What the window shows."""
-        cmd, params = "Page.captureScreenshot", {"captureBeyondViewport": True}
+        """The whole page; a short one from right to left is shifted if more is asked for."""
+        is_long = await self.run("return document.documentElement.scrollHeight > innerHeight")
+        cmd, params = "Page.captureScreenshot", {"captureBeyondViewport": is_long}
         shot = await self.ask("POST", "/goog/cdp/execute", cmd=cmd, params=params)
         path.write_bytes(base64.b64decode(shot["data"]))
 

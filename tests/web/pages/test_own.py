@@ -201,16 +201,16 @@ async def test_old_searches_are_one_press_away(clinic: Any, monkeypatch: Any) ->
     monkeypatch.setattr(own, "SEARCHES", 1)
     await clinic.post("/patients")
     await clinic.post("/mine", act="open", card=made.card.text, pin="4711")
-    asked, all_of = [], clinic.node.reads.all_of
+    asked, readers = [], clinic.node.reads.readers
 
     async def noted(patient: bytes, *, searches: int) -> Any:
         asked.append(searches)
-        return await all_of(patient, searches=searches)
+        return await readers(patient, searches=searches)
 
-    monkeypatch.setattr(clinic.node.reads, "all_of", noted)
+    monkeypatch.setattr(clinic.node.reads, "readers", noted)
     assert "/mine?all=1" in await clinic.get("/mine")
     assert "/mine?all=1" not in await clinic.get("/mine?all=1")
     assert asked == [1, 0]
-    every = await all_of(made.patient)
-    assert len(await all_of(made.patient, searches=1)) < len(every)
-    assert await all_of(made.patient, searches=1_000) == every
+    every = await readers(made.patient)
+    assert len(await readers(made.patient, searches=1)) < len(every)
+    assert await readers(made.patient, searches=1_000) == every
