@@ -101,7 +101,8 @@ class Learning:
         await self._node.search.table.refresh()
         if len(self._new(FEW + 1)) > FEW:
             await asyncio.wait([self.begin()], timeout=self._node.sessions.patience(PATIENCE_S))
-            return not self._new(1)
+            if len(self._new(FEW + 1)) > FEW:
+                return False
         while some := self._new(LEARNED_AT_ONCE):
             await self._learn(some)
         return True

@@ -170,6 +170,7 @@ async def test_a_namesake_is_found_while_many_are_still_to_be_read(
 ) -> None:
     """By the search index, without a wait; the reading goes on beside other work."""
     monkeypatch.setattr(namesakes, "FEW", 0)
+    monkeypatch.setattr(namesakes, "LEARNED_AT_ONCE", 1)
     names = (PatientName(family="Wang", given=("Mei",)),)
     who = Demographics(
         patient=clinic.patients.new_pseudonym(), names=names, birth_date="1968-03-01"
