@@ -67,7 +67,9 @@ async def test_a_running_node_does_it(
 ) -> None:
     """Whoever plugs the stick in need not do anything else."""
     monkeypatch.setattr(daily_backup, "LOOK_S", 0.05)
-    old = daily_file(home, stick).with_name(daily_file(home, stick).name.replace("-2", "-1"))
+    old = daily_file(home, stick).with_name(
+        daily_file(home, stick).name.replace("daily-2", "daily-1")
+    )
     old.touch()
     os.utime(old, (1, 1))
     config = Config(host="127.0.0.1", port=0, discovery=False)
