@@ -33,7 +33,7 @@ class Tasks:
         self._begun: Begun | None = None
         """Whoever is at the device."""
         self._hurrying: dict[object, tuple[asyncio.Future[None], float]] = {}
-        """By the task that makes a page: its end, and until when long work gives way to it."""
+        """For each task that makes a page: its completion, and when long work stops waiting."""
 
     @property
     def actor(self) -> bytes:

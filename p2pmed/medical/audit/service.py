@@ -261,8 +261,10 @@ class Reads:
         return await _beside_others(self._of(patient, self._patients_own(patient)))
 
     async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
-        """Who read and when, without opening what was read. With ``searches``, these are looked for
-        among so many of the newest entries of each device that has had to do with the patient.
+        """Who read the record and when, without the list of what was read.
+
+        ``searches``: look for searches only in that many of the newest entries of each device that
+        has written about the patient.
         """
         return await _beside_others(self._of(patient, {}, searches))
 

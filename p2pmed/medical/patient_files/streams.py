@@ -180,7 +180,7 @@ def type_of(path: Path) -> str:
     """Blocking: a file's MIME type, by its name. An X-ray often has no ending, and says ``DICM``
     after 128 bytes (DICOM PS3.10, 7.1).
     """
-    with suppress(OSError), path.open("rb") as file:  # who reads it whole says what is wrong
+    with suppress(OSError), path.open("rb") as file:  # the full read reports any error
         if file.read(132)[128:] == b"DICM":
             return DICOM
     return guess_type(path.name)[0] or UNKNOWN_TYPE

@@ -32,8 +32,7 @@ __all__ = ["FirstLetters"]
 log = logging.getLogger("p2pmed.node")
 
 Copy: TypeAlias = tuple[list[tuple[bytes, int]], dict[bytes, str], dict[bytes, str], list[bytes]]
-"""Up to where each log was followed, names and birth dates by patient, and who is still to be read.
-"""
+"""The position in each log, names and birth dates by patient, and the unread patients."""
 
 LAYOUT: Final = "3"
 """Another one after a change of ``written_names``: copies are then made again."""
@@ -82,7 +81,7 @@ class FirstLetters:
         """By patient, of those who have one."""
         self._waiting: dict[bytes, None] = {}
         self._in_hand: list[bytes] = []
-        """Who is being read."""
+        """The patients that are being read."""
         self._heard: dict[LaneKey, int] | None = None
         self._new = 0
 
@@ -140,10 +139,8 @@ class FirstLetters:
             heard, self._names, self._births, waiting = msgspec.msgpack.decode(raw, type=Copy)
             self._heard = {LaneKey.from_bytes(lane): seq for lane, seq in heard}
         else:
-            self._heard, waiting = (
-                dict(self._node.desk.logs.frontier()),
-                self._node.patients.known(),
-            )
+            self._heard = dict(self._node.desk.logs.frontier())
+            waiting = self._node.patients.known()
         self._waiting = dict.fromkeys(waiting)
 
     async def _follow(self) -> None:
@@ -154,7 +151,7 @@ class FirstLetters:
             while (at := heard.get(lane.key, 0)) + FOLLOWED_AT_ONCE < lane.durable_next:
                 self._note(logs.entries(lane.key, at, at + FOLLOWED_AT_ONCE))
                 heard[lane.key] = at + FOLLOWED_AT_ONCE
-                self._new += 8  # a copy spares the next session this too
+                self._new += SLICE  # counts towards a copy, so the next session skips it
                 await asyncio.sleep(0)
                 if heard is not self._heard:  # the session ended
                     return

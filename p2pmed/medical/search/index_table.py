@@ -204,7 +204,7 @@ class IndexTable:
         self._disk.stage(Space.LOCAL, UNINDEXED + entry_id, None)
 
     def new_people(self, everybody: Iterable[bytes], limit: int) -> list[bytes]:
-        """Some whom nobody has looked at since they came, or were put right; at first, all."""
+        """Some patients not read since they were registered or corrected; at first, all."""
         if self._disk.get(Space.LOCAL, PEOPLE) is None:
             for patient in everybody:
                 self._disk.stage(Space.LOCAL, PEOPLE + patient, b"")

@@ -36,7 +36,7 @@ OPENED_MAX: Final = 24
 """People who share the most with the new one are opened, and held against that one."""
 LEARNED_AT_ONCE: Final = 32
 FEW: Final = 256
-"""So many new people are read while somebody waits; more, beside other work."""
+"""Up to this many new patients are read while the user waits; more, in the background."""
 PATIENCE_S: Final = 2.0
 """For a command on a stopped home, after which nothing goes on."""
 
@@ -68,7 +68,7 @@ async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:
 
 
 async def _by_tokens(node: Clinic, raw: bytes) -> list[bytes]:
-    """Whom a search by name and birth date finds, while many are still to be read."""
+    """The patients found by name and birth date, for use while many are still unread."""
     name, birth = describe_person(raw)["name"], birth_as_written(raw)
     try:
         found = await node.search.patients(name=name, birth=birth, beginnings=False)
@@ -78,7 +78,7 @@ async def _by_tokens(node: Clinic, raw: bytes) -> list[bytes]:
 
 
 class Learning:
-    """Takes in those who came, or were put right: ``node.search.learning``."""
+    """Reads new and corrected patients: ``node.search.learning``."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -91,7 +91,7 @@ class Learning:
         self._task = None
 
     def begin(self) -> asyncio.Task[None]:
-        """Do it beside other work, unless that is under way."""
+        """Start reading in the background, unless that is under way."""
         if self._task is None or self._task.done():
             self._task = asyncio.create_task(self._learn_all())
         return self._task
@@ -112,7 +112,7 @@ class Learning:
         return self._node.search.table.new_people(everybody, limit)
 
     async def _learn_all(self) -> None:
-        with suppress(P2pmedError), self._node.sessions.unattended():  # who asks next is told
+        with suppress(P2pmedError), self._node.sessions.unattended():  # the next caller gets it
             await self._node.search.table.refresh()
             await self._node.catch_up()
             # The last few are read when somebody is registered.
@@ -122,10 +122,8 @@ class Learning:
 
     async def _learn(self, patients: list[bytes]) -> None:
         node, disk = self._node, self._node.desk.disk
-        journal, lives = (
-            Journal(disk, journal_key(node.keys.signing_seed)),
-            node.people.lives(patients),
-        )
+        journal = Journal(disk, journal_key(node.keys.signing_seed))
+        lives = node.people.lives(patients)
         async with node.reads.searched(entries_in(lives)):
             for patient, life in lives.items():
                 known = node.people.read(life)

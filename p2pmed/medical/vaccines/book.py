@@ -1,8 +1,8 @@
 """Vaccinated people of this place, kept in memory while the session is open.
 
 Rule of this file: nothing of it is on the disk. A question reads the doses of those it is about
-(who is small, or got a dose lately), and of these afterwards only who has changed: of the
-ten thousands who grew up nothing is opened. Whom nobody registered or saw here is left out.
+(small children, and patients with a recent dose), and afterwards only changed records: nothing is
+opened of the many adults. Patients that were never registered or seen here are left out.
 """
 
 from __future__ import annotations
@@ -74,11 +74,11 @@ class VaccineBook:
         return await self._those(found, of_all=False)
 
     async def vaccinated_since(self, since_ms: int) -> Sequence[Child]:
-        """Those of this place who got a dose since then, among others."""
+        """This place's patients who got a dose since then; may include others."""
         logs, agenda = self._node.desk.logs, self._node.visits.agenda
         if since_ms >= self._node.desk.now_ms() - NEW_DOSE_DAYS * DAY_MS:
             return await self._those(await agenda.vaccinated_since(since_ms), of_all=True)
-        await self._node.catch_up()  # long ago: everybody of whom a record was written
+        await self._node.catch_up()  # long ago: every patient with a new record
         found: dict[bytes, None] = {}
         for lane in list(logs):
             ours = agenda.is_ours(lane.key.author)

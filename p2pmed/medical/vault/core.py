@@ -44,7 +44,7 @@ __all__ = ["ERRORS", "VaultCore"]
 KEYS_MAX: Final = 262_144
 """Keys open in one session; beyond it, rings of which no key was used for longest are dropped."""
 OWN_PURPOSES: Final = (INDEX_PURPOSE, "p2pmed/day")
-"""How the purposes begin of keys that are no patient's: a node holds them for its whole session."""
+"""Purpose prefixes of the node's own keys, which it holds for the whole session."""
 OWN_MAX: Final = 65_536
 BOXES_MAX: Final = 4_096
 CONTEXT_MAX: Final = 16

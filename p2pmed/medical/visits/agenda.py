@@ -13,7 +13,7 @@ log   author log (48)               the first seq not read (8)
 who   patient (16)                  the day (4), then the sealed facts (``medical/visits/facts.py``)
 due   day (4) + patient (16)        nothing
 not   patient (16)                  nothing: some of it is closed; 1: never here, so nothing is read
-dos   first byte of patients (1)    sealed: who of them was vaccinated (``vaccinated.py``)
+dos   first byte of patients (1)    sealed: which of them were vaccinated (``vaccinated.py``)
 gone  number of a certificate (8)   the device that withdrew it
 ====  ============================  ===========================================================
 """
@@ -256,7 +256,7 @@ class Agenda:
     # --- what is known ----------------------------------------------------------------------
 
     async def vaccinated_since(self, since_ms: int) -> list[bytes]:
-        """Those of whom a new dose was written down since then; waits until all is read."""
+        """The patients with a dose recorded since then; waits until all is read."""
         while await self.refresh():
             if self._reading is not None:
                 await asyncio.wait([self._reading])

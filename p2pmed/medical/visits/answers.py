@@ -56,7 +56,7 @@ class Withheld(Discreet, kw_only=True):
 
 
 class AllWithheld(Discreet, kw_only=True):
-    """Several of them, the oldest first."""
+    """Withheld entries, the oldest first."""
 
     entries: tuple[Withheld, ...]
 

@@ -115,8 +115,8 @@ def codes_of(text: str) -> list[str]:
     return list(codes_in(problem(text)))
 
 
-def _open(reasons: Sequence[str]) -> list[dict[str, Any]]:
-    """Those that every reader of the record may know; the others are each a ``secret_reason``."""
+def _public_reasons(reasons: Sequence[str]) -> list[dict[str, Any]]:
+    """The reasons that every reader may see; each of the others is a ``secret_reason``."""
     return [problem(each) for each in reasons if not usual().secret_of(each)]
 
 
@@ -151,7 +151,7 @@ def encounter(
         **{"class": {"system": TERMINOLOGY + "v3-ActCode", "code": "AMB", "display": "Visit"}},
         subject=reference(about.patient),
         period={"start": start, **({"end": end} if end else {})},
-        reasonCode=_open(reasons),
+        reasonCode=_public_reasons(reasons),
         hospitalization={"dischargeDisposition": {"text": reason}} if reason else None,
     )
 
@@ -369,7 +369,7 @@ def appointment(about: About, planned: Next) -> bytes:
             {"text": "Next visit"},
             *(concept(Coding(each.code, LOINC, each.label)) for each in due),
         ],
-        reasonCode=_open(planned.reasons),
+        reasonCode=_public_reasons(planned.reasons),
         priority=1 if planned.urgent else None,
         start=planned.start,
         end=planned.end,

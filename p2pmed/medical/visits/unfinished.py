@@ -65,7 +65,7 @@ class Unfinished:
         return {one: kept for one, kept in ordered if kept >= since and len(one) == PATIENT_BYTES}
 
     def forms(self, begins: bytes, patient: bytes = b"") -> list[tuple[bytes, bytes]]:
-        """Patient and name of the forms whose name ``begins`` so, the oldest first, however old."""
+        """Patient and name of each form with the prefix ``begins``, oldest first, of any age."""
         rows = rows_under(self._node.desk.disk, Space.LOCAL, FORMS + patient)
         keys = [key for _, key in sorted((raw[:8], patient + rest) for rest, raw in rows)]
         named = [(key[:PATIENT_BYTES], key[PATIENT_BYTES:]) for key in keys]

@@ -1,8 +1,9 @@
-"""Of whom a new dose was written down, and when: so that a vaccination session opens the records of
-these few, and not of all who came for anything else, or by an import.
+"""An index of the patients with a newly recorded dose, and when it was recorded.
 
-Rule of this file: it proposes, and the opened record decides. That somebody was vaccinated is no
-more in clear than any category is: a row is sealed, and has all whose pseudonyms begin alike.
+A vaccination session opens only their records, not those of other visitors or imported patients.
+
+Rule of this file: it proposes, and the opened record decides. The disk does not show who was
+vaccinated: each row is sealed, and holds all patients whose pseudonyms share their first byte.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ Row = dict[bytes, int]
 
 
 class Vaccinated:
-    """For ``Agenda``, which tells it of every record that it reads."""
+    """The index; ``Agenda`` passes it every Immunization that it reads."""
 
     def __init__(self, node: Records, key: DayKey) -> None:
         self._node, self._key = node, key
@@ -46,7 +47,7 @@ class Vaccinated:
         self._rows = None
 
     def since(self, since_ms: int) -> list[bytes]:
-        """Those of whom one was written down since then."""
+        """The patients with a dose recorded since then."""
         rows = self._all().values()
         return [patient for row in rows for patient, told in row.items() if told >= since_ms]
 

@@ -1,4 +1,4 @@
-"""What a visit found, and this device holds no key to write: an HIV test at another clinic, say.
+"""Findings of a visit that this device has no key to write, such as a visitor's HIV test.
 
 Rule of this file: the rest of the visit is saved at once. What is withheld stays on this device,
 sealed as an unfinished form is, until the patient's card or a grant lets it into the record, or
@@ -59,7 +59,7 @@ class VisitRecords(Together):
     @property
     def withheld(self) -> tuple[Withheld, ...]:
         """What is left out."""
-        return _told(self._patient, self._closed)
+        return _described(self._patient, self._closed)
 
     async def write(self) -> list[Receipt]:
         """What is withheld is durable first: a power cut in between loses no result."""
@@ -82,10 +82,10 @@ class WithheldEntries(Questions):
     def withheld(self, *, patient: Patient | None = None) -> AllWithheld:
         """What visits found that is not in the records yet, because it needs the patient's card."""
         self._node.sessions.must_be_open()
-        kept = self.unfinished.forms(WITHHELD, patient or b"")
-        return AllWithheld(
-            entries=tuple(each for who, form in kept for each in _told(who, self._kept(who, form)))
-        )
+        entries: list[Withheld] = []
+        for owner, form in self.unfinished.forms(WITHHELD, patient or b""):
+            entries += _described(owner, self._kept(owner, form))
+        return AllWithheld(entries=tuple(entries))
 
     @act(example="3f2a --card wang.txt", words=words.completed, does="Save")
     async def complete(self, patient: Patient, *, card: Card | None = None) -> AllWithheld:
@@ -101,7 +101,7 @@ class WithheldEntries(Questions):
                 await written.write()
         for form in forms:
             await self.unfinished.drop(patient, form)
-        return AllWithheld(entries=_told(patient, raws))
+        return AllWithheld(entries=_described(patient, raws))
 
     @act(example="3f2a", words=words.discarded, does="Delete")
     async def discard(self, patient: Patient) -> AllWithheld:
@@ -121,7 +121,7 @@ class WithheldEntries(Questions):
         return [text.encode() for text in self.unfinished.fields(patient, form).get(FIELD, ())]
 
 
-def _told(patient: bytes, raws: Sequence[bytes]) -> tuple[Withheld, ...]:
+def _described(patient: bytes, raws: Sequence[bytes]) -> tuple[Withheld, ...]:
     resources = [parse(raw, "record") for raw in raws]
     return tuple(
         Withheld(patient=patient, day=occurred_day(each), text=describe(each).line())

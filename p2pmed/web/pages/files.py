@@ -23,7 +23,7 @@ __all__ = ["add_files", "send_file", "xrays_of"]
 
 PIECE: Final = 1024 * 1024
 PATIENCE_S: Final = 3.0
-"""So long a page waits for a file that comes from a neighbour."""
+"""How long a page waits for a file that comes from a neighbour."""
 SIDES: Final = {"small": 900, "whole": 8_192}
 """Pixels of an X-ray that is drawn: on its entry's page, and by itself."""
 

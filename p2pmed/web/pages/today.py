@@ -118,7 +118,7 @@ def add_today(site: Site, saved: Saved) -> None:
             visit=saved.visit(news) if news else None,
             coming=_coming(site.node, saved.visit(news)) if news else (),
             unfinished=begun,
-            withheld=[(people.get(who), site.handles.handle(who)) for who in withheld],
+            withheld=[(people.get(patient), site.handles.handle(patient)) for patient in withheld],
             numbers=_numbers(saved.visit(news)) if news else (),
             copies=_copies(site.node),
             provisional=_provisional(site.node),

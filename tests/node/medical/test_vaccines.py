@@ -283,7 +283,7 @@ async def test_a_neighbours_disk_says_nothing_of_who_got_what(
 
 
 async def test_a_session_opens_the_records_of_the_vaccinated_only(opened_at: Any) -> None:
-    """Not of who came for something else, or whose old doses were imported; also after a lock."""
+    """Other visitors and patients with imported doses are not opened, even after a lock."""
     clinic = await opened_at("clinic", "county")
     await clinic.vaccines.publish(since=0)
     child, ill, old = [await born(clinic, days) for days in (50, 9_000, 9_001)]

@@ -144,7 +144,7 @@ def _sound(path: Path) -> str:
 
 
 async def nurse_at_the_door(day: Day) -> None:
-    """Calls who is late, finds people, and registers a child with a danger sign."""
+    """Calls patients who are late, finds people, and registers a child with a danger sign."""
     me = day.person
     await me.sign_in(day.village.clinic.url, "today, in the morning")
     await me.send("form:has([name=call]) .go", call="comes")
@@ -336,14 +336,14 @@ async def insurer(day: Day) -> None:
 
 
 async def county_officer(day: Day) -> None:
-    """Recalls a lot and decides a contradiction; the clinic calls who has a pack of it."""
+    """Recalls a lot and decides a contradiction; the clinic calls those who have a pack."""
     me = day.person
     me.url = day.village.county.url
     await me.go("/county", "the county's desk")
     await me.send("#recall button", "a lot is recalled", pack=GTIN, lot="M22", reason="too-weak")
     await day.county.drugs.commission(GTIN, "P90", "2099-05", ("B1",))
-    for who in (day.mei, day.mei):  # by mistake, or one of the two packs is a copy
-        await (await day.county.drugs.dispense(GTIN, "B1", who)).receipt.final(timeout=30)
+    for _ in range(2):  # by mistake, or one of the two packs is a copy
+        await (await day.county.drugs.dispense(GTIN, "B1", day.mei)).receipt.final(timeout=30)
     await until(day.county.discrepancies, "the contradiction")
     await me.go("/mesh", "a contradiction")
     decision = {"ruling": "first_stands", "reason": "looked-into"}
