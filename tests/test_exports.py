@@ -18,7 +18,7 @@ import pytest
 
 import p2pmed
 from p2pmed import medical
-from p2pmed.medical.access.patient_keys import Hand
+from p2pmed.medical.record.access.patient_keys import Hand
 
 PUBLIC = ("p2pmed", "p2pmed.medical", "p2pmed.testing")
 HEAVY = ("aiohttp", "aiosqlite", "cryptography", "nacl", "sqlite3", "uvloop", "zeroconf")

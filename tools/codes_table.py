@@ -1,4 +1,4 @@
-"""Make ``p2pmed/medical/wording/codes.txt``, the words of codes that senders leave without any.
+"""Make ``p2pmed/medical/fhir/display/codes.txt``, the words of codes sent without any.
 
 Its sources are given away under terms that its head repeats:
 

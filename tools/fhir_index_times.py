@@ -15,9 +15,9 @@ import time
 from pathlib import Path
 from urllib.parse import parse_qsl
 
-from p2pmed.medical.fhir_rest.asking import read_search_asked
-from p2pmed.medical.fhir_rest.parameters import parameters
-from p2pmed.medical.fhir_rest.questions import Question
+from p2pmed.medical.fhir.rest.asking import read_search_asked
+from p2pmed.medical.fhir.rest.parameters import parameters
+from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.node.resources.index_table import IndexTable
 from p2pmed.node.resources.sealed_index import _opened
 

@@ -1,8 +1,8 @@
-"""Make ``p2pmed/medical/fhir_rest/search.txt``: what FHIR R4 resources are searched by.
+"""Make ``p2pmed/medical/fhir/rest/search.txt``: what FHIR R4 resources are searched by.
 
 The source is the package that ``fhir_r4_table.py`` names:
 
-    python tools/fhir_search_table.py package > p2pmed/medical/fhir_rest/search.txt
+    python tools/fhir_search_table.py package > p2pmed/medical/fhir/rest/search.txt
 
 Paths are spelled as JSON has them, so ``effective`` becomes ``effectiveDateTime``,
 ``effectivePeriod`` and so on, by the table of elements. What the table says, line by line, stands

@@ -17,17 +17,17 @@ from babel.messages.extract import extract_from_dir
 from babel.messages.pofile import read_po, write_po
 
 from p2pmed.identity.roles import Role
-from p2pmed.medical.appointments import words as appointments
-from p2pmed.medical.certificates import words as certificates
-from p2pmed.medical.contradictions import deciding
+from p2pmed.medical.care.appointments import words as appointments
+from p2pmed.medical.care.certificates import words as certificates
+from p2pmed.medical.care.surgery.checklist import QUESTIONS, STEPS
+from p2pmed.medical.care.visits.lists import IN_THE_RECORD, PLANNED
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.display import standing
+from p2pmed.medical.fhir.display.codes import VISITS, concept_text
+from p2pmed.medical.fhir.display.elements import LABELS
+from p2pmed.medical.oversight.discrepancies import deciding
 from p2pmed.medical.record.calendars import Calendar
-from p2pmed.medical.supplies import judging
-from p2pmed.medical.surgery.checklist import QUESTIONS, STEPS
-from p2pmed.medical.visits.lists import IN_THE_RECORD, PLANNED
-from p2pmed.medical.visits.usual import usual
-from p2pmed.medical.wording import standing
-from p2pmed.medical.wording.codes import VISITS, concept_text
-from p2pmed.medical.wording.elements import LABELS
+from p2pmed.medical.supply.supplies import judging
 from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, FIELD, LOCALE, NAME
 from p2pmed.web.pages import dose_words as doses
 from p2pmed.web.pages.languages import CARE, COMPLAINT

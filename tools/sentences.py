@@ -17,10 +17,10 @@ from p2pmed.cli.table import read_names
 from p2pmed.extras import Extra
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
-from p2pmed.medical.cards.words import scanned
+from p2pmed.medical.care.prescriptions.checks import ASK
 from p2pmed.medical.columns import field_lines
 from p2pmed.medical.finding import several
-from p2pmed.medical.prescriptions.checks import ASK
+from p2pmed.medical.patient.cards.words import scanned
 from p2pmed.node.functions import functions
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.wire.faults import PATTERNS, SAID
@@ -40,7 +40,7 @@ PACKAGE = Path(__file__).parent.parent / "p2pmed"
 SAID_IN = ("cli", "identity", "kinds", "medical", "mesh", "node", "web")
 """Packages whose errors a person may read; those of others are a program's or a peer's."""
 TELLING = (
-    *("/doubts.py", "/medical/supplies/judging.py", "/forms/filling.py", "/forms/support.py"),
+    *("/doubts.py", "/supplies/judging.py", "/forms/filling.py", "/forms/support.py"),
     *("/stockbook/moving.py", "/prescriptions/sentences.py"),
 )
 """Files whose functions return sentences."""
@@ -178,7 +178,7 @@ def warnings() -> Iterator[str]:
     yield from (had, f"{had}, which is related")
     yield from ("Allergic to {0}: ask, and compare", "{0}: it is in no table here")
     yield "{0}: no table of medicines is published here"
-    tree = ast.parse((PACKAGE / "medical/prescriptions/checks.py").read_text(encoding="utf-8"))
+    tree = ast.parse((PACKAGE / "medical/care/prescriptions/checks.py").read_text(encoding="utf-8"))
     told = [each for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
     texts = [ASK, "Weigh the child first.", *filter(None, map(_sentence, told))]
     for part in [part for text in texts for part in re.split(r"(?<=[.?]) ", text)]:

@@ -8,17 +8,17 @@ from collections.abc import Iterator
 from importlib.resources import files
 from typing import Any
 
-from p2pmed.medical.contradictions.deciding import SENTENCES
-from p2pmed.medical.drugs.counter import CLOSED, NAMELESS
-from p2pmed.medical.drugs.tracing import STEPS
-from p2pmed.medical.equipment.lives import Standing
-from p2pmed.medical.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.care.vaccines.table_file import who_schedule
+from p2pmed.medical.fhir.display.sections import SECTIONS
+from p2pmed.medical.oversight.discrepancies.deciding import SENTENCES
 from p2pmed.medical.record.calendars import CLOCK_HINT
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.matching import BIRTH_REASONS
-from p2pmed.medical.vaccines.table_file import who_schedule
-from p2pmed.medical.waste.ways import Missing
-from p2pmed.medical.wording.sections import SECTIONS
+from p2pmed.medical.supply.drugs.counter import CLOSED, NAMELESS
+from p2pmed.medical.supply.drugs.tracing import STEPS
+from p2pmed.medical.supply.equipment.lives import Standing
+from p2pmed.medical.supply.waste.ways import Missing
 from p2pmed.node.core.home_ledger import OTHER_RULES
 
 __all__ = ["answered", "codes", "decided", "forms", "slips", "vaccines", "waste"]
@@ -70,7 +70,7 @@ def answered() -> Iterator[str | tuple[str, str]]:
     yield from (*FIELDS, *(section.title for section in SECTIONS))
     yield from (NAMELESS, CLOSED, OTHER_RULES, *STEPS.values())
     yield from (each.replace("-", " ") for each in BIRTH_REASONS)
-    text = files("p2pmed.medical.coldchain").joinpath("who.json").read_text("utf-8")
+    text = files("p2pmed.medical.supply.coldchain").joinpath("who.json").read_text("utf-8")
     for limit in json.loads(text)["limits"]:
         yield from (limit["code"].replace("-", " "), limit["do"], limit["effect"].upper())
         yield from (each.replace("-", " ") for each in limit.get("evidence", ()))
@@ -114,7 +114,7 @@ def slips() -> Iterator[str]:
 
 def waste() -> Iterator[str]:
     """Kinds of waste, and the colours of their bags."""
-    text = files("p2pmed.medical.stockbook").joinpath("norms.json").read_text("utf-8")
+    text = files("p2pmed.medical.supply.stockbook").joinpath("norms.json").read_text("utf-8")
     for norm in json.loads(text)["norms"]:
         if norm["name"].startswith(CLASSES):
             yield norm["name"].removeprefix(CLASSES).replace("-", " ")
@@ -128,7 +128,7 @@ def vaccines() -> Iterator[str]:
 
 def forms() -> Iterator[str]:
     """Titles, questions and answers of the forms that come with p2pmed."""
-    folder = files("p2pmed.medical.forms").joinpath("own")
+    folder = files("p2pmed.medical.care.forms").joinpath("own")
     for file in sorted(folder.iterdir(), key=lambda each: each.name):
         yield from _said(json.loads(file.read_text("utf-8")))
 

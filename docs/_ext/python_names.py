@@ -28,21 +28,21 @@ OPTIONS = {
 }
 
 HANDED_OUT = (
-    "p2pmed.medical.patients.records.TimelineItem",
-    "p2pmed.medical.access.opening.Opening",
-    "p2pmed.medical.consent.readers.Reader",
-    "p2pmed.medical.consent.requests.Requests",
-    "p2pmed.medical.consent.facility.Facility",
-    "p2pmed.medical.consent.passphrases.Passphrases",
-    "p2pmed.medical.consent.resealing.Resealing",
-    "p2pmed.medical.cards.custodians.Custodians",
-    "p2pmed.medical.access.patient_keys.Hand",
+    "p2pmed.medical.patient.registration.records.TimelineItem",
+    "p2pmed.medical.record.access.opening.Opening",
+    "p2pmed.medical.patient.consent.readers.Reader",
+    "p2pmed.medical.patient.consent.requests.Requests",
+    "p2pmed.medical.patient.consent.facility.Facility",
+    "p2pmed.medical.patient.consent.passphrases.Passphrases",
+    "p2pmed.medical.patient.consent.resealing.Resealing",
+    "p2pmed.medical.patient.cards.custodians.Custodians",
+    "p2pmed.medical.record.access.patient_keys.Hand",
 )
 """Classes that no package exports, and that a service gives to programs."""
 
 LATE = (
-    ("epcis", "p2pmed.medical.epcis.service", "Epcis"),
-    ("pathways", "p2pmed.medical.pathways.service", "Pathways"),
+    ("epcis", "p2pmed.medical.exchange.epcis.service", "Epcis"),
+    ("pathways", "p2pmed.medical.care.pathways.service", "Pathways"),
 )
 """Services that a node loads when they are first used."""
 

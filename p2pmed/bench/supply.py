@@ -15,9 +15,9 @@ from p2pmed.bench.machine import Machine
 from p2pmed.bench.results import Result, median_of
 from p2pmed.bench.size import Size
 from p2pmed.bench.worker import PASSPHRASE
-from p2pmed.medical.drugs.custody import UNITS_MAX
-from p2pmed.medical.drugs.packs import Commission
-from p2pmed.medical.drugs.rows import LOT_UNITS, PEDIGREE, STOCK, UNITS
+from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.packs import Commission
+from p2pmed.medical.supply.drugs.rows import LOT_UNITS, PEDIGREE, STOCK, UNITS
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
 

@@ -55,7 +55,7 @@ def _ask_whether_new(parsed: argparse.Namespace, values: dict[str, Any]) -> None
     parsed.yes = parsed.another_person
     if not can_be_asked(parsed):
         return
-    from p2pmed.medical.search import alike
+    from p2pmed.medical.patient.search import alike
 
     asked = {name: values[name] for name in values if name not in NOT_COMPARED}
     told = alike(ask_node(parsed, "patient.alike", asked))
@@ -82,7 +82,7 @@ def _enrol(parsed: argparse.Namespace, values: dict[str, Any]) -> int:
         write_code(parsed.family_card, family["text"])
 
     def lines(answer: Mapping[str, Any]) -> list[str]:
-        from p2pmed.medical.patients.words import registered
+        from p2pmed.medical.patient.registration.words import registered
 
         head, *rest = registered(answer)
         return [head, f"card number {answer['number']}", *rest]
@@ -92,8 +92,8 @@ def _enrol(parsed: argparse.Namespace, values: dict[str, Any]) -> int:
 
 def _name(values: Mapping[str, Any]) -> str:
     """Whose card it is, as it was typed or as the file has it."""
+    from p2pmed.medical.fhir.display import person_name
     from p2pmed.medical.fhir.json import parse
-    from p2pmed.medical.wording import person_name
 
     if values.get("fhir"):
         return person_name(parse(values["fhir"], "Patient").get("name"))

@@ -58,7 +58,7 @@ def _make(parsed: argparse.Namespace) -> int:
 
 
 def _sheet(answer: Mapping[str, Any], font: Path | None, paper: str) -> bytes:
-    from p2pmed.medical.summaries.words import notes, shown
+    from p2pmed.medical.patient.summaries.words import notes, shown
     from p2pmed.node.printing.sheets import Sheet, print_sheet
 
     return print_sheet(

@@ -11,6 +11,8 @@ from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.medical import _moved  # noqa: F401
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -19,8 +21,17 @@ if TYPE_CHECKING:
     from p2pmed.kinds.reasons import RefusalReason, Rejection
     from p2pmed.kinds.registry import Act, Kind, Member, Refusal, Registry
     from p2pmed.kinds.tables import Table
-    from p2pmed.medical.certificates.papers import Fitness
-    from p2pmed.medical.claims.adjudication import (
+    from p2pmed.medical.care.certificates.papers import Fitness
+    from p2pmed.medical.care.consultations.rules import Attachment as ConsultAttachment
+    from p2pmed.medical.care.prescriptions.quantities import Unit as MedicineUnit
+    from p2pmed.medical.care.referrals.rules import Urgency
+    from p2pmed.medical.care.surgery.checklist import Phase, TeamRole
+    from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
+    from p2pmed.medical.care.vaccines.events import SeriousReaction
+    from p2pmed.medical.care.visits.asked import CallResult
+    from p2pmed.medical.care.visits.asked import Ended as DangerHandled
+    from p2pmed.medical.care.visits.asked import Then as AfterResult
+    from p2pmed.medical.insurance.claims.adjudication import (
         ClaimAdjudicate,
         ClaimCondition,
         ClaimLine,
@@ -30,28 +41,7 @@ if TYPE_CHECKING:
         ProductApprove,
         ProductPublish,
     )
-    from p2pmed.medical.claims.late_claims import ClaimWithdraw, DatedClaim
-    from p2pmed.medical.coldchain.service import Dates as DateOrder
-    from p2pmed.medical.coldchain.service import SensorEnding
-    from p2pmed.medical.consultations.rules import Attachment as ConsultAttachment
-    from p2pmed.medical.drugs.alerting import CopyFinding
-    from p2pmed.medical.drugs.alerts import CallOutcome
-    from p2pmed.medical.drugs.codes import PackCode, read_pack_code
-    from p2pmed.medical.drugs.custody import PartialReceive, Receive, Ship
-    from p2pmed.medical.drugs.packs import Commission, Dispense, Recall
-    from p2pmed.medical.drugs.queries import (
-        LotReach,
-        UnitAnswer,
-        UnitStatus,
-        VerifyReason,
-        holders_of_lot,
-        pedigree,
-        stock,
-        verify_unit,
-    )
-    from p2pmed.medical.drugs.rows import Pack
-    from p2pmed.medical.equipment.bodies import Udi
-    from p2pmed.medical.prescriptions.quantities import Unit as MedicineUnit
+    from p2pmed.medical.insurance.claims.late_claims import ClaimWithdraw, DatedClaim
     from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, AccessRotate, Purpose
     from p2pmed.medical.record.disputes import DisputeAnswer, RecordDispute
     from p2pmed.medical.record.emergency import Finding, Reason
@@ -82,16 +72,28 @@ if TYPE_CHECKING:
         MedicationStatement,
     )
     from p2pmed.medical.record.typed_reading import as_typed
-    from p2pmed.medical.referrals.rules import Urgency
-    from p2pmed.medical.stockbook.reasons import Why as StockReason
-    from p2pmed.medical.supplies.bodies import Fact as GiftFact
-    from p2pmed.medical.supplies.bodies import Goods as GiftKind
-    from p2pmed.medical.surgery.checklist import Phase, TeamRole
-    from p2pmed.medical.vaccines.doses import NotVaccinated, VaccineSite
-    from p2pmed.medical.vaccines.events import SeriousReaction
-    from p2pmed.medical.visits.asked import CallResult
-    from p2pmed.medical.visits.asked import Ended as DangerHandled
-    from p2pmed.medical.visits.asked import Then as AfterResult
+    from p2pmed.medical.supply.coldchain.service import Dates as DateOrder
+    from p2pmed.medical.supply.coldchain.service import SensorEnding
+    from p2pmed.medical.supply.drugs.alerting import CopyFinding
+    from p2pmed.medical.supply.drugs.alerts import CallOutcome
+    from p2pmed.medical.supply.drugs.codes import PackCode, read_pack_code
+    from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
+    from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
+    from p2pmed.medical.supply.drugs.queries import (
+        LotReach,
+        UnitAnswer,
+        UnitStatus,
+        VerifyReason,
+        holders_of_lot,
+        pedigree,
+        stock,
+        verify_unit,
+    )
+    from p2pmed.medical.supply.drugs.rows import Pack
+    from p2pmed.medical.supply.equipment.bodies import Udi
+    from p2pmed.medical.supply.stockbook.reasons import Why as StockReason
+    from p2pmed.medical.supply.supplies.bodies import Fact as GiftFact
+    from p2pmed.medical.supply.supplies.bodies import Goods as GiftKind
     from p2pmed.mesh.discrepancies import DiscrepancyReport, DiscrepancyResolve, Ruling
     from p2pmed.mesh.evidence import Judgement
     from p2pmed.mesh.machine import MedicalMachine
@@ -209,7 +211,7 @@ __all__ = [
 ]
 
 _FAMILIES: Final[Mapping[str, tuple[str, ...]]] = {
-    "p2pmed.medical.claims.adjudication": (
+    "p2pmed.medical.insurance.claims.adjudication": (
         "ClaimAdjudicate",
         "ClaimCondition",
         "ClaimLine",
@@ -222,7 +224,7 @@ _FAMILIES: Final[Mapping[str, tuple[str, ...]]] = {
     "p2pmed.medical.record.disputes": ("DisputeAnswer", "RecordDispute"),
     "p2pmed.medical.record.consent": ("AccessGrant", "AccessRevoke", "AccessRotate", "Purpose"),
     "p2pmed.mesh.discrepancies": ("DiscrepancyReport", "DiscrepancyResolve", "Ruling"),
-    "p2pmed.medical.drugs.queries": (
+    "p2pmed.medical.supply.drugs.queries": (
         "LotReach",
         "UnitAnswer",
         "UnitStatus",
@@ -232,19 +234,19 @@ _FAMILIES: Final[Mapping[str, tuple[str, ...]]] = {
         "stock",
         "verify_unit",
     ),
-    "p2pmed.medical.drugs.rows": ("Pack",),
-    "p2pmed.medical.drugs.alerts": ("CallOutcome",),
-    "p2pmed.medical.drugs.alerting": ("CopyFinding",),
-    "p2pmed.medical.coldchain.service": ("SensorEnding",),
-    "p2pmed.medical.vaccines.doses": ("NotVaccinated", "VaccineSite"),
-    "p2pmed.medical.vaccines.events": ("SeriousReaction",),
-    "p2pmed.medical.drugs.custody": ("PartialReceive", "Receive", "Ship"),
-    "p2pmed.medical.drugs.packs": ("Commission", "Dispense", "Recall"),
+    "p2pmed.medical.supply.drugs.rows": ("Pack",),
+    "p2pmed.medical.supply.drugs.alerts": ("CallOutcome",),
+    "p2pmed.medical.supply.drugs.alerting": ("CopyFinding",),
+    "p2pmed.medical.supply.coldchain.service": ("SensorEnding",),
+    "p2pmed.medical.care.vaccines.doses": ("NotVaccinated", "VaccineSite"),
+    "p2pmed.medical.care.vaccines.events": ("SeriousReaction",),
+    "p2pmed.medical.supply.drugs.custody": ("PartialReceive", "Receive", "Ship"),
+    "p2pmed.medical.supply.drugs.packs": ("Commission", "Dispense", "Recall"),
     "p2pmed.medical.record.keyring": ("Category",),
-    "p2pmed.medical.claims.late_claims": ("ClaimWithdraw", "DatedClaim"),
+    "p2pmed.medical.insurance.claims.late_claims": ("ClaimWithdraw", "DatedClaim"),
     "p2pmed.mesh.machine": ("MedicalMachine",),
     "p2pmed.mesh.membership": ("CredentialOpener", "LogOpen", "Revocation", "member"),
-    "p2pmed.medical.drugs.codes": ("PackCode", "read_pack_code"),
+    "p2pmed.medical.supply.drugs.codes": ("PackCode", "read_pack_code"),
     "p2pmed.medical.record.patients": ("PatientRegister",),
     "p2pmed.medical.record.person": ("Correction",),
     "p2pmed.medical.record.emergency": ("Finding", "Reason"),
@@ -283,21 +285,21 @@ _FAMILIES: Final[Mapping[str, tuple[str, ...]]] = {
 _CHOICES: Final[Mapping[str, tuple[str, str]]] = {
     "Signer": ("p2pmed.identity.persons", "Signer"),
     "RevocationReason": ("p2pmed.identity.revocation", "RevocationReason"),
-    "Fitness": ("p2pmed.medical.certificates.papers", "Fitness"),
-    "DateOrder": ("p2pmed.medical.coldchain.service", "Dates"),
-    "ConsultAttachment": ("p2pmed.medical.consultations.rules", "Attachment"),
-    "Udi": ("p2pmed.medical.equipment.bodies", "Udi"),
-    "MedicineUnit": ("p2pmed.medical.prescriptions.quantities", "Unit"),
+    "Fitness": ("p2pmed.medical.care.certificates.papers", "Fitness"),
+    "DateOrder": ("p2pmed.medical.supply.coldchain.service", "Dates"),
+    "ConsultAttachment": ("p2pmed.medical.care.consultations.rules", "Attachment"),
+    "Udi": ("p2pmed.medical.supply.equipment.bodies", "Udi"),
+    "MedicineUnit": ("p2pmed.medical.care.prescriptions.quantities", "Unit"),
     "Audience": ("p2pmed.medical.record.policy", "Audience"),
-    "Urgency": ("p2pmed.medical.referrals.rules", "Urgency"),
-    "StockReason": ("p2pmed.medical.stockbook.reasons", "Why"),
-    "GiftFact": ("p2pmed.medical.supplies.bodies", "Fact"),
-    "GiftKind": ("p2pmed.medical.supplies.bodies", "Goods"),
-    "Phase": ("p2pmed.medical.surgery.checklist", "Phase"),
-    "TeamRole": ("p2pmed.medical.surgery.checklist", "TeamRole"),
-    "AfterResult": ("p2pmed.medical.visits.asked", "Then"),
-    "CallResult": ("p2pmed.medical.visits.asked", "CallResult"),
-    "DangerHandled": ("p2pmed.medical.visits.asked", "Ended"),
+    "Urgency": ("p2pmed.medical.care.referrals.rules", "Urgency"),
+    "StockReason": ("p2pmed.medical.supply.stockbook.reasons", "Why"),
+    "GiftFact": ("p2pmed.medical.supply.supplies.bodies", "Fact"),
+    "GiftKind": ("p2pmed.medical.supply.supplies.bodies", "Goods"),
+    "Phase": ("p2pmed.medical.care.surgery.checklist", "Phase"),
+    "TeamRole": ("p2pmed.medical.care.surgery.checklist", "TeamRole"),
+    "AfterResult": ("p2pmed.medical.care.visits.asked", "Then"),
+    "CallResult": ("p2pmed.medical.care.visits.asked", "CallResult"),
+    "DangerHandled": ("p2pmed.medical.care.visits.asked", "Ended"),
     "Judgement": ("p2pmed.mesh.evidence", "Judgement"),
 }
 """What calls ask for, under a name that says of what it is: where it is, and its name there."""
@@ -337,38 +339,38 @@ _KINDS_IN: Final = (
     "p2pmed.medical.record.links",
     "p2pmed.medical.record.matching",
     "p2pmed.mesh.qualifications",
-    "p2pmed.medical.referrals.rules",
-    "p2pmed.medical.referrals.exam_windows",
+    "p2pmed.medical.care.referrals.rules",
+    "p2pmed.medical.care.referrals.exam_windows",
     "p2pmed.mesh.retirements",
-    "p2pmed.medical.consultations.rules",
-    "p2pmed.medical.surgery.rules",
-    "p2pmed.medical.cases.rules",
-    "p2pmed.medical.products.rules",
-    "p2pmed.medical.coldchain.rules",
-    "p2pmed.medical.coldchain.outside",
-    "p2pmed.medical.prices.rules",
-    "p2pmed.medical.drugs.packs",
-    "p2pmed.medical.drugs.custody",
-    "p2pmed.medical.drugs.giving",
-    "p2pmed.medical.drugs.redating",
-    "p2pmed.medical.drugs.packing",
-    "p2pmed.medical.drugs.making",
-    "p2pmed.medical.drugs.ending",
-    "p2pmed.medical.drugs.alerts",
-    "p2pmed.medical.epcis.rules",
-    "p2pmed.medical.prescriptions.rules",
-    "p2pmed.medical.prescriptions.tables",
-    "p2pmed.medical.appointments.rules",
-    "p2pmed.medical.stockbook.rules",
-    "p2pmed.medical.vaccines.schedule",
-    "p2pmed.medical.supplies.rules",
-    "p2pmed.medical.equipment.rules",
-    "p2pmed.medical.waste.rules",
-    "p2pmed.medical.vaccines.vials",
-    "p2pmed.medical.vaccines.events",
-    "p2pmed.medical.claims.insurance",
-    "p2pmed.medical.claims.late_claims",
-    "p2pmed.medical.claims.nameless",
+    "p2pmed.medical.care.consultations.rules",
+    "p2pmed.medical.care.surgery.rules",
+    "p2pmed.medical.oversight.cases.rules",
+    "p2pmed.medical.supply.products.rules",
+    "p2pmed.medical.supply.coldchain.rules",
+    "p2pmed.medical.supply.coldchain.outside",
+    "p2pmed.medical.supply.prices.rules",
+    "p2pmed.medical.supply.drugs.packs",
+    "p2pmed.medical.supply.drugs.custody",
+    "p2pmed.medical.supply.drugs.giving",
+    "p2pmed.medical.supply.drugs.redating",
+    "p2pmed.medical.supply.drugs.packing",
+    "p2pmed.medical.supply.drugs.making",
+    "p2pmed.medical.supply.drugs.ending",
+    "p2pmed.medical.supply.drugs.alerts",
+    "p2pmed.medical.exchange.epcis.rules",
+    "p2pmed.medical.care.prescriptions.rules",
+    "p2pmed.medical.care.prescriptions.tables",
+    "p2pmed.medical.care.appointments.rules",
+    "p2pmed.medical.supply.stockbook.rules",
+    "p2pmed.medical.care.vaccines.schedule",
+    "p2pmed.medical.supply.supplies.rules",
+    "p2pmed.medical.supply.equipment.rules",
+    "p2pmed.medical.supply.waste.rules",
+    "p2pmed.medical.care.vaccines.vials",
+    "p2pmed.medical.care.vaccines.events",
+    "p2pmed.medical.insurance.claims.insurance",
+    "p2pmed.medical.insurance.claims.late_claims",
+    "p2pmed.medical.insurance.claims.nameless",
     "p2pmed.mesh.discrepancies",
     "p2pmed.mesh.county",
     "p2pmed.mesh.evidence",

@@ -17,30 +17,30 @@ if TYPE_CHECKING:
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.access.opening import Opener
-    from p2pmed.medical.access.people import People
-    from p2pmed.medical.access.upkeep import Upkeep
-    from p2pmed.medical.audit.service import Reads
-    from p2pmed.medical.cards.service import CardDesk
-    from p2pmed.medical.certificates.service import Certificates
-    from p2pmed.medical.consent.service import Sharing
-    from p2pmed.medical.consultations.service import Consultations
-    from p2pmed.medical.drugs.counter import Drugs
-    from p2pmed.medical.emergencies.service import Emergencies
-    from p2pmed.medical.erasure.service import Erasure
+    from p2pmed.medical.care.certificates.service import Certificates
+    from p2pmed.medical.care.consultations.service import Consultations
+    from p2pmed.medical.care.prescriptions.prescribing import Prescriptions
+    from p2pmed.medical.care.referrals.service import Referrals
+    from p2pmed.medical.care.surgery.service import Surgery
+    from p2pmed.medical.care.terminology.service import Codes
+    from p2pmed.medical.care.vaccines.giving import Vaccines
+    from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.function import Function
-    from p2pmed.medical.linking.service import Linking
-    from p2pmed.medical.patient_files.service import PatientFiles
-    from p2pmed.medical.patients.service import Reception
-    from p2pmed.medical.prescriptions.prescribing import Prescriptions
+    from p2pmed.medical.patient.attachments.service import PatientFiles
+    from p2pmed.medical.patient.audit.service import Reads
+    from p2pmed.medical.patient.cards.service import CardDesk
+    from p2pmed.medical.patient.consent.service import Sharing
+    from p2pmed.medical.patient.emergencies.service import Emergencies
+    from p2pmed.medical.patient.erasure.service import Erasure
+    from p2pmed.medical.patient.linking.service import Linking
+    from p2pmed.medical.patient.registration.service import Reception
+    from p2pmed.medical.patient.search.service import Finding
+    from p2pmed.medical.patient.timelines.service import Reading
+    from p2pmed.medical.record.access.opening import Opener
+    from p2pmed.medical.record.access.people import People
+    from p2pmed.medical.record.access.upkeep import Upkeep
     from p2pmed.medical.record.typed import Clinical
-    from p2pmed.medical.referrals.service import Referrals
-    from p2pmed.medical.search.service import Finding
-    from p2pmed.medical.surgery.service import Surgery
-    from p2pmed.medical.terminology.service import Codes
-    from p2pmed.medical.timelines.service import Reading
-    from p2pmed.medical.vaccines.giving import Vaccines
-    from p2pmed.medical.visits.service import Visits
+    from p2pmed.medical.supply.drugs.counter import Drugs
     from p2pmed.node.arrivals import Arrivals
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.resources.index import Index

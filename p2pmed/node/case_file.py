@@ -8,11 +8,11 @@ from typing import Any
 
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.cases.check import CheckedCase, Line, check_case
-from p2pmed.medical.cases.file import CASE_BYTES_MAX, open_sealed_case
+from p2pmed.medical.care.surgery.report import note_words
+from p2pmed.medical.fhir.display.stored import describe_resource
 from p2pmed.medical.finding import moment_text as when
-from p2pmed.medical.surgery.report import note_words
-from p2pmed.medical.wording.stored import describe_resource
+from p2pmed.medical.oversight.cases.check import CheckedCase, Line, check_case
+from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX, open_sealed_case
 from p2pmed.node.home.setup import read_retirements
 from p2pmed.node.proofs import CLOCKS
 from p2pmed.storage.given import read_given

@@ -17,8 +17,8 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.clinic_time import ClinicDays
 from p2pmed.medical.desk import Device
 from p2pmed.medical.finding import find_one
+from p2pmed.medical.patient.search.naming import named_patient
 from p2pmed.medical.record.keyring import KeyRing
-from p2pmed.medical.search.naming import named_patient
 from p2pmed.mesh.membership import member
 from p2pmed.node.keeping import Keeping
 from p2pmed.node.lookup import (
@@ -33,7 +33,7 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.identity.roots import RetirementSigned
-    from p2pmed.medical.access.patient_keys import Hand
+    from p2pmed.medical.record.access.patient_keys import Hand
     from p2pmed.node.library import Library
     from p2pmed.node.node import Node
     from p2pmed.node.proving import Prover
@@ -143,7 +143,7 @@ class NodeDesk(Keeping):
 
     def readers_at(self, place: str) -> list[bytes]:
         """By what the facility has published."""
-        from p2pmed.medical.access.case_texts import facility_parties
+        from p2pmed.medical.record.access.case_texts import facility_parties
 
         try:
             return facility_parties(self._node.desk, place)

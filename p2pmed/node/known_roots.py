@@ -17,7 +17,7 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.lane import rows_of
-from p2pmed.medical.access.upkeep import PAUSE_S
+from p2pmed.medical.record.access.upkeep import PAUSE_S
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.retirements import RootsRetire
 from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired

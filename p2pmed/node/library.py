@@ -16,7 +16,7 @@ from typing import Final, TypeVar
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import StorageError
-from p2pmed.medical.terminology.rows import SCHEMA, SCHEMA_VERSION
+from p2pmed.medical.care.terminology.rows import SCHEMA, SCHEMA_VERSION
 from p2pmed.storage.schema import storage_error
 
 __all__ = ["FILE", "Library", "open_library"]

@@ -38,49 +38,49 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.access.following import references
-from p2pmed.medical.access.opening import Opener
-from p2pmed.medical.access.people import People
-from p2pmed.medical.access.upkeep import Upkeep
-from p2pmed.medical.appointments.booking import Appointments
-from p2pmed.medical.audit.service import Reads
-from p2pmed.medical.cards.service import CardDesk
-from p2pmed.medical.cases.service import Cases
-from p2pmed.medical.certificates.service import Certificates
-from p2pmed.medical.claims.service import Claims
-from p2pmed.medical.coldchain.service import ColdChain
-from p2pmed.medical.consent.service import Sharing
-from p2pmed.medical.consultations.service import Consultations
-from p2pmed.medical.contradictions.service import Contradictions
-from p2pmed.medical.disputes.service import Disputes
-from p2pmed.medical.drugs.counter import Drugs
-from p2pmed.medical.emergencies.service import Emergencies
-from p2pmed.medical.equipment.service import Equipment
-from p2pmed.medical.erasure.service import Erasure
-from p2pmed.medical.forms.service import Forms
+from p2pmed.medical.care.appointments.booking import Appointments
+from p2pmed.medical.care.certificates.service import Certificates
+from p2pmed.medical.care.consultations.service import Consultations
+from p2pmed.medical.care.forms.service import Forms
+from p2pmed.medical.care.phones.service import Phones
+from p2pmed.medical.care.prescriptions.prescribing import Prescriptions
+from p2pmed.medical.care.referrals.service import Referrals
+from p2pmed.medical.care.surgery.service import Surgery
+from p2pmed.medical.care.terminology.service import Codes
+from p2pmed.medical.care.vaccines.giving import Vaccines
+from p2pmed.medical.care.visits.service import Visits
 from p2pmed.medical.function import Function
-from p2pmed.medical.linking.service import Linking
-from p2pmed.medical.patient_files.service import PatientFiles
-from p2pmed.medical.patients.service import Reception
-from p2pmed.medical.phones.service import Phones
-from p2pmed.medical.prescriptions.prescribing import Prescriptions
-from p2pmed.medical.prices.service import Prices
-from p2pmed.medical.products.service import Products
-from p2pmed.medical.qualifying.service import Qualifications
+from p2pmed.medical.insurance.claims.service import Claims
+from p2pmed.medical.oversight.cases.service import Cases
+from p2pmed.medical.oversight.discrepancies.service import Contradictions
+from p2pmed.medical.oversight.qualifications.service import Qualifications
+from p2pmed.medical.patient.attachments.service import PatientFiles
+from p2pmed.medical.patient.audit.service import Reads
+from p2pmed.medical.patient.cards.service import CardDesk
+from p2pmed.medical.patient.consent.service import Sharing
+from p2pmed.medical.patient.disputes.service import Disputes
+from p2pmed.medical.patient.emergencies.service import Emergencies
+from p2pmed.medical.patient.erasure.service import Erasure
+from p2pmed.medical.patient.linking.service import Linking
+from p2pmed.medical.patient.registration.service import Reception
+from p2pmed.medical.patient.search.service import Finding
+from p2pmed.medical.patient.summaries.service import Summaries
+from p2pmed.medical.patient.timelines.service import Reading
+from p2pmed.medical.record.access.following import references
+from p2pmed.medical.record.access.opening import Opener
+from p2pmed.medical.record.access.people import People
+from p2pmed.medical.record.access.upkeep import Upkeep
 from p2pmed.medical.record.typed import Clinical
 from p2pmed.medical.record.typed_fields import check_patient
-from p2pmed.medical.referrals.service import Referrals
-from p2pmed.medical.search.service import Finding
-from p2pmed.medical.stockbook.service import Stock
-from p2pmed.medical.summaries.service import Summaries
-from p2pmed.medical.supplies.service import Supplies
-from p2pmed.medical.surgery.service import Surgery
-from p2pmed.medical.terminology.service import Codes
-from p2pmed.medical.timelines.service import Reading
-from p2pmed.medical.vaccines.giving import Vaccines
-from p2pmed.medical.vault.face import inside
-from p2pmed.medical.visits.service import Visits
-from p2pmed.medical.waste.service import Waste
+from p2pmed.medical.record.vault.face import inside
+from p2pmed.medical.supply.coldchain.service import ColdChain
+from p2pmed.medical.supply.drugs.counter import Drugs
+from p2pmed.medical.supply.equipment.service import Equipment
+from p2pmed.medical.supply.prices.service import Prices
+from p2pmed.medical.supply.products.service import Products
+from p2pmed.medical.supply.stockbook.service import Stock
+from p2pmed.medical.supply.supplies.service import Supplies
+from p2pmed.medical.supply.waste.service import Waste
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.arrivals import Arrivals
@@ -119,8 +119,8 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.epcis.service import Epcis
-    from p2pmed.medical.pathways.service import Pathways
+    from p2pmed.medical.care.pathways.service import Pathways
+    from p2pmed.medical.exchange.epcis.service import Epcis
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.resources.index import Index
     from p2pmed.node.shell import Shell
@@ -342,7 +342,7 @@ class Node(Formerly):
     @cached_property
     def epcis(self) -> Epcis:
         """Supply events of makers and wholesalers; loaded when first asked for."""
-        from p2pmed.medical.epcis.service import Epcis
+        from p2pmed.medical.exchange.epcis.service import Epcis
 
         return Epcis(self)
 
@@ -356,7 +356,7 @@ class Node(Formerly):
     @cached_property
     def pathways(self) -> Pathways:
         """Care pathways, and who is on one; loaded when first asked for."""
-        from p2pmed.medical.pathways.service import Pathways
+        from p2pmed.medical.care.pathways.service import Pathways
 
         return Pathways(self)
 

@@ -20,7 +20,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.answers import Written, plain
 from p2pmed.medical.arguments import Arguments
 from p2pmed.medical.function import Act, Function
-from p2pmed.medical.search.naming import telling_whom
+from p2pmed.medical.patient.search.naming import telling_whom
 from p2pmed.node.functions import all_functions
 from p2pmed.node.node import Node
 

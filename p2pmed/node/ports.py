@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.genesis import Genesis
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.patient_files.service import PatientFiles
+    from p2pmed.medical.patient.attachments.service import PatientFiles
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.inner import Inner
     from p2pmed.node.neighbours import Neighbours

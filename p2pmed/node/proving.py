@@ -1,8 +1,9 @@
 """Cutting proofs out of what a node keeps: for an expert, and for evidence.
 
 ``Prover`` reads the disk's blocks and logs and makes the self-contained forms of
-``ledger/light.py`` and ``medical/cases/proof.py``: light blocks, handovers, Merkle places. What it
-makes is checked by its receiver; a piece that is not here is named in a ``LocalProtocolError``.
+``ledger/light.py`` and ``medical/oversight/cases/proof.py``: light blocks, handovers, Merkle
+places. What it makes is checked by its receiver; a piece that is not here is named in a
+``LocalProtocolError``.
 
 Verdicts of a ledger that is only carried are not known here. A block of it is proven if its
 verdict root is that of all applied, which is the common case, and for a county's anchor the only
@@ -26,7 +27,7 @@ from p2pmed.ledger.ordering import ordering_of
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical.cases.proof import Anchored, Opened, Ordered, RecordProof
+from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, RecordProof
 from p2pmed.mesh.county import ANCHOR, Anchor
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.known_roots import known_retirements, standing_chain, standing_founding

@@ -5,7 +5,8 @@ box secret, which was nowhere else. So the words *are* that secret, spelled for 
 no custodian and no transaction is needed, and homes that were enrolled long ago have them too.
 
 On the new device they become one of the box secrets in the staff's files (``identity/staff.py``).
-Records open at once; grants of its own follow by themselves (``medical/consent/own_place.py``).
+Records open at once; grants of its own follow by themselves
+(``medical/patient/consent/own_place.py``).
 
 Rule of this file: the words are shown for a staff member's passphrase, and kept nowhere.
 The home remembers only that they were told, and of which device. Implements

@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from typing import Final
 
 from p2pmed.errors import Locked
-from p2pmed.medical.vault.messages import Begun
+from p2pmed.medical.record.vault.messages import Begun
 
 __all__ = ["HINT", "Tasks"]
 

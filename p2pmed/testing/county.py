@@ -27,7 +27,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.deferring import AWAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.drugs.packs import Commission, Dispense, Recall
+from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.mesh.county import ANCHOR
 from p2pmed.mesh.discrepancies import (
     DiscrepancyResolve,

@@ -23,7 +23,7 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.core import events
 from p2pmed.testing.faults import Fault, Mischief
 from p2pmed.testing.misdeeds import BFT_KINDS, stolen

@@ -23,7 +23,7 @@ from typing import Final
 
 from p2pmed.gossip.messages import Push
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, sign_entry
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.core import events
 from p2pmed.node.core.vote_keys import forget_votes
 from p2pmed.testing.faults import KINDS, Fault, Mischief

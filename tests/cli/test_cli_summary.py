@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from p2pmed.cli import main
-from p2pmed.medical.summaries.ips_profile import profile_faults
+from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
 PASSPHRASE = "for these tests only"

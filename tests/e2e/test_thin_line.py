@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.kinds.registry import Kind
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.testing import local_network, until
 from p2pmed.testing.thin_line import thin_line
 from p2pmed.wire.codec import Wire

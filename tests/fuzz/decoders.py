@@ -21,12 +21,12 @@ from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.medical import kinds
-from p2pmed.medical.cases.file import decode_case
-from p2pmed.medical.cases.proof import decode_proof
-from p2pmed.medical.foreign.covid_certificate import read_covid_certificate
-from p2pmed.medical.foreign.issuers import Issuers
+from p2pmed.medical.exchange.health_cards.covid_certificate import read_covid_certificate
+from p2pmed.medical.exchange.health_cards.issuers import Issuers
+from p2pmed.medical.oversight.cases.file import decode_case
+from p2pmed.medical.oversight.cases.proof import decode_proof
+from p2pmed.medical.patient.summaries.summary_code import parse_code
 from p2pmed.medical.record.cards import parse_card, parse_emergency
-from p2pmed.medical.summaries.summary_code import parse_code
 from p2pmed.node.core.messages import decode_message
 from p2pmed.quorum.certificate import decode_certificate
 from p2pmed.sync.bundle import BundleReader

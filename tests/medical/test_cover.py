@@ -7,15 +7,15 @@ from types import SimpleNamespace
 from typing import Any
 
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.claims.adjudication import (
+from p2pmed.medical.insurance.claims.adjudication import (
     POLICIES,
     PRODUCTS,
     PolicyRow,
     ProductPublish,
     ProductRow,
 )
-from p2pmed.medical.claims.cover import cover_of
-from p2pmed.medical.claims.nameless import insured_name
+from p2pmed.medical.insurance.claims.cover import cover_of
+from p2pmed.medical.insurance.claims.nameless import insured_name
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.testing.clock import SimEntropy
 

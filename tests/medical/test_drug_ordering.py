@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import date
 from fractions import Fraction
 
-from p2pmed.medical.drugs.ordering import (
+from p2pmed.medical.supply.drugs.ordering import (
     Lot,
     Stay,
     full_months,

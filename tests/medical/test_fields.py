@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.kinds.fields import FieldFault, check_body, check_gtin, gtin_check_digit
-from p2pmed.medical.drugs.packs import Commission, Dispense
+from p2pmed.medical.supply.drugs.packs import Commission, Dispense
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.drugs.codes import PackCode, pack_readings, read_pack_code, whole_gtin
+from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings, read_pack_code, whole_gtin
 from p2pmed.wire.keyboards import plainly, retyped
 from p2pmed.wire.typed_codes import read_digits
 

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.drugs.codes import (
+from p2pmed.medical.record.calendars import Calendar
+from p2pmed.medical.supply.drugs.codes import (
     PackCode,
     expiry_day,
     pack_readings,
@@ -18,7 +19,6 @@ from p2pmed.medical.drugs.codes import (
     typed_expiry,
     whole_gtin,
 )
-from p2pmed.medical.record.calendars import Calendar
 
 GTIN = "09506000134352"
 DATA = Path(

@@ -13,7 +13,7 @@ from p2pmed.ledger.chain import StoredBlock
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.evidence import LEDGER_FORK, LOG_FORK, check_evidence, decode_evidence
 from p2pmed.ledger.transaction import sign_entry
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.evidence import EvidenceReport, cases, is_suspended
 from p2pmed.mesh.seats import standing
 from p2pmed.node.core import events

@@ -10,7 +10,7 @@ from p2pmed.consensus.interface import header_digest
 from p2pmed.gossip.messages import Push
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, LaneKey, sign_entry
-from p2pmed.medical.drugs.packs import Dispense
+from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor, Refused, anchored_height
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.core import events

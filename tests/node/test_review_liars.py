@@ -15,7 +15,7 @@ from p2pmed.gossip.faults import SHUN_MS
 from p2pmed.gossip.messages import HEADS_MAX, Push
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, sign_entry
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.discrepancies import DiscrepancyReport
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.core import events

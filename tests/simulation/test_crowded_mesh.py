@@ -9,7 +9,7 @@ from typing import Literal
 import pytest
 
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.elections import PERIOD_MS, MeshBallot, period_of
 from p2pmed.mesh.seat_changes import MeshJoin
 from p2pmed.node.core import events

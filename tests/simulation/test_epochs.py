@@ -8,7 +8,7 @@ import pytest
 from changing_mesh import Engine, Mesh, both, restore, role
 
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.drugs.packs import Commission, Dispense
+from p2pmed.medical.supply.drugs.packs import Commission, Dispense
 from p2pmed.mesh.elections import MeshBallot, MeshElect
 from p2pmed.mesh.seat_changes import MeshLeave
 from p2pmed.mesh.seats import standing

@@ -12,7 +12,7 @@ from typing import Any, Literal
 
 import pytest
 
-from p2pmed.medical.access.rewritten import first_writings
+from p2pmed.medical.record.access.rewritten import first_writings
 from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
 from p2pmed.sync.founding import MeshPolicy

@@ -7,8 +7,8 @@ or by the patient's (or a delegate's) signature; and new epochs are begun by who
 patient's consent: a reader named in the registration, a delegate, or the patient's own key.
 Implements ``spec/records.md``, clauses 21.2, 23 and 24.2.
 
-What stands on a grant of another device's log names it among its ``refs`` (``medical/access``), so
-that every order which holds both puts the grant first.
+What stands on a grant of another device's log names it among its ``refs``
+(``medical/record/access``), so that every order which holds both puts the grant first.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from p2pmed.engine import Instant
 from p2pmed.gossip.messages import LaneRange
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.search.index_table import CURSOR
+from p2pmed.medical.patient.search.index_table import CURSOR
 from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Verify

@@ -32,7 +32,9 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.importing.journal import forget_people, forget_records
+from p2pmed.medical.care.visits.agenda import forget_day
+from p2pmed.medical.patient.importing.journal import forget_people, forget_records
+from p2pmed.medical.patient.search.index_table import forget_tokens
 from p2pmed.medical.record.name_shredding import NAMES, NameShred
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import (
@@ -44,8 +46,6 @@ from p2pmed.medical.record.shredding import (
     shreds,
 )
 from p2pmed.medical.record.telling import SECRET_BYTES, name_of
-from p2pmed.medical.search.index_table import forget_tokens
-from p2pmed.medical.visits.agenda import forget_day
 from p2pmed.node.core import events
 from p2pmed.node.core.missing_keys import Mending
 from p2pmed.node.core.own_log import OwnLog

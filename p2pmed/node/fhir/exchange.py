@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
-from p2pmed.medical.access.files import local_path
 from p2pmed.medical.asked import Patient
 from p2pmed.medical.desk import Desk
-from p2pmed.medical.foreign.taking import TakenCard, check_card, keep_card
+from p2pmed.medical.exchange.health_cards.taking import TakenCard, check_card, keep_card
 from p2pmed.medical.function import Says, act
-from p2pmed.medical.importing.persons import Answers
+from p2pmed.medical.patient.importing.persons import Answers
+from p2pmed.medical.record.access.files import local_path
 from p2pmed.node import words
 from p2pmed.node.fhir.exporting import Exporter
 from p2pmed.node.fhir.importing import Importer, Refused

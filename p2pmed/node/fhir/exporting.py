@@ -32,12 +32,12 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import KEPT, kept_as
 from p2pmed.medical.fhir.resources import SKELETON_TYPE, join_bundle, read_skeleton
-from p2pmed.medical.importing.file_record import FILE_TYPE, FileName, read_file_record
-from p2pmed.medical.importing.plan import directory
+from p2pmed.medical.patient.importing.file_record import FILE_TYPE, FileName, read_file_record
+from p2pmed.medical.patient.importing.plan import directory
+from p2pmed.medical.patient.summaries.summary import skeleton_urls
+from p2pmed.medical.patient.timelines.apart import OPENED_APART, entries_apart, opened_apart
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.records import OpenedBody, record_row
-from p2pmed.medical.summaries.summary import skeleton_urls
-from p2pmed.medical.timelines.apart import OPENED_APART, entries_apart, opened_apart
 from p2pmed.node.fhir.collection import collection
 from p2pmed.node.fhir.files import open_folder, safe_name, write_contents
 

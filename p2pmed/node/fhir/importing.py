@@ -26,11 +26,11 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import P2pmedError, StorageError
 from p2pmed.medical.fhir.resources import read_skeleton
 from p2pmed.medical.fhir.splitting import told
-from p2pmed.medical.importing.documents import Document, read_document
-from p2pmed.medical.importing.file_record import read_file_record
-from p2pmed.medical.importing.journal import Journal, journal_key
-from p2pmed.medical.importing.persons import Answers, Persons, UnknownPatient
-from p2pmed.medical.importing.things import THINGS
+from p2pmed.medical.patient.importing.documents import Document, read_document
+from p2pmed.medical.patient.importing.file_record import read_file_record
+from p2pmed.medical.patient.importing.journal import Journal, journal_key
+from p2pmed.medical.patient.importing.persons import Answers, Persons, UnknownPatient
+from p2pmed.medical.patient.importing.things import THINGS
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.shredding import shreds
 from p2pmed.node.fhir.sources import FoundFile, Reader

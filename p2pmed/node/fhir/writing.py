@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.engine import Entropy
 from p2pmed.ledger.drafts import Draft, LocalRows
 from p2pmed.medical.fhir.resources import Resource
-from p2pmed.medical.importing.file_record import FileName, file_record
-from p2pmed.medical.importing.journal import Journal, Row
-from p2pmed.medical.importing.known import IMPORTED
-from p2pmed.medical.importing.persons import Persons
-from p2pmed.medical.importing.plan import Plan, Planner
-from p2pmed.medical.importing.things import Things
+from p2pmed.medical.patient.importing.file_record import FileName, file_record
+from p2pmed.medical.patient.importing.journal import Journal, Row
+from p2pmed.medical.patient.importing.known import IMPORTED
+from p2pmed.medical.patient.importing.persons import Persons
+from p2pmed.medical.patient.importing.plan import Plan, Planner
+from p2pmed.medical.patient.importing.things import Things
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import Place, RecordDraft, RecordRetract, seal_record

@@ -16,9 +16,9 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.medical.access.people import entries_in
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.wording.stored import is_directory
+from p2pmed.medical.fhir.display.stored import is_directory
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.record.access.people import entries_in
 from p2pmed.node.resources.index_table import IndexTable, Looked, in_memory
 from p2pmed.node.resources.ledgers import known_to_ledger
 from p2pmed.node.resources.reading import changed_by, leave_ends_ms, read_record, read_some

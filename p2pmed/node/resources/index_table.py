@@ -1,4 +1,4 @@
-"""The index itself: SQLite, as ``medical/fhir_rest/tables.py`` lays it out.
+"""The index itself: SQLite, as ``medical/fhir/rest/tables.py`` lays it out.
 
 Rule of this file: it holds what patients' records say, so it lies in memory, or on the disk where
 all of it is sealed (``sealed_index.py``). What was added is kept with ``save``, together with up to
@@ -18,10 +18,10 @@ from typing import Final
 import msgspec
 
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.medical.fhir_rest.questions import Question
-from p2pmed.medical.fhir_rest.ranges import Begins
-from p2pmed.medical.fhir_rest.tables import SCHEMA, Part, purge
-from p2pmed.medical.fhir_rest.terms import terms
+from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.fhir.rest.ranges import Begins
+from p2pmed.medical.fhir.rest.tables import SCHEMA, Part, purge
+from p2pmed.medical.fhir.rest.terms import terms
 from p2pmed.node.resources.record import Held, How
 from p2pmed.values import Discreet, Value
 

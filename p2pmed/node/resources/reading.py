@@ -13,22 +13,22 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import Denied
+from p2pmed.medical.fhir.display.stored import is_directory
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
+from p2pmed.medical.fhir.rest.given import references
+from p2pmed.medical.fhir.rest.leading import Leading, Named
 from p2pmed.medical.fhir.subject import subjects_of
-from p2pmed.medical.fhir_rest.given import references
-from p2pmed.medical.fhir_rest.leading import Leading, Named
+from p2pmed.medical.patient.timelines.wording import ALONE, came_with
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import RecordRetract, all_versions, first_version
-from p2pmed.medical.timelines.wording import ALONE, came_with
-from p2pmed.medical.wording.stored import is_directory
 from p2pmed.node.resources.index_table import IndexTable, Looked
 from p2pmed.node.resources.record import Held, directory_of, held, person
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.patient.timelines.timeline import TimelineItem
     from p2pmed.medical.ports import Clinic
-    from p2pmed.medical.timelines.timeline import TimelineItem
 
 __all__ = ["changed_by", "leave_ends_ms", "read_record", "read_some"]
 

@@ -12,16 +12,16 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.rest.given import as_withdrawn
 from p2pmed.medical.fhir.versions import is_withdrawn
-from p2pmed.medical.fhir_rest.given import as_withdrawn
-from p2pmed.medical.importing.journal import Journal, journal_key
+from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.record.records import RecordRetract, first_version
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.timeline import TimelineItem
     from p2pmed.medical.ports import Clinic
-    from p2pmed.medical.timelines.timeline import TimelineItem
 
 __all__ = [
     "AND_DELETED",

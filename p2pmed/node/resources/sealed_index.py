@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
 from p2pmed.identity.sealing import box_id, wrap
-from p2pmed.medical.fhir_rest.parameters import table_text
-from p2pmed.medical.fhir_rest.tables import SCHEMA
+from p2pmed.medical.fhir.rest.parameters import table_text
+from p2pmed.medical.fhir.rest.tables import SCHEMA
 from p2pmed.node.resources.index_table import in_memory
 from p2pmed.storage.files import replace_file
 

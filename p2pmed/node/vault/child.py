@@ -20,8 +20,8 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import Locked
-from p2pmed.medical.vault import messages as m
-from p2pmed.medical.vault.face import Vault
+from p2pmed.medical.record.vault import messages as m
+from p2pmed.medical.record.vault.face import Vault
 
 __all__ = ["Child", "receive", "send", "spawn"]
 

@@ -15,8 +15,8 @@ import msgspec
 
 from p2pmed.aio.clock import SystemEntropy
 from p2pmed.aio.hardening import shield
-from p2pmed.medical.vault import messages as m
-from p2pmed.medical.vault.core import VaultCore
+from p2pmed.medical.record.vault import messages as m
+from p2pmed.medical.record.vault.core import VaultCore
 from p2pmed.node.vault.child import receive, send
 
 __all__ = ["main", "serve"]

@@ -14,10 +14,10 @@ from aiohttp import web
 
 from p2pmed import __version__
 from p2pmed.errors import Denied, InvalidTransaction, Locked, P2pmedError
-from p2pmed.medical.epcis.asking import QueryFault
-from p2pmed.medical.epcis.contexts import GS1_CONTEXT
-from p2pmed.medical.epcis.documents import as_json, from_json
-from p2pmed.medical.epcis.service import EVENTS_MAX, FILE_BYTES_MAX, Doubled
+from p2pmed.medical.exchange.epcis.asking import QueryFault
+from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT
+from p2pmed.medical.exchange.epcis.documents import as_json, from_json
+from p2pmed.medical.exchange.epcis.service import EVENTS_MAX, FILE_BYTES_MAX, Doubled
 from p2pmed.values import Discreet
 
 __all__ = [

@@ -9,12 +9,18 @@ from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.desk import Rows
-from p2pmed.medical.epcis import vocabulary as cbv
-from p2pmed.medical.epcis.asking import Query, QueryFault, read_query
-from p2pmed.medical.epcis.documents import as_json, as_links, events_of, from_json, query_document
-from p2pmed.medical.epcis.terms import spelled
-from p2pmed.medical.epcis.times import written
-from p2pmed.medical.epcis.to_xml import xml_document
+from p2pmed.medical.exchange.epcis import vocabulary as cbv
+from p2pmed.medical.exchange.epcis.asking import Query, QueryFault, read_query
+from p2pmed.medical.exchange.epcis.documents import (
+    as_json,
+    as_links,
+    events_of,
+    from_json,
+    query_document,
+)
+from p2pmed.medical.exchange.epcis.terms import spelled
+from p2pmed.medical.exchange.epcis.times import written
+from p2pmed.medical.exchange.epcis.to_xml import xml_document
 from p2pmed.web.epcis.answers import (
     VERSIONS,
     Asked,

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.epcis.documents import Document, read_document
-from p2pmed.medical.epcis.members import CONTEXT, Fault
-from p2pmed.medical.epcis.service import EVENTS_MAX
-from p2pmed.medical.epcis.times import written
+from p2pmed.medical.exchange.epcis.documents import Document, read_document
+from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
+from p2pmed.medical.exchange.epcis.service import EVENTS_MAX
+from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.values import Value
 from p2pmed.web.epcis.answers import (
     VERSIONS,

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
-from p2pmed.medical.epcis.asking import QueryFault
-from p2pmed.medical.epcis.times import written
+from p2pmed.medical.exchange.epcis.asking import QueryFault
+from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.values import Value
 from p2pmed.web.epcis.answers import Asked, EpcisError
 

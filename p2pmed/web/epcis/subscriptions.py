@@ -18,11 +18,11 @@ from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.medical.epcis.asking import Condition, Query, read_query
-from p2pmed.medical.epcis.documents import as_json, events_of, from_json
-from p2pmed.medical.epcis.subscribing import Wanted, read_subscription
-from p2pmed.medical.epcis.times import written
-from p2pmed.medical.fhir_rest.subscribing import check_endpoint
+from p2pmed.medical.exchange.epcis.asking import Condition, Query, read_query
+from p2pmed.medical.exchange.epcis.documents import as_json, events_of, from_json
+from p2pmed.medical.exchange.epcis.subscribing import Wanted, read_subscription
+from p2pmed.medical.exchange.epcis.times import written
+from p2pmed.medical.fhir.rest.subscribing import check_endpoint
 from p2pmed.values import Mutable, replace
 from p2pmed.web.epcis.answers import JSON, Asked, EpcisError, address, json_answer, json_of
 from p2pmed.web.epcis.asking import Asking

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.terminology.answers import Code, TooCostly, UnknownCode
+from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
+from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.web.fhir.calls import Called
 
 if TYPE_CHECKING:

@@ -13,9 +13,9 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.fhir_rest.parameters import parameters, types
-from p2pmed.medical.fhir_rest.tables import Limit
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.parameters import parameters, types
+from p2pmed.medical.fhir.rest.tables import Limit
 from p2pmed.values import replace
 
 if TYPE_CHECKING:

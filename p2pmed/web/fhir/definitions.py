@@ -11,14 +11,14 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from p2pmed.medical.fhir_rest import sets
-from p2pmed.medical.fhir_rest.asking import COUNT, COUNT_MAX
-from p2pmed.medical.fhir_rest.capability import DEFINITIONS
-from p2pmed.medical.fhir_rest.given import Version, given
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.fhir_rest.parameters import RESULT
-from p2pmed.medical.fhir_rest.terms import folded
-from p2pmed.medical.terminology import Work, works
+from p2pmed.medical.care.terminology import Work, works
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import COUNT, COUNT_MAX
+from p2pmed.medical.fhir.rest.capability import DEFINITIONS
+from p2pmed.medical.fhir.rest.given import Version, given
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.parameters import RESULT
+from p2pmed.medical.fhir.rest.terms import folded
 from p2pmed.web.fhir.requests import READS, Answer, Asked, json_answer, one
 from p2pmed.web.fhir.store import Given
 from p2pmed.wire.hashing import digest

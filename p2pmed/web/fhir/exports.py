@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from aiohttp import web
 
-from p2pmed.medical.fhir_rest.asking import read_search_asked
-from p2pmed.medical.fhir_rest.given import instant
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.fhir_rest.parameters import types
-from p2pmed.medical.fhir_rest.tables import record
+from p2pmed.medical.fhir.rest.asking import read_search_asked
+from p2pmed.medical.fhir.rest.given import instant
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.rest.tables import record
 from p2pmed.values import Mutable, field
 from p2pmed.web.fhir.requests import Answer, Asked, json_answer
 

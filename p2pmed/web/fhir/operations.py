@@ -1,4 +1,4 @@
-"""Carries out the operations that ``medical/fhir_rest/operations.py`` lists."""
+"""Carries out the operations that ``medical/fhir/rest/operations.py`` lists."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from urllib.parse import urlencode
 import msgspec
 
 from p2pmed.errors import InvalidTransaction, P2pmedError
-from p2pmed.medical.fhir_rest import sets
-from p2pmed.medical.fhir_rest.asking import read_search_asked
-from p2pmed.medical.fhir_rest.outcomes import RestError, outcome, outcome_of
-from p2pmed.medical.fhir_rest.parameters import types
-from p2pmed.medical.fhir_rest.tables import record
-from p2pmed.medical.search.namesakes import namesakes
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import read_search_asked
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.rest.tables import record
+from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.values import replace
 from p2pmed.web.fhir.calls import Called
 from p2pmed.web.fhir.codes import CodeOperations

@@ -9,9 +9,9 @@ from urllib.parse import parse_qsl
 import msgspec
 from aiohttp import web
 
-from p2pmed.medical.fhir_rest import sets
-from p2pmed.medical.fhir_rest.given import instant
-from p2pmed.medical.fhir_rest.outcomes import RestError, outcome
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.given import instant
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.node.tokens import FHIR_WRITE, Token
 from p2pmed.values import Discreet
 from p2pmed.web.fhir.store import Given

@@ -17,14 +17,14 @@ from aiohttp import web
 
 from p2pmed import __version__
 from p2pmed.errors import P2pmedError
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.capability import DEFINITIONS, capability
+from p2pmed.medical.fhir.rest.changes import Change, read_changes
+from p2pmed.medical.fhir.rest.given import instant
+from p2pmed.medical.fhir.rest.operations import OPERATIONS, operation
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of, status_of
+from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.medical.fhir_rest import sets
-from p2pmed.medical.fhir_rest.capability import DEFINITIONS, capability
-from p2pmed.medical.fhir_rest.changes import Change, read_changes
-from p2pmed.medical.fhir_rest.given import instant
-from p2pmed.medical.fhir_rest.operations import OPERATIONS, operation
-from p2pmed.medical.fhir_rest.outcomes import RestError, outcome, outcome_of, status_of
-from p2pmed.medical.fhir_rest.parameters import types
 from p2pmed.node.resources.record import directory_of
 from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
 from p2pmed.values import replace

@@ -18,13 +18,13 @@ from urllib.parse import parse_qsl, urlencode
 
 import msgspec
 
-from p2pmed.medical.fhir_rest import sets
-from p2pmed.medical.fhir_rest.asking import Condition, Include, Search, read_search_asked
-from p2pmed.medical.fhir_rest.given import shortened
-from p2pmed.medical.fhir_rest.outcomes import RestError, outcome
-from p2pmed.medical.fhir_rest.parameters import Parameter, parameters, types
-from p2pmed.medical.fhir_rest.questions import Question
-from p2pmed.medical.fhir_rest.terms import values_at
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import Condition, Include, Search, read_search_asked
+from p2pmed.medical.fhir.rest.given import shortened
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
+from p2pmed.medical.fhir.rest.parameters import Parameter, parameters, types
+from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.fhir.rest.terms import values_at
 from p2pmed.node.resources.index_table import Row
 from p2pmed.values import Discreet
 from p2pmed.web.fhir.confined import limit

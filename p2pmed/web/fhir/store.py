@@ -12,11 +12,11 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
-from p2pmed.medical.access.people import entries_in
-from p2pmed.medical.fhir_rest.given import Version, as_withdrawn, given
-from p2pmed.medical.fhir_rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.given import Version, as_withdrawn, given
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.patient.timelines.apart import OPENED_APART, opened_apart
+from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.records import all_versions
-from p2pmed.medical.timelines.apart import OPENED_APART, opened_apart
 from p2pmed.node.resources.index_table import Row
 from p2pmed.node.resources.record import How, chains, marks_of
 from p2pmed.values import Discreet

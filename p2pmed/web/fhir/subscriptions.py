@@ -20,12 +20,12 @@ from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction, P2pmedError, counted
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.medical.fhir_rest import sets
-from p2pmed.medical.fhir_rest.asking import Condition
-from p2pmed.medical.fhir_rest.outcomes import RestError, outcome
-from p2pmed.medical.fhir_rest.parameters import parameters
-from p2pmed.medical.fhir_rest.questions import Question
-from p2pmed.medical.fhir_rest.subscribing import Wanted, as_resource, read_subscription
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import Condition
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
+from p2pmed.medical.fhir.rest.parameters import parameters
+from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.fhir.rest.subscribing import Wanted, as_resource, read_subscription
 from p2pmed.medical.record.records import first_version
 from p2pmed.values import Mutable, field, replace
 from p2pmed.web.fhir.requests import Answer, Asked, json_answer

@@ -18,11 +18,11 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.references import Links, Place, read_search
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
+from p2pmed.medical.fhir.rest.changes import Change, frame, in_order, refuse_doubles
+from p2pmed.medical.fhir.rest.given import instant, led_to, references
+from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.subject import subjects_of
-from p2pmed.medical.fhir_rest.changes import Change, frame, in_order, refuse_doubles
-from p2pmed.medical.fhir_rest.given import instant, led_to, references
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.importing.subjects import check_days, check_entries
+from p2pmed.medical.patient.importing.subjects import check_days, check_entries
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft, seal_record

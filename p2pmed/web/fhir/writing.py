@@ -17,15 +17,15 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.json import canonical_json, parse, spelled
 from p2pmed.medical.fhir.references import names_of, read_pointer
 from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.fhir.rest.asking import escaped
+from p2pmed.medical.fhir.rest.given import led_to, references, taken
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.rest.patching import patched
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_partial
-from p2pmed.medical.fhir_rest.asking import escaped
-from p2pmed.medical.fhir_rest.given import led_to, references, taken
-from p2pmed.medical.fhir_rest.outcomes import RestError
-from p2pmed.medical.fhir_rest.parameters import types
-from p2pmed.medical.fhir_rest.patching import patched
-from p2pmed.medical.importing.journal import Journal, journal_key
-from p2pmed.medical.importing.plan import directory
+from p2pmed.medical.patient.importing.journal import Journal, journal_key
+from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
 from p2pmed.medical.record.retracting import amendment
 from p2pmed.mesh.membership import member

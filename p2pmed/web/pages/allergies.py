@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.no_allergy import ALL, UNSAID, none_of
+from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.wording import Described
-from p2pmed.medical.wording.codes import codes_in
-from p2pmed.medical.wording.no_allergy import ALL, UNSAID, none_of
-from p2pmed.medical.wording.standing import stands_in_summary
 from p2pmed.values import Discreet
 
 __all__ = ["Allergies", "Allergy", "allergies"]

@@ -9,8 +9,8 @@ from aiohttp import web
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical import AllergyIntolerance, Coding
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
 from p2pmed.medical.record.typed_fields import SNOMED_CT
-from p2pmed.medical.wording.no_allergy import NONE_KNOWN, says_none
 from p2pmed.web.pages.site import Site
 
 __all__ = ["add_allergy"]

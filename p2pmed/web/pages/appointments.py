@@ -15,7 +15,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, P2pmedError
-from p2pmed.medical.appointments.answers import Received
+from p2pmed.medical.care.appointments.answers import Received
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import picked_day

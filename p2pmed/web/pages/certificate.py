@@ -9,8 +9,8 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.certificates.answers import Issued
-from p2pmed.medical.certificates.papers import Fitness
+from p2pmed.medical.care.certificates.answers import Issued
+from p2pmed.medical.care.certificates.papers import Fitness
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import choice, picked_day

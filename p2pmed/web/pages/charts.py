@@ -11,12 +11,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.wording.codes import codes_in
-from p2pmed.medical.wording.parts import objects
-from p2pmed.medical.wording.standing import is_of_another, stands_in_summary
-from p2pmed.medical.wording.values import quantity_text
 from p2pmed.values import Discreet, Value
 
 __all__ = ["Chart", "Line", "Measured", "begins", "charts"]

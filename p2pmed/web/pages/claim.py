@@ -15,9 +15,9 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
-from p2pmed.medical.claims.answers import Claim, InsurancePolicy
 from p2pmed.medical.columns import DECIMALS, money
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
 from p2pmed.web.pages.person import GONE, Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import moment_of

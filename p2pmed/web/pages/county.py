@@ -13,15 +13,15 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.claims.adjudication import PRODUCTS
-from p2pmed.medical.claims.answers import AllClaims, Claim
-from p2pmed.medical.claims.spelled_rules import spelled_rule
 from p2pmed.medical.columns import money
-from p2pmed.medical.drugs.answers import RecalledLot
-from p2pmed.medical.drugs.packs import Recall
-from p2pmed.medical.drugs.queries import holders_of_lot
-from p2pmed.medical.drugs.rows import LOTS
-from p2pmed.medical.products import product_of
+from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
+from p2pmed.medical.insurance.claims.answers import AllClaims, Claim
+from p2pmed.medical.insurance.claims.spelled_rules import spelled_rule
+from p2pmed.medical.supply.drugs.answers import RecalledLot
+from p2pmed.medical.supply.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.queries import holders_of_lot
+from p2pmed.medical.supply.drugs.rows import LOTS
+from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.values import Value

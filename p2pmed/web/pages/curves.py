@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.wording.codes import concept_text
-from p2pmed.medical.wording.parts import objects, plain
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.values import Discreet
 
 __all__ = ["Curve", "curves", "is_curve"]

@@ -13,8 +13,8 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.medical.answers import Written
-from p2pmed.medical.prescriptions.answers import Gave, Shown
-from p2pmed.medical.prescriptions.questions import BoxUnseen
+from p2pmed.medical.care.prescriptions.answers import Gave, Shown
+from p2pmed.medical.care.prescriptions.questions import BoxUnseen
 from p2pmed.values import Discreet
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site

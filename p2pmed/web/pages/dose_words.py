@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from gettext import NullTranslations
 from typing import Final
 
-from p2pmed.medical.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.quantities import Unit
 
 __all__ = ["amount_in", "amounts_in", "dose_in", "sentences"]
 

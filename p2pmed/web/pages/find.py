@@ -13,7 +13,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import DecodeError, Denied
-from p2pmed.medical.search.naming import begins_so, has_words
+from p2pmed.medical.patient.search.naming import begins_so, has_words
 from p2pmed.node.node import Node
 from p2pmed.web.pages.people import rows_of, search
 from p2pmed.web.pages.photos import posted

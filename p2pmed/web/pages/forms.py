@@ -16,8 +16,8 @@ from aiohttp import web
 from multidict import MultiDict, MultiMapping
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.forms.filling import Asked, Filled
-from p2pmed.medical.forms.reading import shown
+from p2pmed.medical.care.forms.filling import Asked, Filled
+from p2pmed.medical.care.forms.reading import shown
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import sent
 from p2pmed.web.pages.visit import typed_form

@@ -8,11 +8,11 @@ from typing import Any
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.stockbook import items
-from p2pmed.medical.stockbook.words import moved
-from p2pmed.medical.supplies import words
-from p2pmed.medical.supplies.answers import Followed
-from p2pmed.medical.supplies.bodies import Fact, Goods
+from p2pmed.medical.supply.stockbook import items
+from p2pmed.medical.supply.stockbook.words import moved
+from p2pmed.medical.supply.supplies import words
+from p2pmed.medical.supply.supplies.answers import Followed
+from p2pmed.medical.supply.supplies.bodies import Fact, Goods
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import (
     Form,

@@ -10,13 +10,13 @@ from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.names import is_former_name
+from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.record.calendars import calendar_day, lived_date
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed_fields import DIED
-from p2pmed.medical.wording.names import is_former_name
-from p2pmed.medical.wording.parts import objects
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 

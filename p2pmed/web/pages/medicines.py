@@ -13,12 +13,12 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.medical.answers import plain
-from p2pmed.medical.drugs import words
-from p2pmed.medical.drugs.alerts import CallOutcome
-from p2pmed.medical.drugs.answers import CheckedPack, ShelfLot, TakenIn
-from p2pmed.medical.drugs.questions import read_code
-from p2pmed.medical.drugs.service import find_shipment
-from p2pmed.medical.prescriptions.precautions import Against, speaks_against
+from p2pmed.medical.care.prescriptions.precautions import Against, speaks_against
+from p2pmed.medical.supply.drugs import words
+from p2pmed.medical.supply.drugs.alerts import CallOutcome
+from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
+from p2pmed.medical.supply.drugs.questions import read_code
+from p2pmed.medical.supply.drugs.service import find_shipment
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace

@@ -10,10 +10,10 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.timelines.timeline import TimelineItem
-from p2pmed.medical.visits.answers import Corrected
-from p2pmed.medical.visits.resources import readings_of
-from p2pmed.medical.visits.usual import Measurement, usual
+from p2pmed.medical.care.visits.answers import Corrected
+from p2pmed.medical.care.visits.resources import readings_of
+from p2pmed.medical.care.visits.usual import Measurement, usual
+from p2pmed.medical.patient.timelines.timeline import TimelineItem
 from p2pmed.node.node import Node
 from p2pmed.web.pages.person import GONE, Person
 from p2pmed.web.pages.rights import is_of_here, may_write

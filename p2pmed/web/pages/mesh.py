@@ -12,7 +12,7 @@ from aiohttp import web
 import p2pmed
 from p2pmed.errors import ConfigError
 from p2pmed.identity.roles import Role
-from p2pmed.medical.contradictions.deciding import sentences
+from p2pmed.medical.oversight.discrepancies.deciding import sentences
 from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.programs import version_of

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import date, timedelta
 from typing import Any, Final
 
+from p2pmed.medical.care.visits.known import known_of, medicine_of
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.sections import section_of
+from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.visits.known import known_of, medicine_of
-from p2pmed.medical.wording import Described
-from p2pmed.medical.wording.parts import objects, plain
-from p2pmed.medical.wording.sections import section_of
-from p2pmed.medical.wording.standing import is_over
 from p2pmed.values import Discreet
 
 __all__ = ["Held", "Now", "holding", "now"]

@@ -18,14 +18,14 @@ from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, DecodeError, P2pmedError
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.access.case_texts import facility_parties
-from p2pmed.medical.access.patient_keys import Hand
-from p2pmed.medical.audit.service import ReadEvent
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.columns import money
-from p2pmed.medical.drugs.answers import CheckedPack
+from p2pmed.medical.patient.audit.service import ReadEvent
+from p2pmed.medical.record.access.case_texts import facility_parties
+from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.emergency import emergency_of
+from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value

@@ -6,16 +6,16 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.errors import Denied, LocalProtocolError
-from p2pmed.medical.access.deaths import died
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.names import is_former_name, name_text
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.search.sealed import FoundPatients
+from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.cards import fallback_number
-from p2pmed.medical.search.sealed import FoundPatients
-from p2pmed.medical.wording.names import is_former_name, name_text
-from p2pmed.medical.wording.parts import objects
-from p2pmed.medical.wording.stored import describe_person
-from p2pmed.medical.wording.values import data_text
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import age, telephones

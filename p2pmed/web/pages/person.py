@@ -9,18 +9,18 @@ from collections.abc import Iterator, Mapping
 from datetime import date
 from typing import Any, Final
 
-from p2pmed.medical.access.deaths import died
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.names import is_former_name, name_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.wording import describe_items
+from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.cards import CardKind, fallback_number
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.medical.timelines.timeline import TimelineItem
-from p2pmed.medical.timelines.wording import describe_items
-from p2pmed.medical.wording import Described
-from p2pmed.medical.wording.names import is_former_name, name_text
-from p2pmed.medical.wording.parts import objects, plain
-from p2pmed.medical.wording.stored import describe_person
-from p2pmed.medical.wording.values import data_text
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, replace
 from p2pmed.web.pages.allergies import Allergies, allergies

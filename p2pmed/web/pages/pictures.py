@@ -13,8 +13,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.errors import DecodeError
+from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.record.attachments import DICOM, Link, read_link
-from p2pmed.medical.wording.parts import plain
 from p2pmed.values import Discreet
 
 __all__ = ["SHOWN", "Picture", "pictures"]

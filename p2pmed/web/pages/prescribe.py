@@ -17,8 +17,8 @@ from markupsafe import Markup
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
-from p2pmed.medical.prescriptions.precautions import Against
-from p2pmed.medical.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.precautions import Against
+from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.web.pages.site import Site

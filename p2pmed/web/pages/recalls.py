@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from p2pmed.medical.drugs.queries import holders_of_lot, shelf_of
-from p2pmed.medical.drugs.rows import LOTS
-from p2pmed.medical.products import product_of
+from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
+from p2pmed.medical.supply.drugs.rows import LOTS
+from p2pmed.medical.supply.products import product_of
 from p2pmed.node.node import Node
 from p2pmed.values import Value
 

@@ -16,13 +16,13 @@ from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
-from p2pmed.medical.access.people import entries_in
+from p2pmed.medical.care.referrals.rules import Urgency
+from p2pmed.medical.care.referrals.service import Referral
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.referrals.rules import Urgency
-from p2pmed.medical.referrals.service import Referral
-from p2pmed.medical.timelines.wording import describe_together
-from p2pmed.medical.wording.sections import SECTIONS, is_certificate, section_of
+from p2pmed.medical.patient.timelines.wording import describe_together
+from p2pmed.medical.record.access.people import entries_in
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 from p2pmed.sentences import say

@@ -10,8 +10,8 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.search.namesakes import namesakes
 from p2pmed.medical.record.calendars import age_date, lived_date
-from p2pmed.medical.search.namesakes import namesakes
 from p2pmed.web.pages.people import rows_of
 from p2pmed.web.pages.site import Site
 

@@ -9,9 +9,9 @@ from typing import Any
 
 from aiohttp import web
 
+from p2pmed.medical.care.visits.answers import Corrected, Recorded
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.finding import day_text
-from p2pmed.medical.visits.answers import Corrected, Recorded
-from p2pmed.medical.visits.usual import usual
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, picked_day

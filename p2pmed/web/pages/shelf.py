@@ -10,11 +10,11 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.coldchain import words as cold_words
-from p2pmed.medical.coldchain.answers import ReadOut
-from p2pmed.medical.coldchain.service import SensorEnding
-from p2pmed.medical.drugs import shelf_words
-from p2pmed.medical.drugs.alerting import CopyFinding
+from p2pmed.medical.supply.coldchain import words as cold_words
+from p2pmed.medical.supply.coldchain.answers import ReadOut
+from p2pmed.medical.supply.coldchain.service import SensorEnding
+from p2pmed.medical.supply.drugs import shelf_words
+from p2pmed.medical.supply.drugs.alerting import CopyFinding
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of

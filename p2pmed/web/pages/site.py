@@ -17,8 +17,8 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
+from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.record.calendars import Calendar
-from p2pmed.medical.wording.elements import spaced
 from p2pmed.node.functions import not_offered
 from p2pmed.node.node import Node
 from p2pmed.web.guard import is_ours

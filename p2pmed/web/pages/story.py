@@ -16,14 +16,14 @@ from typing import Any, Final
 from p2pmed.aio.receipts import Receipt
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.types import CATEGORY_OF
+from p2pmed.medical.patient.timelines.timeline import TimelineItem
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import RecordAmend, RecordRetract
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.medical.timelines.timeline import TimelineItem
-from p2pmed.medical.wording import Described
-from p2pmed.medical.wording.standing import stands_in_summary
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.curves import is_curve

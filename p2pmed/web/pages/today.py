@@ -15,15 +15,15 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Correction
+from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
+from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
+from p2pmed.medical.care.visits.day import SHOWN, SHOWN_MAX
+from p2pmed.medical.care.visits.follow_up import offered
+from p2pmed.medical.care.visits.lists import ANSWER
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed_fields import DIED
-from p2pmed.medical.visits.answers import ClinicDay, Listed, Recorded
-from p2pmed.medical.visits.asked import CallResult, Ended, Then
-from p2pmed.medical.visits.day import SHOWN, SHOWN_MAX
-from p2pmed.medical.visits.follow_up import offered
-from p2pmed.medical.visits.lists import ANSWER
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import age

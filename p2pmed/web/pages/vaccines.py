@@ -13,11 +13,8 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
-from p2pmed.medical.certificates.answers import Issued
-from p2pmed.medical.clinic_time import today
-from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.medical.stockbook import Kept, item_of, own_place, shelves, warm_percent
-from p2pmed.medical.vaccines.answers import (
+from p2pmed.medical.care.certificates.answers import Issued
+from p2pmed.medical.care.vaccines.answers import (
     Evening,
     OpenedVial,
     OpenVial,
@@ -25,9 +22,12 @@ from p2pmed.medical.vaccines.answers import (
     Stand,
     Vaccinated,
 )
-from p2pmed.medical.vaccines.doses import NotVaccinated, VaccineSite
-from p2pmed.medical.vaccines.doubts import CheckFirst
-from p2pmed.medical.vaccines.events import SeriousReaction
+from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
+from p2pmed.medical.care.vaccines.doubts import CheckFirst
+from p2pmed.medical.care.vaccines.events import SeriousReaction
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.supply.stockbook import Kept, item_of, own_place, shelves, warm_percent
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.certificate import show_paper

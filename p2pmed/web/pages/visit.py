@@ -12,12 +12,12 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction
+from p2pmed.medical.care.visits.answers import BeforeVisit
+from p2pmed.medical.care.visits.asked import Ended
+from p2pmed.medical.care.visits.danger import signs_for
+from p2pmed.medical.care.visits.service import Numbers
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.finding import day_text
-from p2pmed.medical.visits.answers import BeforeVisit
-from p2pmed.medical.visits.asked import Ended
-from p2pmed.medical.visits.danger import signs_for
-from p2pmed.medical.visits.service import Numbers
-from p2pmed.medical.visits.usual import usual
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment

@@ -7,7 +7,7 @@ from typing import Any
 
 from aiohttp import web
 
-from p2pmed.medical.waste import words
+from p2pmed.medical.supply.waste import words
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import (
     Form,

@@ -15,8 +15,8 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import LocalProtocolError
-from p2pmed.medical.phones.lists import State
-from p2pmed.medical.visits.usual import usual
+from p2pmed.medical.care.phones.lists import State
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.site import Site
 from p2pmed.web.problems import problem, refused

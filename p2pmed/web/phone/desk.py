@@ -10,8 +10,8 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.phones.answers import LentList
-from p2pmed.medical.visits.answers import Recorded
+from p2pmed.medical.care.phones.answers import LentList
+from p2pmed.medical.care.visits.answers import Recorded
 from p2pmed.node.pages import SharedPages
 from p2pmed.web.pages.people import rows_of, search
 from p2pmed.web.pages.site import Site

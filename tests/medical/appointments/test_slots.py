@@ -6,8 +6,14 @@ from typing import Any
 
 import pytest
 
-from p2pmed.medical.appointments.rows import Note, State, find_slot, slot_id
-from p2pmed.medical.appointments.rules import NOTES_MAX, SlotBook, SlotNote, SlotOffer, _follows
+from p2pmed.medical.care.appointments.rows import Note, State, find_slot, slot_id
+from p2pmed.medical.care.appointments.rules import (
+    NOTES_MAX,
+    SlotBook,
+    SlotNote,
+    SlotOffer,
+    _follows,
+)
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.mesh.discrepancies import open_discrepancies
 

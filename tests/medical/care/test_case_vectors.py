@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import CredentialError, DecodeError
-from p2pmed.medical.cases.check import check_case
-from p2pmed.medical.cases.file import open_sealed_case
+from p2pmed.medical.oversight.cases.check import check_case
+from p2pmed.medical.oversight.cases.file import open_sealed_case
 
 VECTOR = json.loads(
     (Path(__file__).parents[2] / "vectors" / "case.json").read_text(encoding="utf-8")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.consultations.deidentify import deidentified
+from p2pmed.medical.care.consultations.deidentify import deidentified
 
 NEW = bytes([9] * 16)
 

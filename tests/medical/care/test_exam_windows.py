@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from p2pmed.medical.referrals.exam_windows import ExamWindows, windows_at
-from p2pmed.medical.referrals.exams import DEFAULT_DAYS, WINDOW_DAYS
+from p2pmed.medical.care.referrals.exam_windows import ExamWindows, windows_at
+from p2pmed.medical.care.referrals.exams import DEFAULT_DAYS, WINDOW_DAYS
 
 
 def test_the_nearest_table_counts(hamlet: Any) -> None:

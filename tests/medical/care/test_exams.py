@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import json
 
-from p2pmed.medical.referrals.exams import DEFAULT_DAYS, WINDOW_DAYS, Examined, codes_of, warnings
+from p2pmed.medical.care.referrals.exams import (
+    DEFAULT_DAYS,
+    WINDOW_DAYS,
+    Examined,
+    codes_of,
+    warnings,
+)
 
 DAY = 86_400_000
 NOW = 20_000 * DAY

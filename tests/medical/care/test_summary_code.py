@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 from p2pmed.errors import DecodeError, InvalidTransaction
 from p2pmed.identity.keys import public_key
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.summaries.ips_profile import FAULTS_MAX, profile_faults
-from p2pmed.medical.summaries.narrative import LINE_CHARS_MAX, narrative
-from p2pmed.medical.summaries.summary import assemble
-from p2pmed.medical.summaries.summary_code import (
+from p2pmed.medical.patient.summaries.ips_profile import FAULTS_MAX, profile_faults
+from p2pmed.medical.patient.summaries.narrative import LINE_CHARS_MAX, narrative
+from p2pmed.medical.patient.summaries.summary import assemble
+from p2pmed.medical.patient.summaries.summary_code import (
     CODE_CHARS_MAX,
     PAYLOAD_BYTES_MAX,
     code_of,
@@ -24,7 +24,7 @@ from p2pmed.medical.summaries.summary_code import (
     parse_code,
     print_code,
 )
-from p2pmed.medical.summaries.summary_parts import Kept, Maker
+from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
 from p2pmed.wire import codec
 
 VECTORS: dict[str, Any] = json.loads(

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.summaries.ips_profile import profile_faults
+from p2pmed.medical.patient.summaries.summary import Summary, assemble
+from p2pmed.medical.patient.summaries.summary_code import code_of
+from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
 from p2pmed.medical.record.category_keys import Category
-from p2pmed.medical.summaries.ips_profile import profile_faults
-from p2pmed.medical.summaries.summary import Summary, assemble
-from p2pmed.medical.summaries.summary_code import code_of
-from p2pmed.medical.summaries.summary_parts import Kept, Maker
-from p2pmed.medical.wording.sections import CERTIFICATES
 
 PATIENT, MAKER = bytes(range(16)), Maker(device=bytes(32), name="clinic A", place="shan/mu")
 WHO: dict[str, Any] = {"resourceType": "Patient", "id": "p", "name": [{"text": "Abena"}]}

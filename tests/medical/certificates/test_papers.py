@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.identity.keys import DeviceKeys
-from p2pmed.medical.certificates.papers import (
+from p2pmed.medical.care.certificates.papers import (
     Certificate,
     Fitness,
     fitness,

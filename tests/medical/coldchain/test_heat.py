@@ -7,9 +7,9 @@ from fractions import Fraction
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.coldchain.heat import Warm, used, warm_in, without
-from p2pmed.medical.coldchain.judging import Reading, spans_of
-from p2pmed.medical.products.stability import band_text, bands_fault, read_bands
+from p2pmed.medical.supply.coldchain.heat import Warm, used, warm_in, without
+from p2pmed.medical.supply.coldchain.judging import Reading, spans_of
+from p2pmed.medical.supply.products.stability import band_text, bands_fault, read_bands
 
 HOUR = 3_600_000
 BANDS = read_bands("8..25=72h 25..37=24h", "here")

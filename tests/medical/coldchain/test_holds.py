@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.coldchain import ColdDecide, ColdHold, Item, holds_of, is_discarded
-from p2pmed.medical.coldchain.judging import Excursion
-from p2pmed.medical.coldchain.limits import Phase, read_limits, who
-from p2pmed.medical.coldchain.rules import ColdRead, Held
+from p2pmed.medical.supply.coldchain import ColdDecide, ColdHold, Item, holds_of, is_discarded
+from p2pmed.medical.supply.coldchain.judging import Excursion
+from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
+from p2pmed.medical.supply.coldchain.rules import ColdRead, Held
 
 VILLAGE = Path(__file__).parents[1] / "village" / "conftest.py"
 spec = importlib.util.spec_from_file_location("hamlet_of_the_cold_chain", VILLAGE)

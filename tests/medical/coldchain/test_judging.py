@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from p2pmed.medical.coldchain.judging import Reading, judge, spans_of
-from p2pmed.medical.coldchain.limits import Phase, read_limits, who
+from p2pmed.medical.supply.coldchain.judging import Reading, judge, spans_of
+from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
 
 MINUTE = 60_000
 HOUR = 60 * MINUTE

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.coldchain.loggers import read_log
+from p2pmed.medical.supply.coldchain.loggers import read_log
 
 DAY = 86_400_000
 HOUR = 3_600_000

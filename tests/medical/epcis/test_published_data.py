@@ -12,11 +12,16 @@ from typing import Any
 
 import pytest
 
-from p2pmed.medical.epcis.documents import as_json, from_json, query_document, read_document
-from p2pmed.medical.epcis.hashing import event_hash
-from p2pmed.medical.epcis.members import Fault
-from p2pmed.medical.epcis.schema import check_document, check_event
-from p2pmed.medical.epcis.to_xml import xml_document
+from p2pmed.medical.exchange.epcis.documents import (
+    as_json,
+    from_json,
+    query_document,
+    read_document,
+)
+from p2pmed.medical.exchange.epcis.hashing import event_hash
+from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.schema import check_document, check_event
+from p2pmed.medical.exchange.epcis.to_xml import xml_document
 
 DATA = Path(
     os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.epcis.documents import read_document
-from p2pmed.medical.epcis.identifiers import box_of, canonical, pack_of, pack_uri, pattern
-from p2pmed.medical.epcis.members import Fault
-from p2pmed.medical.epcis.rules import Location, packed, unpacked
-from p2pmed.medical.epcis.subscribing import read_schedule
-from p2pmed.medical.epcis.times import moment_ms, written
+from p2pmed.medical.exchange.epcis.documents import read_document
+from p2pmed.medical.exchange.epcis.identifiers import box_of, canonical, pack_of, pack_uri, pattern
+from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.rules import Location, packed, unpacked
+from p2pmed.medical.exchange.epcis.subscribing import read_schedule
+from p2pmed.medical.exchange.epcis.times import moment_ms, written
 
 XML = b"""<?xml version="1.0"?>%s<e:EPCISDocument xmlns:e="urn:epcglobal:epcis:xsd:1"
 schemaVersion="1.2" creationDate="2026-03-01T10:00:00Z"><EPCISBody><EventList>%s</EventList>

@@ -9,10 +9,9 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.fhir.schema import check_resource
-from p2pmed.medical.fhir_rest.asking import COUNT_MAX, read_search_asked
-from p2pmed.medical.fhir_rest.capability import DEFINITIONS, capability
-from p2pmed.medical.fhir_rest.given import (
+from p2pmed.medical.fhir.rest.asking import COUNT_MAX, read_search_asked
+from p2pmed.medical.fhir.rest.capability import DEFINITIONS, capability
+from p2pmed.medical.fhir.rest.given import (
     Version,
     as_withdrawn,
     given,
@@ -20,11 +19,12 @@ from p2pmed.medical.fhir_rest.given import (
     shortened,
     taken,
 )
-from p2pmed.medical.fhir_rest.leading import Leading, Named
-from p2pmed.medical.fhir_rest.parameters import parameters, types
-from p2pmed.medical.fhir_rest.patching import patched
-from p2pmed.medical.fhir_rest.ranges import amount, moment, moments
-from p2pmed.medical.fhir_rest.terms import folded, terms
+from p2pmed.medical.fhir.rest.leading import Leading, Named
+from p2pmed.medical.fhir.rest.parameters import parameters, types
+from p2pmed.medical.fhir.rest.patching import patched
+from p2pmed.medical.fhir.rest.ranges import amount, moment, moments
+from p2pmed.medical.fhir.rest.terms import folded, terms
+from p2pmed.medical.fhir.schema import check_resource
 
 DAY = 86_400_000
 ZONE = -6 * 3_600_000

@@ -17,9 +17,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.medical.exchange.health_cards import Issuers, read_card, read_certificate, read_jwks
+from p2pmed.medical.exchange.health_cards.card import CARD_BYTES_MAX, inflated
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.foreign import Issuers, read_card, read_certificate, read_jwks
-from p2pmed.medical.foreign.card import CARD_BYTES_MAX, inflated
 
 DATA = Path(
     os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"

@@ -19,8 +19,8 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.medical.exchange.health_cards import Issuers, read_card, read_certificates, read_jwks
 from p2pmed.medical.fhir.resources import read_resource
-from p2pmed.medical.foreign import Issuers, read_card, read_certificates, read_jwks
 from p2pmed.wire import base45
 
 NOW = 1_780_000_000_000

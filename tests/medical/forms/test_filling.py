@@ -10,16 +10,16 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.forms.filling import Filled, Offer, fill
-from p2pmed.medical.forms.questionnaire import Questionnaire, read_form
-from p2pmed.medical.forms.reading import Clock, options_of
-from p2pmed.medical.forms.support import check_form, lacking
+from p2pmed.medical.care.forms.filling import Filled, Offer, fill
+from p2pmed.medical.care.forms.questionnaire import Questionnaire, read_form
+from p2pmed.medical.care.forms.reading import Clock, options_of
+from p2pmed.medical.care.forms.support import check_form, lacking
 from p2pmed.medical.record.calendars import Calendar
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30")
 CORE = "http://hl7.org/fhir/StructureDefinition/"
 SDC = "http://hl7.org/fhir/uv/sdc/StructureDefinition/"
-OWN = Path(__file__).parents[3] / "p2pmed/medical/forms/own"
+OWN = Path(__file__).parents[3] / "p2pmed/medical/care/forms/own"
 SAMPLES = Path(__file__).parents[4] / "shared/data/hl7-fhir-r4-examples/Questionnaire"
 
 

@@ -11,9 +11,9 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, Observation, PatientName
-from p2pmed.medical.pathways.comparing import Done, How, compare
-from p2pmed.medical.pathways.plan import read_plan
-from p2pmed.medical.pathways.words import progress
+from p2pmed.medical.care.pathways.comparing import Done, How, compare
+from p2pmed.medical.care.pathways.plan import read_plan
+from p2pmed.medical.care.pathways.words import progress
 from p2pmed.testing import local_network
 
 LOINC = "http://loinc.org"

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.prescriptions.quantities import (
+from p2pmed.medical.care.prescriptions.quantities import (
     Course,
     Unit,
     exact,
@@ -20,8 +20,8 @@ from p2pmed.medical.prescriptions.quantities import (
     spelled,
     strength_of,
 )
-from p2pmed.medical.prescriptions.supplies import Gift, Supply, excess, standing
-from p2pmed.medical.prescriptions.writing import Wanted, dose_of, terms_of
+from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, standing
+from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 
 
 def day(text: str) -> int:

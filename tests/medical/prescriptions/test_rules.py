@@ -11,7 +11,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.prescriptions.bodies import (
+from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionEnd,
     PrescriptionGive,
     PrescriptionHold,
@@ -19,8 +19,8 @@ from p2pmed.medical.prescriptions.bodies import (
     PrescriptionRelease,
     PrescriptionUndo,
 )
-from p2pmed.medical.prescriptions.rows import State, Terms, facts_of
-from p2pmed.medical.prescriptions.rules import _follows
+from p2pmed.medical.care.prescriptions.rows import State, Terms, facts_of
+from p2pmed.medical.care.prescriptions.rules import _follows
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.mesh.qualifications import QualificationIssue

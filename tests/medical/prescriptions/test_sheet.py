@@ -9,10 +9,10 @@ import pytest
 from nacl import bindings
 
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction
-from p2pmed.medical.prescriptions.contents import Prescribed
-from p2pmed.medical.prescriptions.quantities import Unit
-from p2pmed.medical.prescriptions.rows import Terms
-from p2pmed.medical.prescriptions.sheet import (
+from p2pmed.medical.care.prescriptions.contents import Prescribed
+from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.rows import Terms
+from p2pmed.medical.care.prescriptions.sheet import (
     PREFIX,
     Sheet,
     fitted,

@@ -13,15 +13,15 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.prescriptions.bodies import (
+from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionEnd,
     PrescriptionGive,
     PrescriptionIssue,
     PrescriptionUndo,
 )
-from p2pmed.medical.prescriptions.rows import Terms, facts_of
-from p2pmed.medical.prescriptions.rules import _follows, refused
-from p2pmed.medical.prescriptions.supplies import excess
+from p2pmed.medical.care.prescriptions.rows import Terms, facts_of
+from p2pmed.medical.care.prescriptions.rules import _follows, refused
+from p2pmed.medical.care.prescriptions.supplies import excess
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.mesh.discrepancies import open_discrepancies
 

@@ -18,7 +18,7 @@ from p2pmed.identity.credentials import Credential, Role, issue_credential
 from p2pmed.identity.manifest import make_manifest, open_manifest
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, Envelope, sign_entry
-from p2pmed.medical.cases.proof import Anchored, Opened, Ordered, RecordProof
+from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, RecordProof
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.medical.record.sealed import Sealed, commitment
 from p2pmed.mesh.county import ANCHOR, Anchor

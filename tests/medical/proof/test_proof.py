@@ -31,7 +31,7 @@ from toy_ledger import certify, devices
 
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.manifest import make_manifest
-from p2pmed.medical.cases.proof import Anchored, Opened, RecordProof, check_proof
+from p2pmed.medical.oversight.cases.proof import Anchored, Opened, RecordProof, check_proof
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.wire import codec
 

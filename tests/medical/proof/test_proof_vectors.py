@@ -10,7 +10,7 @@ import pytest
 import second_verifier
 
 from p2pmed.errors import CredentialError, DecodeError
-from p2pmed.medical.cases.proof import check_proof, decode_proof
+from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.wire import codec
 
 VECTORS = Path(__file__).parents[2] / "vectors" / "proof.json"

@@ -9,7 +9,7 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.retired import unwrap, wrap
 from p2pmed.identity.roots import Retirement, RetirementSigned, with_word
-from p2pmed.medical.cases.proof import check_proof
+from p2pmed.medical.oversight.cases.proof import check_proof
 from p2pmed.wire import codec
 
 SPARES = hash_bytes(b"spare 1"), hash_bytes(b"spare 2")

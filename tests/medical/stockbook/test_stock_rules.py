@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.stockbook import (
+from p2pmed.medical.supply.stockbook import (
     CLASSES,
     End,
     Kept,
@@ -24,10 +24,10 @@ from p2pmed.medical.stockbook import (
     norm,
     norms_under,
 )
-from p2pmed.medical.stockbook.norms import read_norms
-from p2pmed.medical.stockbook.queries import balance, expiry_of, shelves
-from p2pmed.medical.stockbook.rows import held_in
-from p2pmed.medical.stockbook.sharing import moves_of, shares
+from p2pmed.medical.supply.stockbook.norms import read_norms
+from p2pmed.medical.supply.stockbook.queries import balance, expiry_of, shelves
+from p2pmed.medical.supply.stockbook.rows import held_in
+from p2pmed.medical.supply.stockbook.sharing import moves_of, shares
 
 MU, NORTH = "shan/mu", "shan/north"
 OUTSIDE, STORE, WARD = (End(MU, kind) for kind in (Kept.OUTSIDE, Kept.STORE, Kept.WARD))

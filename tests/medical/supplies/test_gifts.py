@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from p2pmed.medical.stockbook import End, Kept, Move, StockMove
-from p2pmed.medical.supplies.bodies import (
+from p2pmed.medical.supply.stockbook import End, Kept, Move, StockMove
+from p2pmed.medical.supply.supplies.bodies import (
     Fact,
     GiftAllocate,
     GiftDecide,
@@ -18,9 +18,9 @@ from p2pmed.medical.supplies.bodies import (
     Goods,
     Pledged,
 )
-from p2pmed.medical.supplies.following import Group, Used, expired_of, merged, used_of
-from p2pmed.medical.supplies.judging import findings
-from p2pmed.medical.supplies.sharing import left_for
+from p2pmed.medical.supply.supplies.following import Group, Used, expired_of, merged, used_of
+from p2pmed.medical.supply.supplies.judging import findings
+from p2pmed.medical.supply.supplies.sharing import left_for
 from p2pmed.mesh.discrepancies import open_discrepancies
 
 MU, NORTH = "shan/mu", "shan/north"

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.terminology.answers import TooCostly, UnknownCode
-from p2pmed.medical.terminology.service import Codes
+from p2pmed.medical.care.terminology.answers import TooCostly, UnknownCode
+from p2pmed.medical.care.terminology.service import Codes
 
 HL7 = json.loads(Path(__file__).with_name("hl7-cases.json").read_text("utf-8"))
 SIMPLE = "http://hl7.org/fhir/test/CodeSystem/simple"

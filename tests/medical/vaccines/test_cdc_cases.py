@@ -15,8 +15,8 @@ from typing import Any, Final
 
 import pytest
 
-from p2pmed.medical.vaccines.engine import Shot, Standing, Verdict, standings
-from p2pmed.medical.vaccines.table_file import read_schedule
+from p2pmed.medical.care.vaccines.engine import Shot, Standing, Verdict, standings
+from p2pmed.medical.care.vaccines.table_file import read_schedule
 
 DATA = Path(
     os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.medical.vaccines.doses import Child, dose_of
+from p2pmed.medical.care.vaccines.doses import Child, dose_of
 
 CVX = "http://hl7.org/fhir/sid/cvx"
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.vaccines.engine import Shot, Standing, Verdict, later, standings
-from p2pmed.medical.vaccines.schedule import Span
-from p2pmed.medical.vaccines.table_file import read_schedule, span_of, who_schedule
+from p2pmed.medical.care.vaccines.engine import Shot, Standing, Verdict, later, standings
+from p2pmed.medical.care.vaccines.schedule import Span
+from p2pmed.medical.care.vaccines.table_file import read_schedule, span_of, who_schedule
 
 BORN = "2026-01-15"
 

@@ -10,25 +10,25 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Device
-from p2pmed.medical.products import Product
-from p2pmed.medical.products.rules import DescribeProducts
-from p2pmed.medical.record.calendars import Calendar
-from p2pmed.medical.record.sealed import Sealed
-from p2pmed.medical.stockbook import Why
-from p2pmed.medical.stockbook.service import Stock
-from p2pmed.medical.vaccines.doubts import CheckFirst
-from p2pmed.medical.vaccines.events import VaccineEvent, VaccineFinding, held_by_event
-from p2pmed.medical.vaccines.outreach import (
+from p2pmed.medical.care.vaccines.doubts import CheckFirst
+from p2pmed.medical.care.vaccines.events import VaccineEvent, VaccineFinding, held_by_event
+from p2pmed.medical.care.vaccines.outreach import (
     TeamDay,
     summed,
     supply_wastage,
     team_days,
     usual_wastage,
 )
-from p2pmed.medical.vaccines.sums_service import VaccineSums
-from p2pmed.medical.vaccines.table_file import read_schedule, who_schedule
-from p2pmed.medical.vaccines.vials import VialCount, VialOpen, vials_at
+from p2pmed.medical.care.vaccines.sums_service import VaccineSums
+from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
+from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, vials_at
+from p2pmed.medical.desk import Device
+from p2pmed.medical.record.calendars import Calendar
+from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.supply.products import Product
+from p2pmed.medical.supply.products.rules import DescribeProducts
+from p2pmed.medical.supply.stockbook import Why
+from p2pmed.medical.supply.stockbook.service import Stock
 from p2pmed.mesh.discrepancies import open_discrepancies
 
 DAY_MS = 86_400_000

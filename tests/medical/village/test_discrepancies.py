@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.contradictions.service import Contradictions
+from p2pmed.medical.oversight.discrepancies.service import Contradictions
 from p2pmed.mesh.discrepancies import (
     DiscrepancyReport,
     DiscrepancyResolve,

@@ -7,20 +7,26 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.identity.sealing import WRAP_BYTES
-from p2pmed.medical.coldchain import ColdDecide, ColdHold, Item
-from p2pmed.medical.drugs.alerts import CalledPatient, SeenPack, SettleSeen, impossible
-from p2pmed.medical.drugs.boxes import around, box_name, packs_in
-from p2pmed.medical.drugs.custody import PartialReceive, Receive, Ship
-from p2pmed.medical.drugs.ending import CountShelf, DestroyPacks, LooseCount, ReturnPack
-from p2pmed.medical.drugs.handing import HandOver, PartOver, before_hand_over
-from p2pmed.medical.drugs.making import LotRecord, LotRelease, records_of
-from p2pmed.medical.drugs.packing import PackBox, UnpackBox
-from p2pmed.medical.drugs.packs import Commission, Recall
-from p2pmed.medical.drugs.queries import UnitStatus, holders_of_lot, left_in, stock, unit_status
-from p2pmed.medical.drugs.rows import Pack
-from p2pmed.medical.products.rows import Product, makers_of, product_of
-from p2pmed.medical.products.rules import DescribeProducts
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.supply.coldchain import ColdDecide, ColdHold, Item
+from p2pmed.medical.supply.drugs.alerts import CalledPatient, SeenPack, SettleSeen, impossible
+from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
+from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
+from p2pmed.medical.supply.drugs.ending import CountShelf, DestroyPacks, LooseCount, ReturnPack
+from p2pmed.medical.supply.drugs.handing import HandOver, PartOver, before_hand_over
+from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
+from p2pmed.medical.supply.drugs.packing import PackBox, UnpackBox
+from p2pmed.medical.supply.drugs.packs import Commission, Recall
+from p2pmed.medical.supply.drugs.queries import (
+    UnitStatus,
+    holders_of_lot,
+    left_in,
+    stock,
+    unit_status,
+)
+from p2pmed.medical.supply.drugs.rows import Pack
+from p2pmed.medical.supply.products.rows import Product, makers_of, product_of
+from p2pmed.medical.supply.products.rules import DescribeProducts
 from p2pmed.mesh.discrepancies import open_discrepancies
 
 GTIN = "09506000134352"

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from p2pmed.medical.drugs.custody import Receive, Ship
-from p2pmed.medical.drugs.packs import Commission, Dispense, Recall
-from p2pmed.medical.drugs.queries import (
+from p2pmed.medical.supply.drugs.custody import Receive, Ship
+from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
+from p2pmed.medical.supply.drugs.queries import (
     UnitStatus,
     VerifyReason,
     holders_of_lot,
@@ -16,7 +16,7 @@ from p2pmed.medical.drugs.queries import (
     unit_status,
     verify_unit,
 )
-from p2pmed.medical.drugs.rows import Pack
+from p2pmed.medical.supply.drugs.rows import Pack
 
 GTIN = "09506000134352"
 

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from p2pmed.errors import InvalidTransaction
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.claims.adjudication import (
+from p2pmed.medical.insurance.claims.adjudication import (
     ClaimAdjudicate,
     ClaimCondition,
     ClaimLine,

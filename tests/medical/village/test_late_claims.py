@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from p2pmed.identity.sealing import SUITE, WRAP_BYTES
-from p2pmed.medical.claims.adjudication import (
+from p2pmed.medical.insurance.claims.adjudication import (
     ClaimAdjudicate,
     ClaimLine,
     ClaimSubmit,
@@ -18,8 +18,8 @@ from p2pmed.medical.claims.adjudication import (
     claim_row,
     policy_row,
 )
-from p2pmed.medical.claims.late_claims import ClaimWithdraw, DatedClaim
-from p2pmed.medical.claims.nameless import NamelessClaim
+from p2pmed.medical.insurance.claims.late_claims import ClaimWithdraw, DatedClaim
+from p2pmed.medical.insurance.claims.nameless import NamelessClaim
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import PATIENTS, PatientRow
 from p2pmed.medical.record.records import RecordAmend, Sealed

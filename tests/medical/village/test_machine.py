@@ -12,7 +12,7 @@ from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReaso
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Kind, Refusal, Registry
 from p2pmed.ledger.state import Layer
-from p2pmed.medical.drugs.packs import Commission, Dispense
+from p2pmed.medical.supply.drugs.packs import Commission, Dispense
 from p2pmed.mesh.discrepancies import DiscrepancyReport, open_discrepancies
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.wire.codec import Wire

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical.coldchain.limits import read_limits, who
-from p2pmed.medical.coldchain.rows import limits_of
-from p2pmed.medical.coldchain.rules import ColdLimits
-from p2pmed.medical.prices.rules import ListPrice, PriceList, listed_price
-from p2pmed.medical.products import Product, product_of
-from p2pmed.medical.products.rules import DescribeProducts
-from p2pmed.medical.stockbook import item_of
-from p2pmed.medical.stockbook.bodies import StockItem, Unit
+from p2pmed.medical.supply.coldchain.limits import read_limits, who
+from p2pmed.medical.supply.coldchain.rows import limits_of
+from p2pmed.medical.supply.coldchain.rules import ColdLimits
+from p2pmed.medical.supply.prices.rules import ListPrice, PriceList, listed_price
+from p2pmed.medical.supply.products import Product, product_of
+from p2pmed.medical.supply.products.rules import DescribeProducts
+from p2pmed.medical.supply.stockbook import item_of
+from p2pmed.medical.supply.stockbook.bodies import StockItem, Unit
 
 GTIN = "09506000134352"
 LIMITS = read_limits(who()).limits

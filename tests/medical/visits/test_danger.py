@@ -6,8 +6,8 @@ from decimal import Decimal
 
 import pytest
 
-from p2pmed.medical.visits.danger import find_danger, signs_for, signs_in
-from p2pmed.medical.visits.numbers import read_numbers
+from p2pmed.medical.care.visits.danger import find_danger, signs_for, signs_in
+from p2pmed.medical.care.visits.numbers import read_numbers
 
 BABY, INFANT, TODDLER, SCHOOL, ADULT = 1, 6, 30, 90, 600
 

@@ -7,16 +7,16 @@ import random
 
 import pytest
 
+from p2pmed.medical.care.visits import resources as fhir
+from p2pmed.medical.care.visits.contacts import message, task
+from p2pmed.medical.care.visits.danger import Danger
+from p2pmed.medical.care.visits.facts import What, facts_of, kept
+from p2pmed.medical.care.visits.follow_up import is_pregnant
+from p2pmed.medical.care.visits.known import known_of
+from p2pmed.medical.care.visits.lists import listed_from, rows_of
+from p2pmed.medical.care.visits.numbers import read_numbers
+from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.visits import resources as fhir
-from p2pmed.medical.visits.contacts import message, task
-from p2pmed.medical.visits.danger import Danger
-from p2pmed.medical.visits.facts import What, facts_of, kept
-from p2pmed.medical.visits.follow_up import is_pregnant
-from p2pmed.medical.visits.known import known_of
-from p2pmed.medical.visits.lists import listed_from, rows_of
-from p2pmed.medical.visits.numbers import read_numbers
-from p2pmed.medical.wording import describe
 
 DAY = "2026-12-24"
 ABOUT = fhir.About(patient=bytes(16), visit="ab" * 16, at=f"{DAY}T08:50:00+08:00")

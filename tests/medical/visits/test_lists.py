@@ -7,9 +7,8 @@ from decimal import Decimal
 
 import pytest
 
-from p2pmed.medical.record.calendars import EPOCH
-from p2pmed.medical.visits.facts import Fact, What, kept
-from p2pmed.medical.visits.follow_up import (
+from p2pmed.medical.care.visits.facts import Fact, What, kept
+from p2pmed.medical.care.visits.follow_up import (
     contacts,
     days_until_next,
     months_of,
@@ -17,8 +16,9 @@ from p2pmed.medical.visits.follow_up import (
     next_contact,
     offered,
 )
-from p2pmed.medical.visits.lists import DayList, listed_from, rows_of
-from p2pmed.medical.visits.usual import usual
+from p2pmed.medical.care.visits.lists import DayList, listed_from, rows_of
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.record.calendars import EPOCH
 
 TODAY = 20_800
 

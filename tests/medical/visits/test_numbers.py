@@ -6,9 +6,9 @@ from decimal import Decimal
 
 import pytest
 
-from p2pmed.medical.visits.numbers import Before, read_numbers
-from p2pmed.medical.visits.supply import days_of_supply
-from p2pmed.medical.visits.usual import usual
+from p2pmed.medical.care.visits.numbers import Before, read_numbers
+from p2pmed.medical.care.visits.supply import days_of_supply
+from p2pmed.medical.care.visits.usual import usual
 
 ADULT, BABY, TODDLER = 600, 0, 20
 

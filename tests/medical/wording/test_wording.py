@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.fhir.display import describe, details, person_name
+from p2pmed.medical.fhir.display.standing import AS_IT_READS
 from p2pmed.medical.fhir.json import Number, parse
 from p2pmed.medical.fhir.schema import _table
-from p2pmed.medical.wording import describe, details, person_name
-from p2pmed.medical.wording.standing import AS_IT_READS
 
 
 def line_of(kind: str, length: int = 480, **members: Any) -> str:

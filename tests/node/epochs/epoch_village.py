@@ -14,7 +14,7 @@ import msgspec
 from p2pmed.consensus.bft.messages import Vote, Votes, decode_message, encode_message
 from p2pmed.consensus.interface import ConsensusEvent, Receive
 from p2pmed.ledger.epochs import next_epoch_of
-from p2pmed.medical.drugs.packs import Commission, Dispense
+from p2pmed.medical.supply.drugs.packs import Commission, Dispense
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.step import Turn

@@ -21,7 +21,7 @@ from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import genesis_checkpoint
 from p2pmed.ledger.stored import Proof
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical.cases.proof import check_proof, decode_proof
+from p2pmed.medical.oversight.cases.proof import check_proof, decode_proof
 from p2pmed.node.audit import Findings, audit_bundle, audit_home
 from p2pmed.node.home.backup import back_up_stopped, restore_home
 from p2pmed.node.home.config import Config

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from epoch_village import GTIN, write
 
-from p2pmed.medical.drugs.packs import Dispense
+from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.node.audit import audit_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.importing.journal import journal_key
+from p2pmed.medical.patient.importing.journal import journal_key
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.shredding import ShredReason

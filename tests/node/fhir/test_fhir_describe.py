@@ -10,13 +10,13 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from p2pmed.medical.importing.plan import directory
-from p2pmed.medical.wording.stored import (
+from p2pmed.medical.fhir.display.stored import (
     CHARS_MAX,
     describe_person,
     describe_resource,
     is_directory,
 )
+from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.wire.text import is_printable
 
 NAMES = st.sampled_from(

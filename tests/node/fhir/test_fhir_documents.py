@@ -10,8 +10,8 @@ import pytest
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.resources import join_bundle
-from p2pmed.medical.importing.documents import Document, read_document
-from p2pmed.medical.importing.file_record import FileName, file_record, read_file_record
+from p2pmed.medical.patient.importing.documents import Document, read_document
+from p2pmed.medical.patient.importing.file_record import FileName, file_record, read_file_record
 
 A, B, KNOWN = b"a" * 16, b"b" * 16, b"k" * 16
 

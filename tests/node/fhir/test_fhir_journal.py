@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from p2pmed.medical.importing.journal import (
+from p2pmed.medical.patient.importing.journal import (
     Imported,
     Journal,
     Row,

@@ -15,7 +15,7 @@ import pytest
 
 from p2pmed.errors import ConfigError, Denied, StorageError
 from p2pmed.medical.fhir.resources import canonical_json
-from p2pmed.medical.importing.documents import read_document
+from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.node.fhir import writing
 from p2pmed.node.node import open_node
 

@@ -9,7 +9,7 @@ import pytest
 from test_prescriptions import registered
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.appointments.rows import State
+from p2pmed.medical.care.appointments.rows import State
 
 TIMES = tuple(60 * 9 + 20 * n for n in range(10))
 

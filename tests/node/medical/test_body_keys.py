@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.access.bodies import keys_of
-from p2pmed.medical.vault.face import Vault
+from p2pmed.medical.record.access.bodies import keys_of
+from p2pmed.medical.record.vault.face import Vault
 
 NOTE = b'{"resourceType":"Encounter","status":"finished","class":{"code":"AMB"}}'
 

@@ -13,10 +13,10 @@ from theatre_story import NURSE, REVIEWER, SURGEON, Theatre
 from p2pmed.errors import CredentialError, DecodeError, Denied
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Procedure
-from p2pmed.medical.cases.check import check_case
-from p2pmed.medical.cases.file import CaseFile, CaseLog, decode_case, open_sealed_case
-from p2pmed.medical.cases.judging import judge
-from p2pmed.medical.surgery.rules import SurgeryChecklist, SurgeryClose, SurgeryEvent
+from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose, SurgeryEvent
+from p2pmed.medical.oversight.cases.check import check_case
+from p2pmed.medical.oversight.cases.file import CaseFile, CaseLog, decode_case, open_sealed_case
+from p2pmed.medical.oversight.cases.judging import judge
 from p2pmed.testing.clock import SimEntropy
 from p2pmed.wire import codec
 

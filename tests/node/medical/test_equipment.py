@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.equipment.rules import DEVICES
+from p2pmed.medical.supply.equipment.rules import DEVICES
 from p2pmed.node.operations import Arguments, operation_of
 
 LABEL = "(01)09506000134352(10)L1(21)SN77"

@@ -17,8 +17,8 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.kinds.editions import editions_of
 from p2pmed.medical import Demographics, PatientName, kinds
-from p2pmed.medical.erasure.service import Erasing
 from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.patient.erasure.service import Erasing
 from p2pmed.medical.record.blind_index import IndexEntry, IndexUse, query_tokens, split_tokens
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.matching import MatchEntry, open_encoding

@@ -13,10 +13,10 @@ import pytest
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Correction, Demographics, PatientName
+from p2pmed.medical.patient.search import first_letters, namesakes
+from p2pmed.medical.patient.search import words as told
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.shredding import ShredReason
-from p2pmed.medical.search import first_letters, namesakes
-from p2pmed.medical.search import words as told
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
 from p2pmed.testing.homes import local_network, until

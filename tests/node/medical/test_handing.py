@@ -10,9 +10,9 @@ from test_who_can_link import known_to_all, standing_with, values
 from p2pmed.errors import ConfigError
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Commission, Demographics, PatientName, Recall, Ruling
-from p2pmed.medical.drugs import dispensed
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.record.timeline import Mark
+from p2pmed.medical.supply.drugs import dispensed
 from p2pmed.testing.homes import until
 
 GTIN = "09506000134352"

@@ -9,8 +9,8 @@ import pytest
 
 from p2pmed.errors import DiskFull
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.foreign import ForeignCard
-from p2pmed.medical.foreign.taking import keep_card
+from p2pmed.medical.exchange.health_cards import ForeignCard
+from p2pmed.medical.exchange.health_cards.taking import keep_card
 
 DOSE = {
     "resourceType": "Immunization",

@@ -11,8 +11,8 @@ import pytest
 from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.access.opening import Opening
 from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.record.access.opening import Opening
 from p2pmed.medical.record.keyring import Category
 from p2pmed.node.node import Node
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.vaccines.answers import TeamLine
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.stockbook import Why
-from p2pmed.medical.vaccines.answers import TeamLine
+from p2pmed.medical.supply.stockbook import Why
 
 TEAMS = {
     # penta and measles-rubella: vials out; doses given; vials broken

@@ -13,9 +13,9 @@ from test_who_can_link import known_to_all, standing_with, values
 from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
-from p2pmed.medical.prescriptions.rows import State
-from p2pmed.medical.prescriptions.sheet import number_of
-from p2pmed.medical.prescriptions.table_file import example
+from p2pmed.medical.care.prescriptions.rows import State
+from p2pmed.medical.care.prescriptions.sheet import number_of
+from p2pmed.medical.care.prescriptions.table_file import example
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import open_node
 from p2pmed.testing import local_network, until

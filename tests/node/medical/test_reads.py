@@ -10,7 +10,7 @@ import pytest
 from p2pmed.errors import Denied, LocalProtocolError, Locked
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.audit.service import LOOKED_AT_ONCE
+from p2pmed.medical.patient.audit.service import LOOKED_AT_ONCE
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.reads import AuditRead, Gate
 from p2pmed.medical.record.searches import SEARCHES, make_search

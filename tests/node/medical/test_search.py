@@ -9,12 +9,12 @@ import pytest
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical import Coding, Demographics, Encounter, PatientName
+from p2pmed.medical.patient.search import index_table, indexing
 from p2pmed.medical.record import terms
 from p2pmed.medical.record.blind_index import IndexEntry, IndexKey, IndexUse, query_tokens, scope_id
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.names import name_words
 from p2pmed.medical.record.terms import name_terms
-from p2pmed.medical.search import index_table, indexing
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import local_network, until

@@ -9,9 +9,9 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.coldchain import ColdHold
 from p2pmed.medical.finding import day_text
-from p2pmed.medical.stockbook import UnfitLot, Why, kept_cold, patient_of
+from p2pmed.medical.supply.coldchain import ColdHold
+from p2pmed.medical.supply.stockbook import UnfitLot, Why, kept_cold, patient_of
 
 
 async def registered(clinic: Any) -> bytes:

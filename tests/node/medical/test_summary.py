@@ -26,14 +26,14 @@ from p2pmed.medical import (
     Observation,
     PatientName,
 )
-from p2pmed.medical.record.typed import ICD_10, SNOMED_CT, Condition
-from p2pmed.medical.summaries.ips_profile import profile_faults
-from p2pmed.medical.summaries.summary_code import (
+from p2pmed.medical.patient.summaries.ips_profile import profile_faults
+from p2pmed.medical.patient.summaries.summary_code import (
     CODE_CHARS_MAX,
     CODE_PREFIX,
     document_digest,
     parse_code,
 )
+from p2pmed.medical.record.typed import ICD_10, SNOMED_CT, Condition
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.node.printing import sheets

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.medical.summaries.ips_profile import profile_faults
+from p2pmed.medical.patient.summaries.ips_profile import profile_faults
 from p2pmed.node.operations import Arguments, operations
 from p2pmed.testing.homes import local_network
 

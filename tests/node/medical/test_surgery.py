@@ -10,8 +10,8 @@ from theatre_story import ANAESTHETIST, NURSE, SURGEON, Theatre
 from p2pmed.errors import InvalidTransaction
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import QualificationSuspend
-from p2pmed.medical.surgery.checklist import ITEMS, Answer, Phase, TeamRole
-from p2pmed.medical.surgery.theatre import number_of
+from p2pmed.medical.care.surgery.checklist import ITEMS, Answer, Phase, TeamRole
+from p2pmed.medical.care.surgery.theatre import number_of
 from p2pmed.testing.clock import SimEntropy
 
 

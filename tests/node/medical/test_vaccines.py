@@ -12,15 +12,15 @@ from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, Immunization, PatientName
-from p2pmed.medical.certificates.answers import Standing
+from p2pmed.medical.care.certificates.answers import Standing
+from p2pmed.medical.care.vaccines.answers import Stand
+from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
+from p2pmed.medical.care.vaccines.doubts import CheckFirst
+from p2pmed.medical.care.vaccines.engine import Verdict
+from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.vaccines.answers import Stand
-from p2pmed.medical.vaccines.doses import NotVaccinated, VaccineSite
-from p2pmed.medical.vaccines.doubts import CheckFirst
-from p2pmed.medical.vaccines.engine import Verdict
-from p2pmed.medical.vaccines.events import SeriousReaction
 
 
 async def born(clinic: Any, days_ago: int, name: str = "Mei", village: str = "Nam") -> bytes:

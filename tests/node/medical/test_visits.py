@@ -18,7 +18,7 @@ from p2pmed.medical import (
     ShredReason,
 )
 from p2pmed.medical.answers import plain
-from p2pmed.medical.visits.asked import CallResult, Ended, Then
+from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
 from p2pmed.node.operations import Arguments, operation_of
 
 PASSPHRASE = "for these tests only"

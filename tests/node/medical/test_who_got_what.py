@@ -11,14 +11,14 @@ from test_who_can_link import standing_with, values
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical import Demographics, PatientName, kinds
+from p2pmed.medical.care.prescriptions.table_file import example
+from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.coldchain import ColdOutside, Item
-from p2pmed.medical.drugs.alerting import CopyFinding
-from p2pmed.medical.drugs.alerts import CallOutcome
-from p2pmed.medical.equipment.service import find_device
-from p2pmed.medical.prescriptions.table_file import example
-from p2pmed.medical.stockbook.norms import read_norms
-from p2pmed.medical.vaccines.events import SeriousReaction
+from p2pmed.medical.supply.coldchain import ColdOutside, Item
+from p2pmed.medical.supply.drugs.alerting import CopyFinding
+from p2pmed.medical.supply.drugs.alerts import CallOutcome
+from p2pmed.medical.supply.equipment.service import find_device
+from p2pmed.medical.supply.stockbook.norms import read_norms
 
 GTIN, OTHER = "09506000134352", "09506000134369"
 LABEL = f"(01){OTHER}(21)SN77"

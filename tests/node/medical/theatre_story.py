@@ -7,7 +7,14 @@ from typing import Any
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Demographics, PatientName, Procedure, QualificationIssue
-from p2pmed.medical.surgery.checklist import ITEMS, ROLES, SCOPE_OF_ROLE, Answer, Phase, TeamRole
+from p2pmed.medical.care.surgery.checklist import (
+    ITEMS,
+    ROLES,
+    SCOPE_OF_ROLE,
+    Answer,
+    Phase,
+    TeamRole,
+)
 from p2pmed.node.node import Node
 from p2pmed.testing.clock import SimEntropy
 

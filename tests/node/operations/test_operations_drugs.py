@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, InvalidTransaction, LocalProtocolError
-from p2pmed.medical.drugs import words
+from p2pmed.medical.supply.drugs import words
 
 GTIN = "9506000134352"
 PACK = {"gtin": GTIN, "lot": "L1", "expiry": "2090-03-31"}

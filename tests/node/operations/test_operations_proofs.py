@@ -11,7 +11,7 @@ import pytest
 
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError, LocalProtocolError
-from p2pmed.medical.cases.proof import check_proof
+from p2pmed.medical.oversight.cases.proof import check_proof
 from p2pmed.node.node import Node
 
 Open = Callable[..., Awaitable[Node]]

@@ -7,7 +7,7 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.medical import AllergyIntolerance
 from p2pmed.medical.columns import answer_lines
-from p2pmed.medical.drugs import shelf_words, words
+from p2pmed.medical.supply.drugs import shelf_words, words
 
 GTIN = "09506000134352"
 BOX = "(00)106141412345678908"

@@ -8,7 +8,7 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.consent.readers import Readers
+from p2pmed.medical.patient.consent.readers import Readers
 from p2pmed.medical.record.keyring import Category
 
 WORDS = "words of their own"

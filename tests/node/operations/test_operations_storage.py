@@ -10,7 +10,7 @@ import pytest
 
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.stubs import Why, make_stub
-from p2pmed.medical.drugs.packs import Recall
+from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.node import Node
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle

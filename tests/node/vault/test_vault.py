@@ -21,14 +21,14 @@ from p2pmed.identity import sealing
 from p2pmed.identity.persons import check_countersignature
 from p2pmed.identity.staff import make_staff, open_staff, read_staff
 from p2pmed.identity.stretching import CHEAP
+from p2pmed.medical.care.visits import day_key
 from p2pmed.medical.record.blind_index import INDEX_PURPOSE
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.locks import Lock
-from p2pmed.medical.vault import core as vault_core
-from p2pmed.medical.vault import messages as m
-from p2pmed.medical.vault.core import VaultCore
-from p2pmed.medical.vault.face import KeptBox, Vault, inside
-from p2pmed.medical.visits import day_key
+from p2pmed.medical.record.vault import core as vault_core
+from p2pmed.medical.record.vault import messages as m
+from p2pmed.medical.record.vault.core import VaultCore
+from p2pmed.medical.record.vault.face import KeptBox, Vault, inside
 from p2pmed.node.vault.child import HEAD_BYTES, spawn
 from p2pmed.node.vault.program import serve
 

@@ -11,7 +11,7 @@ from aiohttp import web
 from epcis_events import document, event
 
 from p2pmed.errors import DiskFull
-from p2pmed.medical.epcis.documents import read_document
+from p2pmed.medical.exchange.epcis.documents import read_document
 from p2pmed.web.server import serve_http
 
 

@@ -9,9 +9,9 @@ from typing import Any
 from epcis_events import CONTEXT, EPC, document, event
 
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.medical.epcis.documents import as_json, read_document
-from p2pmed.medical.epcis.index import Index
-from p2pmed.medical.epcis.rules import Captured, packed
+from p2pmed.medical.exchange.epcis.documents import as_json, read_document
+from p2pmed.medical.exchange.epcis.index import Index
+from p2pmed.medical.exchange.epcis.rules import Captured, packed
 from p2pmed.values import replace
 
 LINK = "https://id.gs1.org/01/10614141073464/21/"

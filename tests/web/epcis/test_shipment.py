@@ -12,9 +12,9 @@ from epcis_events import CONTEXT, event
 from epcis_events import document as document_of
 
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.epcis import service
-from p2pmed.medical.epcis.documents import as_json, read_document
-from p2pmed.medical.epcis.members import Fault
+from p2pmed.medical.exchange.epcis import service
+from p2pmed.medical.exchange.epcis.documents import as_json, read_document
+from p2pmed.medical.exchange.epcis.members import Fault
 from p2pmed.node.node import Node
 from p2pmed.testing import local_network, until
 

@@ -10,7 +10,7 @@ import pytest
 from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction, Locked
-from p2pmed.medical.fhir_rest.subscribing import read_subscription
+from p2pmed.medical.fhir.rest.subscribing import read_subscription
 from p2pmed.web.fhir import subscriptions
 from p2pmed.web.server import serve_http
 

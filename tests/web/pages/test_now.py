@@ -6,8 +6,8 @@ import json
 from datetime import date
 from typing import Any
 
+from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.wording import describe
 from p2pmed.web.pages.now import now
 
 TODAY = date(2026, 12, 24)

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
-from p2pmed.medical.prescriptions.table_file import example
+from p2pmed.medical.care.prescriptions.table_file import example
 
 from .conftest import faults, signed_in
 

@@ -23,7 +23,7 @@ from p2pmed.medical import (
     PatientName,
 )
 from p2pmed.medical import Quantity as Measured
-from p2pmed.medical.importing.persons import Answers
+from p2pmed.medical.patient.importing.persons import Answers
 from p2pmed.node.fhir.importing import Importer
 from p2pmed.node.fhir.sources import find_files
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.visits.usual import usual
 
 from .test_prescriptions import _patient
 

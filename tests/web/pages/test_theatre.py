@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from p2pmed.medical.care.surgery.checklist import ROLES, Phase
 from p2pmed.medical.record.typed_fields import fhir_json, reference
-from p2pmed.medical.surgery.checklist import ROLES, Phase
 from p2pmed.web.pages import theatre
 
 from .conftest import PHONE, faults, signed_in

@@ -11,8 +11,8 @@ from window import PASSPHRASE
 
 from p2pmed.errors import ConfigError, DiskFull, LocalProtocolError, Locked
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.phones.lists import State, Step
-from p2pmed.medical.vaccines.table_file import read_schedule, who_schedule
+from p2pmed.medical.care.phones.lists import State, Step
+from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
 from p2pmed.values import replace
 
 

@@ -1,0 +1,25 @@
+"""Appointments that hold while villages are cut off: each hospital's time belongs to one device.
+
+A hospital gives a village times of its own, weeks ahead. Only the device that owns a time books it,
+so two villages that cannot reach each other never fill the same one, and silence gives none back.
+``rows.py`` says what becomes of a time, ``rules.py`` who may write it. ``contents.py`` is what the
+hospital reads of a booking, ``slip.py`` what the patient takes along. ``service.py`` is what the
+hospital's desk and the village do with times; whoever books for a patient has the record open, so
+that is done in ``medical/care/appointments/booking.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import CLINICS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="appointment",
+    help="times and beds at a hospital: give, book, print, receive",
+    service="p2pmed.medical.care.appointments.booking:Appointments",
+    attribute="appointments",
+    places=CLINICS,
+)

@@ -1,0 +1,153 @@
+"""Which time or booking is meant, and who comes, as far as this device may read it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.appointments.answers import Time, Visit
+from p2pmed.medical.care.appointments.contents import Visitor, open_visitor, told_key
+from p2pmed.medical.care.appointments.rows import (
+    Note,
+    Slot,
+    SlotRow,
+    State,
+    find_slot,
+    slots_between,
+)
+from p2pmed.medical.care.appointments.rules import SlotBook
+from p2pmed.medical.care.appointments.slip import PREFIX, Slip, parse_slip
+from p2pmed.medical.care.appointments.words import SENTENCES
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.record.sealed import Place
+from p2pmed.mesh.membership import member
+from p2pmed.values import Moment
+
+__all__ = [
+    "find_booking",
+    "is_cancelled",
+    "number_of",
+    "place_of",
+    "scanned",
+    "slots_near",
+    "time_of",
+    "visit_of",
+    "visitor_of",
+]
+
+DIGITS: Final = 8
+PAST_MS: Final = 31 * DAY_MS
+FUTURE_MS: Final = 400 * DAY_MS
+LIST: Final = "see `p2pmed appointment list`"
+
+
+def number_of(slot: bytes) -> str:
+    """By which people name a time."""
+    return slot.hex()[:DIGITS]
+
+
+def place_of(desk: Desk) -> str:
+    """Where this device stands."""
+    return desk.describe(desk.key).place or ""
+
+
+def slots_near(desk: Desk) -> Iterator[Slot]:
+    """Times that are not long over, and all that are to come."""
+    now = desk.now_ms()
+    return slots_between(desk.state(), now - PAST_MS, now + FUTURE_MS)
+
+
+def time_of(slot: bytes, row: SlotRow | Slip) -> Time:
+    """A time for people."""
+    return Time(
+        slot=slot,
+        number=number_of(slot),
+        service=row.service,
+        place=row.place,
+        start=Moment(row.start),
+        minutes=row.minutes,
+        bring=row.bring,
+    )
+
+
+def find_booking(desk: Desk, text: str) -> tuple[Slot, bytes]:
+    """The booking that somebody names by its slip, its number, or the number of its time.
+
+    Raises ``ConfigError``.
+    """
+    if text.strip().upper().startswith(PREFIX):
+        slip = scanned(desk, text)
+        return find_slot(desk.state(), slip.slot), slip.booking
+    by_name = {}
+    for slot in slots_near(desk):
+        for at, booking in enumerate(slot.bookings):
+            by_name[booking] = (slot, booking)
+            if at == 0:
+                by_name[slot.id] = (slot, booking)
+    return by_name[find_one(by_name, text, "appointment", LIST)]
+
+
+def scanned(desk: Desk, text: str) -> Slip:
+    """A slip that a member's device printed. Raises ``ConfigError``."""
+    try:
+        checked = parse_slip(text, network=desk.network)
+    except DecodeError as error:
+        raise ConfigError(f"slip: {error}", hint="scan it again, or type its number") from None
+    signer = member(desk.state(), checked.signer)
+    if signer is None or signer.revoked:
+        raise ConfigError("slip: nobody known here has signed it", hint="ask its hospital")
+    return checked.slip
+
+
+def visitor_of(desk: Desk, booking: bytes, key: bytes | None = None) -> Visitor | None:
+    """Who comes, by the booking's ``key`` or what was told to this place.
+
+    ``None`` if that is not here, or closed to this device.
+    """
+    entry = desk.find(booking)
+    body = desk.body(entry) if entry is not None else None
+    if entry is None or not isinstance(body, SlotBook):
+        return None
+    name = entry.envelope.subject
+    key = key or told_key(body.told, desk.secrets(), network=desk.network, name=name)
+    if key is None:
+        return None
+    place = Place(network=desk.network, patient=name, author=entry.author)
+    try:
+        return open_visitor(body.sealed, key=key, place=place)
+    except DecodeError:
+        return None
+
+
+def visit_of(desk: Desk, slot: Slot, booking: bytes) -> Visit:
+    """A booking for people."""
+    assert slot.row is not None
+    visitor, holds = visitor_of(desk, booking), slot.bookings[:1] == [booking]
+    withdrawn = slot.state is State.WITHDRAWN
+    return Visit(
+        booking=booking,
+        time=time_of(slot.id, slot.row),
+        state=slot.state if holds else State.BOOKED,
+        standby=not holds,
+        tell=_news(withdrawn=withdrawn, holds=holds),
+        patient=visitor.patient if visitor else b"",
+        name=visitor.name if visitor else "",
+        birth_date=visitor.birth if visitor else "",
+        phone=visitor.phone if visitor else "",
+        clinic=visitor.clinic if visitor else "",
+        why=visitor.why if visitor else "",
+    )
+
+
+def _news(*, withdrawn: bool, holds: bool) -> str:
+    if withdrawn:
+        return SENTENCES["withdrawn"]
+    return "" if holds else SENTENCES["shared"]
+
+
+def is_cancelled(slot: Slot, booking: bytes) -> bool:
+    """Whether somebody cancelled a booking."""
+    return any(row.what is Note.CANCELLED and row.about == booking for _, row in slot.notes)

@@ -1,0 +1,97 @@
+"""Appointments at hospitals in a patient's record: found by the patient's keys, told as FHIR."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.appointments.contents import Visitor, key_of, names_of
+from p2pmed.medical.care.appointments.finding import is_cancelled, visitor_of
+from p2pmed.medical.care.appointments.rows import Slot, State, find_slot
+from p2pmed.medical.care.appointments.rules import SlotBook
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.record.access.case_texts import Islands
+from p2pmed.medical.record.access.medicine_names import named, open_keys
+from p2pmed.medical.record.access.referred import Result
+from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic, Records
+
+__all__ = ["APPOINTMENT", "BOOKED", "appointment_json", "booked_entries", "booked_notes"]
+
+
+BOOKED: Final = "slot.book"
+
+
+def _entries(node: Records, patient: bytes) -> Iterator[tuple[bytes, Entry]]:
+    """The patient's bookings, each with its key."""
+    for general in open_keys(node, patient, Category.GENERAL):
+        for name, entries in named(node, general, patient, names_of):
+            if entries:
+                key = key_of(general, name)
+                yield from ((key, entry) for entry in entries if entry.kind == BOOKED)
+
+
+def booked_entries(node: Records, patient: bytes) -> list[Entry]:
+    """What was booked for a patient."""
+    return [entry for _, entry in _entries(node, patient)]
+
+
+async def booked_notes(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+    """What the record says of ``entries``, told to the patient before it is read."""
+    island = Islands(node, BOOKED)
+    await island.announce(patient, entries, under=node.opener.leave(patient)[0])
+    keys = {entry.id: key for key, entry in _entries(node, patient)}
+    notes = (_note(node.desk, entry, keys.get(entry.id)) for entry in entries)
+    return [note for note in notes if note is not None]
+
+
+def _note(desk: Desk, entry: Entry, key: bytes | None) -> Result | None:
+    body = desk.body(entry)
+    visitor = visitor_of(desk, entry.id, key)
+    slot = find_slot(desk.state(), body.slot) if isinstance(body, SlotBook) else None
+    if visitor is None or slot is None or slot.row is None:
+        return None
+    return Result(
+        id=entry.id,
+        author=entry.author,
+        resource=appointment_json(slot, entry.id, visitor),
+        kind=APPOINTMENT,
+        occurred_ms=slot.row.start,
+    )
+
+
+APPOINTMENT: Final = "Appointment"
+SYSTEM: Final = "urn:p2pmed:appointment"
+STATUS: Final[Mapping[State, str]] = {
+    State.ARRIVED: "arrived",
+    State.DONE: "fulfilled",
+    State.MISSED: "noshow",
+    State.WITHDRAWN: "cancelled",
+}
+
+
+def appointment_json(slot: Slot, booking: bytes, visitor: Visitor) -> bytes:
+    """The ``booking`` of a time, as it stands; the time must be known."""
+    row = slot.row
+    assert row is not None
+    holds = slot.bookings[:1] == [booking]
+    status = STATUS.get(slot.state, "booked") if holds else "waitlist"
+    return fhir_json(
+        resourceType=APPOINTMENT,
+        identifier=[{"system": SYSTEM, "value": booking.hex()}],
+        status="cancelled" if is_cancelled(slot, booking) else status,
+        serviceType=[{"text": row.service}],
+        reasonCode=[{"text": visitor.why}] if visitor.why else None,
+        start=instant_of(row.start),
+        end=instant_of(row.start + row.minutes * 60_000),
+        patientInstruction=f"Bring along: {row.bring}" if row.bring else None,
+        participant=[
+            {"actor": reference(visitor.patient), "status": "accepted"},
+            {"actor": {"type": "Location", "display": row.place}, "status": "accepted"},
+        ],
+    )

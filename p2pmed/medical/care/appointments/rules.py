@@ -1,0 +1,245 @@
+"""Times at a hospital as transactions: offered, booked, and what else becomes of them.
+
+Rule: an act is refused by what its author knew. One device owns a time and knows its own bookings,
+so two bookings of one time mean that a copy of that device was at work. Both people will come:
+neither booking is refused, and a discrepancy names them. What the hospital says on the day itself
+counts also for a booking that has not arrived here: the patient stands at the desk.
+
+Implements ``spec/appointments.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import Code
+from p2pmed.kinds.reasons import RefusalReason, Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import CARERS, Role, roles
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.care.appointments.rows import (
+    NOTES,
+    SEEN,
+    Minutes,
+    Note,
+    NoteRow,
+    Slot,
+    SlotRow,
+    State,
+    add_slot,
+    find_slot,
+    slot_id,
+)
+from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.telling import Told
+from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.values import replace
+from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
+
+__all__ = ["KINDS", "SLOTS_MAX", "SlotBook", "SlotNote", "SlotOffer", "SlotRefusal", "refused"]
+
+SLOTS_MAX: Final = 64
+"""Times in one offer."""
+NOTES_MAX: Final = 48
+"""Of one time: all of them fit among an entry's references."""
+
+
+class SlotRefusal(RefusalReason):
+    """Why an act on a time is refused; the last one is a contradiction."""
+
+    UNKNOWN = "slot_unknown", "This time is not known here yet."
+    NOT_YOURS = "slot_not_yours", "This time belongs to another device. Book it there."
+    BOOKED = "slot_booked", "This time is taken. Choose another one."
+    NOT_BOOKED = "slot_not_booked", "Nobody has this time."
+    WITHDRAWN = "slot_withdrawn", "The hospital withdrew this time. Choose another one."
+    RETURNED = "slot_returned", "This time was given back to the hospital. Choose another one."
+    WORN = "slot_worn", "This time was changed too often. Choose another one."
+    TWICE = (
+        "slot_twice",
+        "Two people have the same time. The second one is seen on that day too, as stand-by: tell "
+        "both.",
+    )
+
+
+class SlotOffer(Wire):
+    """``slot.offer``: times at the author's place, which only the device ``to`` may book."""
+
+    to: Bytes32
+    to_place: Text
+    service: Text
+    minutes: Minutes
+    bring: Text
+    starts: Annotated[tuple[TimeMs, ...], msgspec.Meta(min_length=1, max_length=SLOTS_MAX)]
+    """The same moment may stand there several times: two beds, say."""
+
+
+class SlotBook(Wire):
+    """``slot.book``: somebody comes then. Its id names the booking."""
+
+    slot: Bytes32
+    told: Told
+    """The key of what is sealed, for the hospital and the author's place."""
+    sealed: Sealed
+    """Who comes."""
+
+
+class SlotNote(Wire):
+    """``slot.note``: what else became of a time."""
+
+    slot: Bytes32
+    what: Note
+    about: OptionalId
+    """See ``NoteRow``."""
+    reason: Code
+
+    @property
+    def fault(self) -> str:
+        """See ``Wire.fault``."""
+        if self.what is Note.BOOKED:
+            return "what: a booking is written by slot.book"
+        names = self.what in (Note.CANCELLED, Note.PASSED, *SEEN)
+        return "" if bool(self.about) == names else "about: only where it names something"
+
+
+def _follows(body: SlotBook | SlotNote, state: Readable) -> Iterator[bytes]:
+    """All that its author knows of the time."""
+    slot = find_slot(state, body.slot)
+    if slot.row is not None:
+        yield slot.row.offer
+    yield from (note for note, _ in slot.notes)
+
+
+def _known(act: Act[Any], slot: Slot) -> Slot:
+    """What of ``slot`` the author knew."""
+    refs, log = frozenset(act.entry.envelope.refs), act.entry.lane.to_bytes()
+    notes = tuple(each for each in slot.notes if each[0] in refs or each[1].log == log)
+    return replace(slot, notes=notes)
+
+
+def refused(slot: Slot, device: bytes) -> SlotRefusal | None:
+    """Why ``device`` cannot book a time, or pass it on."""
+    if slot.row is None:
+        return SlotRefusal.UNKNOWN
+    if slot.owner != device:
+        return SlotRefusal.NOT_YOURS
+    return {
+        State.FREE: None,
+        State.WITHDRAWN: SlotRefusal.WITHDRAWN,
+        State.RETURNED: SlotRefusal.RETURNED,
+    }.get(slot.state, SlotRefusal.BOOKED)
+
+
+def _check_offer(act: Act[SlotOffer], view: View) -> Checked:
+    return None
+
+
+def _apply_offer(act: Act[SlotOffer], view: View) -> None:
+    body = act.body
+    for place, start in enumerate(body.starts):
+        row = SlotRow(
+            offer=act.entry.id,
+            place=act.member.place,
+            owner=body.to,
+            owner_place=body.to_place,
+            service=body.service,
+            start=start,
+            minutes=body.minutes,
+            bring=body.bring,
+        )
+        add_slot(view, slot_id(act.entry.id, place), row)
+
+
+def _check_book(act: Act[SlotBook], view: View) -> Checked:
+    known = _known(act, find_slot(view, act.body.slot))
+    if len(known.notes) >= NOTES_MAX:
+        return SlotRefusal.WORN
+    return refused(known, act.entry.author)
+
+
+def _apply_book(act: Act[SlotBook], view: View) -> None:
+    others = find_slot(view, act.body.slot).bookings
+    _write(act, view, Note.BOOKED, b"")
+    if others:
+        record_discrepancy(
+            view, SlotRefusal.TWICE.value, others[0], act.entry.id, act.context.time_ms
+        )
+
+
+def _check_note(act: Act[SlotNote], view: View) -> Checked:
+    body, slot = act.body, find_slot(view, act.body.slot)
+    if body.fault:
+        return Rejection.MALFORMED
+    if slot.row is None:
+        return SlotRefusal.UNKNOWN
+    known, hospital = _known(act, slot), slot.row.place == act.member.place
+    if len(known.notes) >= NOTES_MAX:
+        return SlotRefusal.WORN
+    match body.what:
+        case Note.PASSED | Note.RETURNED:
+            return refused(known, act.entry.author)
+        case Note.CANCELLED:
+            ours = hospital or act.member.place == slot.row.owner_place
+            if not ours and act.entry.author != known.owner:
+                return Rejection.NOT_THE_PARTY
+            return None if body.about in known.bookings else SlotRefusal.NOT_BOOKED
+        case Note.WITHDRAWN if known.has(Note.WITHDRAWN):
+            return SlotRefusal.WITHDRAWN
+    return None if hospital else Rejection.NOT_THE_PARTY
+
+
+def _apply_note(act: Act[SlotNote], view: View) -> None:
+    _write(act, view, act.body.what, act.body.about)
+
+
+def _write(act: Act[Any], view: View, what: Note, about: bytes) -> None:
+    known = _known(act, find_slot(view, act.body.slot))
+    number = 1 + max((row.number for _, row in known.notes), default=0)
+    row = NoteRow(what=what, number=number, log=act.entry.lane.to_bytes(), about=about)
+    NOTES.put(view, row, act.body.slot, act.entry.id)
+
+
+_OFFER: Final = Kind(
+    name="slot.offer",
+    body=SlotOffer,
+    check=_check_offer,
+    apply=_apply_offer,
+    everywhere=True,
+    prunable=True,
+    calls=lambda body: body.to_place,
+    roles=roles(Role.CLINIC, Role.HOSPITAL),
+    refusals=SlotRefusal,
+    since=5,
+    rules="Only the device that it names may book these times.",
+)
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    _OFFER,
+    replace(
+        _OFFER,
+        name="slot.book",
+        body=SlotBook,
+        check=_check_book,
+        apply=_apply_book,
+        calls=None,
+        follows=_follows,
+        roles=CARERS,
+        rules="Refused by what its author knew: `slot_not_yours`, `slot_booked`, `slot_withdrawn`, "
+        "`slot_returned`. Two bookings that did not know of each other open a discrepancy, "
+        "`slot_twice`.",
+    ),
+    replace(
+        _OFFER,
+        name="slot.note",
+        body=SlotNote,
+        check=_check_note,
+        apply=_apply_note,
+        calls=None,
+        follows=_follows,
+        roles=CARERS,
+        rules="The owner passes a free time on or gives it back; the owner's place or the hospital "
+        "cancels a booking; only the hospital withdraws a time, or says who came. Refused "
+        "`not_the_party` for others.",
+    ),
+)

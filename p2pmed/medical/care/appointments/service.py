@@ -1,0 +1,309 @@
+"""What hospitals and villages do with times that need no patient's record.
+
+Rule: a patient whose time the hospital withdrew keeps a place in line: the next free time of the
+same service is offered to nobody else.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Annotated, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.asked import Day, DeviceKey, ReasonCode
+from p2pmed.medical.care.appointments import words
+from p2pmed.medical.care.appointments.answers import Free, Offered, Received, Times, Visits
+from p2pmed.medical.care.appointments.finding import (
+    find_booking,
+    is_cancelled,
+    place_of,
+    scanned,
+    slots_near,
+    time_of,
+    visit_of,
+)
+from p2pmed.medical.care.appointments.rows import (
+    MINUTES_MAX,
+    SLOTS,
+    Note,
+    Slot,
+    SlotRow,
+    State,
+    find_slot,
+    slots_between,
+)
+from p2pmed.medical.care.appointments.rules import SLOTS_MAX, SlotNote, SlotOffer, refused
+from p2pmed.medical.care.appointments.slip import PREFIX
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built, find_row
+from p2pmed.medical.function import Says, act
+from p2pmed.values import Moment
+
+__all__ = ["AppointmentDesk", "Booking", "SlotName", "free_slots"]
+
+WEEKS: Final = 6
+LATE_MS: Final = 30 * 60_000
+"""After that a time is over for whoever did not come."""
+CLOCK: Final = re.compile(r"([01]?\d|2[0-3])[:.]([0-5]\d)")
+LASTS: Final = re.compile(r"(\d{1,4}) ?(m|min|minutes?|h|hours?|d|days?)")
+MINUTES: Final = {"m": 1, "h": 60, "d": 24 * 60}
+
+
+def _slot(desk: Desk, text: str) -> bytes:
+    return find_row(desk.state(), SLOTS, text, "time", "see `p2pmed appointment free`")
+
+
+def _minute(_: Desk, text: str) -> int:
+    """``09:30`` as minutes of the day."""
+    found = CLOCK.fullmatch(text.strip())
+    if found is None:
+        raise ConfigError(f"at: {text[:20]!r} is no time of the day", hint="write it as 09:30")
+    return int(found[1]) * 60 + int(found[2])
+
+
+def _lasts(_: Desk, text: str) -> int:
+    """``20 minutes`` or ``3 days`` as minutes."""
+    found = LASTS.fullmatch(text.strip().lower())
+    minutes = int(found[1]) * MINUTES[found[2][0]] if found else 0
+    if not 1 <= minutes <= MINUTES_MAX:
+        raise ConfigError("lasts: not from a minute to 90 days", hint="such as 20m, 2h or 3d")
+    return minutes
+
+
+SlotName: TypeAlias = Annotated[bytes, Says(help="the number of a time", find=_slot)]
+Booking: TypeAlias = Annotated[str, Says(help="the code on the slip, or its number", limit=2_000)]
+
+
+class AppointmentDesk:
+    """The half of ``node.appointments`` that opens no record."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    # --- the hospital -----------------------------------------------------------------------
+
+    @act(example="'Mu clinic' 'Eye clinic' 2027-01-12 --at 09:00 --at 09:30", words=words.offered)
+    async def offer(
+        self,
+        to: DeviceKey,
+        service: Annotated[str, Says(help="such as 'Eye clinic' or 'Maternity bed'", limit=80)],
+        day: Day,
+        *,
+        at: Annotated[
+            tuple[int, ...],
+            Says(help="when it begins; twice for two beds", find=_minute, items=SLOTS_MAX),
+        ],
+        lasts: Annotated[int, Says(help="20m, 2h or 3d", find=_lasts)] = 20,
+        weeks: Annotated[int, Says(help="on the same weekday, so often", limit=52)] = WEEKS,
+        bring: Annotated[str, Says(help="what patients bring along", limit=200)] = "",
+    ) -> Offered:
+        """Give a village's device times of its own; only that device books them."""
+        days = self._desk.days
+        starts = [
+            days.clock_ms(day + 7 * week, minute)
+            for week in range(max(1, weeks))
+            for minute in sorted(at)
+        ]
+        if not 1 <= len(starts) <= SLOTS_MAX:
+            raise ConfigError(f"{len(starts)} times at once: from 1 to {SLOTS_MAX} are possible")
+        if starts[0] < self._desk.now_ms():
+            raise ConfigError("date: that is over already")
+        body = built(
+            lambda: SlotOffer(
+                to=to,
+                to_place=self._desk.describe(to).place or "",
+                service=" ".join(service.split()),
+                minutes=lasts,
+                bring=bring.strip(),
+                starts=tuple(starts),
+            )
+        )
+        receipt = await self._desk.submit(body)
+        return Offered(
+            receipt=receipt, times=len(starts), first=Moment(starts[0]), last=Moment(starts[-1])
+        )
+
+    @act(example="3f2a91c7 surgeon-ill", does="Withdraw")
+    async def withdraw(self, slot: SlotName, reason: ReasonCode) -> Receipt:
+        """Take a time back. Who has it keeps a place in line, and the village is told."""
+        return await self._note(slot, Note.WITHDRAWN, reason=reason)
+
+    @act(words=words.visits)
+    def day(self, day: Day | None = None) -> Visits:
+        """Who comes to this place on a day; else today.
+
+        Whoever came on another day than theirs is among them.
+        """
+        here, days = place_of(self._desk), self._desk.days
+        wanted = days.this_day() if day is None else day
+        first, end = days.begins_ms(wanted), days.begins_ms(wanted + 1)
+        state = self._desk.state()
+        slots = [
+            slot for slot in slots_between(state, first, end) if slot.row and slot.row.place == here
+        ]
+        known = {slot.id for slot in slots}
+        slots += [
+            slot
+            for slot in slots_near(self._desk)
+            if slot.id not in known
+            and slot.row
+            and slot.row.place == here
+            and any(first <= came < end for came in self._arrivals(slot))
+        ]
+        return self._visits(slots)
+
+    def _arrivals(self, slot: Slot) -> Iterator[int]:
+        """When somebody came for it, in milliseconds since 1970."""
+        for note, row in slot.notes:
+            if row.what is Note.ARRIVED and (entry := self._desk.find(note)) is not None:
+                yield entry.envelope.hlc >> 16
+
+    @act(example="3f2a91c7", words=words.received)
+    async def arrive(self, booking: Booking) -> Received:
+        """Somebody shows a slip at the desk, also one that has not arrived here."""
+        slot, name = self._at_desk(booking)
+        row = self._row(slot, booking)
+        known = self._desk.find(name) is not None
+        return Received(
+            receipt=await self._note(slot.id, Note.ARRIVED, name),
+            time=time_of(slot.id, row),
+            standby=self._standby(slot, name, row),
+            known=known,
+        )
+
+    def _at_desk(self, booking: str) -> tuple[Slot, bytes]:
+        slot, name = find_booking(self._desk, booking)
+        row = self._row(slot, booking)
+        here = place_of(self._desk)
+        if row.place != here:
+            raise ConfigError(f"this appointment is at {row.place}, and not here")
+        return slot, name
+
+    def _row(self, slot: Slot, booking: str) -> SlotRow:
+        if slot.row is None:  # a hospital has always given its own times itself
+            where = scanned(self._desk, booking).place if PREFIX in booking.upper() else "elsewhere"
+            raise ConfigError(f"this appointment is at {where}, and not here")
+        return slot.row
+
+    def _standby(self, slot: Slot, name: bytes, row: SlotRow) -> str:
+        """Why somebody who came is seen between others. Nobody who travelled is sent home."""
+        if is_cancelled(slot, name):
+            return words.SENTENCES["was cancelled"]
+        if slot.has(Note.WITHDRAWN):
+            return words.SENTENCES["was withdrawn"]
+        days = self._desk.days
+        if not days.begins_ms(days.this_day()) <= row.start < days.begins_ms(days.this_day() + 1):
+            return words.SENTENCES["other day"]
+        others = [each for each in slot.bookings if each != name]
+        return words.SENTENCES["taken"] if others and slot.bookings[0] != name else ""
+
+    @act(example="3f2a91c7")
+    async def done(self, booking: Booking) -> Receipt:
+        """Note that somebody was seen."""
+        slot, name = self._at_desk(booking)
+        return await self._note(slot.id, Note.DONE, name)
+
+    @act(example="3f2a91c7")
+    async def missed(self, booking: Booking) -> Receipt:
+        """Somebody did not come. Half an hour after the time somebody else may be taken."""
+        slot, name = self._at_desk(booking)
+        row = self._row(slot, booking)
+        if self._desk.now_ms() < row.start + LATE_MS:
+            raise ConfigError("this appointment began less than half an hour ago, or is to come")
+        return await self._note(slot.id, Note.MISSED, name)
+
+    @act(words=words.counted)
+    def count(self) -> Times:
+        """How many times this place gave away since last month, by what became of them."""
+        here = place_of(self._desk)
+        given = [each for each in slots_near(self._desk) if each.row and each.row.place == here]
+        counts = Counter(each.state.value for each in given)
+        return Times(
+            counts={"given": len(given)} | {each.value: counts[each.value] for each in State}
+        )
+
+    # --- the village ------------------------------------------------------------------------
+
+    @act(example="'Eye clinic'", words=words.free)
+    def free(
+        self, service: Annotated[str, Says(help="part of its name; else all", limit=80)] = ""
+    ) -> Free:
+        """Times at hospitals that this device can book."""
+        free, kept = free_slots(self._desk)
+        wanted = service.casefold()
+        return Free(
+            times=tuple(
+                time_of(slot.id, slot.row)
+                for slot in free
+                if slot.row and wanted in slot.row.service.casefold()
+            ),
+            kept=len(kept),
+        )
+
+    @act(name="list", words=words.visits)
+    def booked(self) -> Visits:
+        """Appointments that this place made, and whom somebody must tell something."""
+        now, here = self._desk.now_ms(), place_of(self._desk)
+        slots = [
+            slot
+            for slot in slots_near(self._desk)
+            if slot.row and slot.row.start > now and self._is_ours(slot, here)
+        ]
+        return self._visits(slots)
+
+    def _is_ours(self, slot: Slot, here: str) -> bool:
+        assert slot.row is not None
+        return slot.owner == self._desk.key or (slot.row.owner_place == here != "")
+
+    @act(name="pass", command="pass", example="3f2a91c7 'Mu tablet'")
+    async def hand_on(self, slot: SlotName, to: DeviceKey) -> Receipt:
+        """Let another device book a time from now on."""
+        self._refuse(slot)
+        return await self._note(slot, Note.PASSED, to)
+
+    @act(name="return", example="3f2a91c7 nobody-needs-it")
+    async def give_back(self, slot: SlotName, reason: ReasonCode) -> Receipt:
+        """Give a free time back to the hospital."""
+        self._refuse(slot)
+        return await self._note(slot, Note.RETURNED, reason=reason)
+
+    # --- how --------------------------------------------------------------------------------
+
+    def _visits(self, slots: list[Slot]) -> Visits:
+        slots.sort(key=lambda slot: (slot.row.start if slot.row else 0, slot.id))
+        visits = [visit_of(self._desk, slot, each) for slot in slots for each in slot.bookings]
+        return Visits(tuple(sorted(visits, key=lambda visit: not visit.tell)))
+
+    def _refuse(self, slot: bytes) -> None:
+        """Raises ``ConfigError`` with a sentence unless this device can book the time."""
+        no = refused(find_slot(self._desk.state(), slot), self._desk.key)
+        if no is not None:
+            raise ConfigError(no.meaning, hint="see `p2pmed appointment free`")
+
+    async def _note(
+        self, slot: bytes, what: Note, about: bytes = b"", *, reason: str = "as-planned"
+    ) -> Receipt:
+        return await self._desk.submit(SlotNote(slot=slot, what=what, about=about, reason=reason))
+
+
+def free_slots(desk: Desk) -> tuple[list[Slot], list[Slot]]:
+    """Times that this device can book: for anybody, and those kept for whom a hospital owes one."""
+    now, owed = desk.now_ms(), Counter[tuple[str, str]]()
+    free: list[Slot] = []
+    for slot in slots_near(desk):
+        if slot.row is None or slot.row.start <= now or slot.owner != desk.key:
+            continue
+        if slot.state is State.WITHDRAWN:
+            owed[slot.row.place, slot.row.service] += len(slot.bookings)
+        elif slot.state is State.FREE:
+            free.append(slot)
+    free.sort(key=lambda slot: (slot.row.start if slot.row else 0, slot.id))
+    for_all, kept = list[Slot](), list[Slot]()
+    for slot in free:
+        assert slot.row is not None
+        whose = slot.row.place, slot.row.service
+        (kept if owed[whose] else for_all).append(slot)
+        owed[whose] -= bool(owed[whose])
+    return for_all, kept

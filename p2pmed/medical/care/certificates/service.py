@@ -1,0 +1,246 @@
+"""``node.certificates``: papers that a clinic signs, and anybody checks without a network.
+
+Rule of this file: a certificate is in the patient's record. Withdrawing it takes that record back,
+with the random number as the reason: so the number reaches every member, and the patient does not.
+"""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from datetime import date
+from typing import TYPE_CHECKING, Annotated, Any
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.medical.asked import Day, Patient, Record
+from p2pmed.medical.care.certificates import words
+from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
+from p2pmed.medical.care.certificates.papers import (
+    Certificate,
+    Fitness,
+    birth,
+    death,
+    fitness,
+    parse_certificate,
+    print_certificate,
+    sick_note,
+    vaccination,
+)
+from p2pmed.medical.care.visits.agenda import WITHDRAWN
+from p2pmed.medical.care.visits.answers import Person
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.sections import CERTIFICATES
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.calendars import EPOCH, asked_about
+from p2pmed.medical.record.cards import fallback_number
+from p2pmed.medical.record.person import Correction
+from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.mesh.membership import member
+from p2pmed.values import Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Certificates"]
+
+
+class Certificates:
+    """``node.certificates``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    @act(example="3f2a 2027-03-31", words=words.issued)
+    async def sick(
+        self,
+        patient: Patient,
+        until: Day,
+        *,
+        since: Annotated[Day | None, Says(help="up to three days ago; else today")] = None,
+        light: Annotated[bool, Says(help="light work is possible")] = False,
+    ) -> Issued:
+        """Write a sick note: name, days, and whether light work is possible."""
+        today = self._node.desk.days.this_day()
+        first = today if since is None else since
+        return await self.issue(patient, today, sick_note(today, first, until, light=light))
+
+    @act(example="3f2a 'work on a ship'", words=words.issued)
+    async def fit(
+        self,
+        patient: Patient,
+        purpose: Annotated[str, Says(help="what was asked", limit=80)],
+        *,
+        result: Fitness = Fitness.FIT,
+        limits: Annotated[str, Says(help="what is not possible", limit=60)] = "",
+    ) -> Issued:
+        """Say whether somebody is fit for one purpose."""
+        today = self._node.desk.days.this_day()
+        return await self.issue(patient, today, fitness(today, purpose, result, limits))
+
+    @act(example="77c0", words=words.issued)
+    async def vaccinated(self, record: Record) -> Issued:
+        """Certify one vaccination of the record, and no other."""
+        patient, members = await self._opened(record, "Immunization")
+        state = self._node.state()
+        row = record_row(state, record)
+        if row is None or row.retracted or rivals_of(state, record):
+            raise ConfigError(
+                "that vaccination was taken back or corrected",
+                hint="certify the one that stands: `p2pmed patient timeline`",
+            )
+        text = occurred_day(members)
+        day = (date.fromisoformat(text) - EPOCH).days if len(text) == 10 else 0
+        return await self.issue(patient, day, vaccination(members, day))
+
+    @act(example="3f2a 2027-03-04 --sex female --place 'Mu clinic'", words=words.issued)
+    async def born(
+        self,
+        mother: Patient,
+        day: Day,
+        *,
+        sex: Annotated[str, Says(help="the child's", limit=20)],
+        place: Annotated[str, Says(help="where it was born", limit=60)],
+        child: Annotated[str, Says(help="its name, if it has one", limit=80)] = "",
+        hour: Annotated[str, Says(help="such as 04:30", limit=5)] = "",
+        weight: Annotated[str, Says(help="such as 3100 g", limit=20)] = "",
+        twin: Annotated[str, Says(help="such as 'first of two'", limit=20)] = "",
+    ) -> Issued:
+        """Write the birth notice for the registrar; it names no father and no illness."""
+        person = await self._person(mother)
+        self._must_have_been(day)
+        more = {"Weight": weight, "Of several": twin}
+        told = birth(person.name, child, day, sex=sex, at=hour, place=place, more=more)
+        return await self.issue(mother, self._node.desk.days.this_day(), told)
+
+    @act(example="3f2a 2027-03-04 'Mu village' --reported 'her son'", words=words.issued)
+    async def died(
+        self,
+        patient: Patient,
+        day: Day,
+        place: Annotated[str, Says(help="where the person died", limit=80)],
+        *,
+        reported: Annotated[str, Says(help="who says so", limit=80)] = "",
+    ) -> Issued:
+        """Write the death notice for the registrar, without the cause.
+
+        The person is then on no list of visits or calls.
+        """
+        node, person = self._node, await self._person(patient)
+        self._must_have_been(day)
+        known = describe_person(await node.people.known(patient) or b"{}")["died"]
+        if known in ("", "yes"):
+            died = Correction(died=day_text(day))
+            await node.patients.correct(patient, died, reason="died")
+        elif not day_text(day).startswith(known):
+            raise ConfigError(
+                f"day: by the record this person died on {known}",
+                hint="correct the record first, if that is wrong",
+            )
+        cards = [fallback_number(card) for card in node.cards.known(patient)]
+        told = death(
+            day, sex=person.gender, card=", ".join(cards[:1]), place=place, reported=reported
+        )
+        return await self.issue(patient, node.desk.days.this_day(), told)
+
+    def _must_have_been(self, day: int) -> None:
+        """Raises ``ConfigError`` for a day that is still to come."""
+        if question := asked_about(day_text(day), today(self._node), "day"):
+            raise question
+
+    async def _person(self, patient: bytes) -> Person:
+        person = (await self._node.visits.people([patient])).get(patient)
+        if person is None:
+            raise Denied("who this patient is is closed to this device")
+        return person
+
+    async def issue(self, patient: bytes, seen: int, told: dict[str, Any]) -> Issued:
+        """Sign a paper and put it into the patient's record; ``told`` is of ``papers.py``."""
+        node, person = self._node, await self._person(patient)
+        staff = node.sessions.status()["staff"]
+        whose: dict[str, Any] = {"name": person.name[:100] or "-", "birth": person.birth_date[:10]}
+        certificate = Certificate(
+            version=1,
+            network=node.network,
+            number=node.desk.entropy.token(16)[:8],
+            seen=seen,
+            by=f"{staff}, {node.desk.describe(node.key).name or 'clinic'}"[:100],
+            **whose | told,
+        )
+        code = print_certificate(certificate, seed=node.keys.signing_seed, signer=node.key)
+        lines, title = tuple(words.lines_of(certificate)), words.TITLES[certificate.paper]
+        number = certificate.number.hex()
+        paper = {"contentType": "text/plain", "data": b64encode(code.encode()).decode()}
+        record = fhir_json(
+            resourceType="DocumentReference",
+            identifier=[{"system": CERTIFICATES, "value": number}],
+            status="current",
+            type={"text": title},
+            subject=reference(patient),
+            description=". ".join(lines[1:]),
+            content=[{"attachment": paper}],
+        )
+        receipt = await node.patients.add(record, patient=patient)
+        return Issued(receipt=receipt, number=number, code=code, title=title, lines=lines)
+
+    @act(example="'P2PC1:...'", words=words.read)
+    async def check(self, code: Annotated[str, Says(help="what the scanner read")]) -> Read:
+        """Is this certificate genuine, and does it still hold?"""
+        node = self._node
+        try:
+            found = parse_certificate(code)
+        except DecodeError:
+            empty: Any = {"number": "", "title": "", "lines": (), "ended": False}
+            return Read(standing=Standing.CHANGED, signer=None, news=None, **empty)
+        await node.visits.agenda.refresh()
+        certificate, state = found.certificate, node.state()
+        signer = member(state, found.signer)
+        standing = Standing.GENUINE
+        if signer is None or signer.revoked or certificate.network != node.network:
+            standing = Standing.UNKNOWN_SIGNER
+        elif (by := node.visits.agenda.withdrawn(certificate.number)) is not None:
+            other = member(state, by)
+            same = by == found.signer or (other and signer.place and other.place == signer.place)
+            standing = Standing.WITHDRAWN if same else standing
+        news = node.desk.news_ms()
+        return Read(
+            standing=standing,
+            number=certificate.number.hex(),
+            title=words.TITLES.get(certificate.paper, certificate.paper),
+            lines=tuple(words.lines_of(certificate)),
+            ended=0 < certificate.last < node.desk.days.this_day(),
+            signer=node.desk.describe(found.signer) if signer else None,
+            news=None if news is None else Moment(news),
+        )
+
+    @act(example="77c0", does="Withdraw")
+    async def withdraw(self, record: Record) -> Receipt:
+        """Withdraw a certificate; its number reaches every member."""
+        if not (reason := await self.withdrawal(record)):
+            raise ConfigError("that record is no certificate", hint="`p2pmed patient timeline`")
+        return await self._node.patients.retract(record, reason=reason)
+
+    async def withdrawal(self, record: bytes) -> str:
+        """The reason that tells every member that the certificate ``record`` holds no longer; empty
+        if it is none.
+        """
+        opened = await self._node.patients.opened(self._node.find(record))
+        members = parse(opened[1], "record") if opened and opened[0] == "DocumentReference" else {}
+        numbers = [each["value"] for each in members.get("identifier", ()) if _is_ours(each)]
+        return f"{WITHDRAWN}{numbers[0]}" if numbers else ""
+
+    async def _opened(self, record: bytes, kind: str) -> tuple[bytes, dict[str, Any]]:
+        entry = self._node.find(record)
+        opened = await self._node.patients.opened(entry)
+        if entry is None or opened is None or opened[0] != kind:
+            raise ConfigError(f"that record is no {kind}", hint="`p2pmed patient timeline`")
+        return entry.envelope.subject, parse(opened[1], "record")
+
+
+def _is_ours(identifier: dict[str, Any]) -> bool:
+    return identifier.get("system") == CERTIFICATES

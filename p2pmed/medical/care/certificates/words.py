@@ -1,0 +1,63 @@
+"""Certificates as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from p2pmed.medical.care.certificates.papers import Certificate, Paper
+from p2pmed.medical.columns import day, who
+from p2pmed.medical.finding import day_text
+
+__all__ = ["SENTENCES", "TITLES", "issued", "lines_of", "read"]
+
+TITLES: Final = {
+    Paper.SICK_NOTE.value: "Sick note",
+    Paper.FITNESS.value: "Fitness",
+    Paper.VACCINATION.value: "Vaccination",
+    Paper.CARD.value: "Vaccination card",
+    Paper.BIRTH.value: "Notification of a birth",
+    Paper.DEATH.value: "Notification of a death",
+}
+STANDINGS: Final = {
+    "genuine": "Genuine",
+    "changed": "Changed: do not trust it",
+    "withdrawn": "Withdrawn by its signer",
+    "unknown-signer": "Unknown signer: this network does not know the device",
+}
+SENTENCES: Final = (
+    *("{0}, born {1}", "From {0} to {1}", "Printed on {0}", "Seen on {0}"),
+    *("Can do light work", "Cannot work", "Written later than the first day"),
+    *("Fit", "Fit, but not for: {0}", "For: {0}", "Not fit", "and {0} more in the record"),
+    *("Dose: {0}", "Lot: {0}", "Maker: {0}", "Place: {0}", "Vaccine: {0}"),
+    *("Born on {0}", "Born on {0} at {1}", "Card: {0}", "Child of {0}", "Died on {0}"),
+    *("Mother: {0}", "Of several: {0}", "Reported by: {0}", "Weight: {0}"),
+    *("Sex: female", "Sex: male", "Sex: unknown"),
+)
+"""What papers say, with blanks, for translators."""
+
+
+def lines_of(certificate: Certificate) -> Iterator[str]:
+    """What stands on the paper."""
+    yield certificate.name + (f", born {certificate.birth}" if certificate.birth else "")
+    yield from certificate.lines
+    if certificate.last:
+        yield f"From {day_text(certificate.first)} to {day_text(certificate.last)}"
+    printed = (Paper.CARD, Paper.BIRTH, Paper.DEATH)
+    done = "Printed" if certificate.paper in printed else "Seen"
+    yield f"{done} on {day_text(certificate.seen)}"
+    yield certificate.by
+
+
+def issued(answer: Mapping[str, Any]) -> list[str]:
+    """The paper, and its code."""
+    return [answer["title"], *answer["lines"], f"number {answer['number']}", answer["code"]]
+
+
+def read(answer: Mapping[str, Any]) -> list[str]:
+    """What it is worth, then what it says."""
+    lines = [STANDINGS[answer["standing"]], answer["title"], *answer["lines"]]
+    lines += ["It has ended"] if answer["ended"] else []
+    lines += [f"signed by {who(answer['signer'])}"] if answer["signer"] else []
+    lines += [f"withdrawn numbers are known as of {day(answer['news'])}"] if answer["news"] else []
+    return list(filter(None, lines))

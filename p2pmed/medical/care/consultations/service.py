@@ -1,0 +1,397 @@
+"""Asking a specialist far away, and teaching with what was learned. ``node.consultations``.
+
+Rule of this file: the specialist is given copies under a key of this case, never a key of the
+patient's. A copy for teaching is made only while the patient permits it (``teaching.py``).
+Implements ``spec/care.md``, sections 5 and 6.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, cast
+
+import msgspec
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.fields import check_body
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.limits import RECORD_BYTES_MAX
+from p2pmed.medical.asked import Hidden, Patient, ReaderKey, Record, Until
+from p2pmed.medical.care.consultations.answers import (
+    AllConsultations,
+    AttachedFile,
+    ConsultationCase,
+    ConsultationRow,
+    SaidBy,
+    WrittenFile,
+)
+from p2pmed.medical.care.consultations.rules import (
+    CONSULT_PURPOSE,
+    CONSULTS,
+    QUESTION_TYPE,
+    REPLIES,
+    REPLY_TYPE,
+    WORDS_MAX,
+    Attachment,
+    ConsultClose,
+    ConsultReply,
+    ConsultRequest,
+    ConsultRow,
+    ConsultTeach,
+    Question,
+    Reply,
+    consult_row,
+    teaching_leave,
+)
+from p2pmed.medical.care.consultations.teaching import without_identifiers
+from p2pmed.medical.care.consultations.words import listed
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import find_one, moment_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.timelines.apart import NAMED_APART
+from p2pmed.medical.record.access.case_texts import (
+    Islands,
+    is_of_this_place,
+    refuse_closed,
+    sealed_drafts,
+)
+from p2pmed.medical.record.access.files import (
+    FHIR_TYPE,
+    Files,
+    attached,
+    local_path,
+    write_attached,
+)
+from p2pmed.medical.record.access.patient_keys import Hand
+from p2pmed.medical.record.case_keys import CaseKeys, new_case_key, wrap_case
+from p2pmed.medical.record.proofs import said
+from p2pmed.storage.new_file import write_new
+from p2pmed.values import Discreet
+from p2pmed.wire import codec
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Answered", "Consultation", "Consultations"]
+
+
+class Consultation(Discreet, kw_only=True):
+    """One consultation, as the ledger shows it to everybody."""
+
+    id: bytes
+    patient: bytes
+    row: ConsultRow
+    replies: tuple[bytes, ...]
+    mine: bool
+    """Whether this device or its facility is asked."""
+
+
+class Answered(Discreet, kw_only=True):
+    """A reply, opened."""
+
+    id: bytes
+    author: bytes
+    reply: Reply
+
+
+def _consultation(desk: Desk, text: str) -> bytes:
+    known = (key[16:] for key, _ in CONSULTS.scan(desk.state()))
+    return find_one(known, text, "consultation", "see `p2pmed consult list`")
+
+
+ConsultationId: TypeAlias = Annotated[
+    bytes, Says(name="consultation", help="the first digits of its number", find=_consultation)
+]
+
+
+class Consultations:
+    """``node.consultations``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self._island = Islands(node, CONSULT_PURPOSE)
+
+    # --- asking -------------------------------------------------------------------------------
+
+    @act(example='3f2a hospital "what is this?" --attach a.jpg', wrote="consultation", does="Ask")
+    async def ask(
+        self,
+        patient: Patient,
+        specialist: ReaderKey,
+        question: Annotated[str, Says(help="sealed to the specialist", limit=WORDS_MAX)],
+        *,
+        attachments: Files = (),
+        records: Annotated[tuple[Record, ...], Says(help="a record to be copied into it")] = (),
+        deadline_ms: Annotated[
+            Until, Says(name="deadline", help="by when an answer is of use")
+        ] = 0,
+        actor: Hidden = b"",
+    ) -> Receipt:
+        """Ask a specialist about a patient.
+
+        The receipt's id is the consultation; ``specialist`` is an X25519 key.
+        ``records`` (transaction ids) are copied into the question: their keys stay here.
+        Raises ``InvalidTransaction`` (a field, or more than 64 MiB), ``Denied``,
+        ``LocalProtocolError``.
+        """
+        self._island.must_treat()
+        node = self._node
+        copied = tuple(records)
+        copies = [await self._copy(patient, record) for record in copied]
+        found = filter(None, map(node.find, copied))
+        named = (each.id for each in found if each.kind not in NAMED_APART)  # whose, nobody learns
+        files = await attached(node, patient, attachments)
+        asked = Question(words=question, attachments=(*files, *copies))
+        check_body(asked)
+        case = CaseKeys(key=new_case_key(node.desk.entropy), records=())
+        wraps = wrap_case(
+            case,
+            [specialist, *self._island.own_parties(patient)],
+            network=node.network,
+            patient=patient,
+            purpose=CONSULT_PURPOSE,
+        )
+        drafts = sealed_drafts(
+            self._island.seal(
+                codec.encode(asked), kind=QUESTION_TYPE, key=case.key, patient=patient
+            ),
+            lambda sealed: ConsultRequest(
+                to=box_id(specialist), deadline=deadline_ms, wraps=wraps, sealed=sealed
+            ),
+            patient=patient,
+            refs=node.consent.refs(patient, *named),  # erased with any of them
+            actor=actor,
+        )
+        return (await node.submit_drafts(drafts))[-1]
+
+    async def _copy(self, patient: bytes, record: bytes) -> Attachment:
+        items = await self._node.timelines.of(patient, person=True, bundles=True, only=(record,))
+        item = next((each for each in items if each.id == record), None)
+        if item is None:
+            raise LocalProtocolError("no such record of this patient is here")
+        if item.resource is None:
+            raise Denied("this device cannot open what it would copy")
+        return Attachment(name=item.kind, type=FHIR_TYPE, content=item.resource)
+
+    @act(example="77c0", does="Close")
+    async def close(self, consult: ConsultationId, *, actor: Hidden = b"") -> Receipt:
+        """Close a consultation: the specialist reads it no longer.
+
+        Whoever asked, and the patient, still do.
+        """
+        self._island.must_treat()
+        return await self._about(consult, ConsultClose(consult=consult), actor)
+
+    @act(example="77c0 --card card.txt")
+    async def teach(
+        self,
+        consult: ConsultationId,
+        *,
+        by: Annotated[Hand, Says(name="card", form="card")],
+        until_ms: Annotated[Until, Says(name="until", help="a date in the past takes it back")] = 0,
+    ) -> Receipt:
+        """The patient's permission to teach with it.
+
+        The patient's own card gives it, and a moment in the past takes it back.
+        Raises ``Denied`` if the card is another's.
+        """
+        patient = self._asked(consult)[0].envelope.subject
+        if by.patient != patient or not by.owner:
+            raise Denied("only the patient's own card gives this leave")
+        body = ConsultTeach(consult=consult, until=until_ms, proof=b"")
+        message = said("teach", self._node.network, patient, body.words)
+        body = msgspec.structs.replace(body, proof=by.secrets.sign(message))
+        refs = self._node.consent.refs(patient, consult, by.custody)
+        return (await self._node.submit_drafts([Draft(body=body, subject=patient, refs=refs)]))[-1]
+
+    # --- answering ----------------------------------------------------------------------------
+
+    @act(example='77c0 "not before Monday"')
+    async def reply(
+        self,
+        consult: ConsultationId,
+        words: Annotated[str, Says(help="sealed under the case's key", limit=WORDS_MAX)],
+        *,
+        attachments: Files = (),
+        actor: Hidden = b"",
+    ) -> Receipt:
+        """Answer a consultation.
+
+        Raises ``Denied`` if this device was not asked, or the case is closed."""
+        entry, body = self._asked(consult)
+        patient = entry.envelope.subject
+        case = self._island.keys(patient, body.wraps)
+        self._refuse_stranger(patient, consult)
+        answer = Reply(words=words, attachments=await attached(self._node, patient, attachments))
+        check_body(answer)
+        drafts = sealed_drafts(
+            self._island.seal(codec.encode(answer), kind=REPLY_TYPE, key=case.key, patient=patient),
+            lambda sealed: ConsultReply(consult=consult, sealed=sealed),
+            patient=patient,
+            refs=self._node.consent.refs(patient, consult),
+            actor=actor,
+        )
+        return (await self._node.submit_drafts(drafts))[-1]
+
+    async def _about(self, consult: bytes, body: Any, actor: bytes) -> Receipt:
+        patient = self._asked(consult)[0].envelope.subject
+        refs = self._node.consent.refs(patient, consult)
+        draft = Draft(body=body, subject=patient, refs=refs, actor=actor)
+        return (await self._node.submit_drafts([draft]))[-1]
+
+    # --- reading ------------------------------------------------------------------------------
+
+    @act(name="list", words=listed)
+    def overview(
+        self, *, mine: Annotated[bool, Says(help="only those that are asked of us")] = False
+    ) -> AllConsultations:
+        """Consultations known here."""
+        return AllConsultations(tuple(ConsultationRow(**self._row(e)) for e in self.all(mine=mine)))
+
+    @act(example="77c0 --into folder")
+    async def show(
+        self,
+        consult: ConsultationId,
+        *,
+        folder: Annotated[
+            Path | None,
+            Says(option="into", help="write the attachments there", form="new", find=local_path),
+        ] = None,
+    ) -> ConsultationCase:
+        """Show a consultation: question and answers."""
+        (found,) = (each for each in self.all() if each.id == consult)
+        question, answers = await self.question(consult), await self.answers(consult)
+        files = [*question.attachments, *(a for e in answers for a in e.reply.attachments)]
+        if folder is not None:
+            folder.mkdir(exist_ok=True)
+        lacking = await write_attached(self._node, folder, files) if folder else []
+        describe = self._node.desk.describe
+        return ConsultationCase(
+            **self._row(found),
+            question=question.words,
+            not_in_reach=tuple(lacking),
+            attachments=tuple(AttachedFile(f.name, f.type, len(f.content)) for f in files),
+            answers=tuple(
+                SaidBy(by=describe(each.author), words=each.reply.words) for each in answers
+            ),
+        )
+
+    def _row(self, each: Consultation) -> dict[str, Any]:
+        row = each.row
+        return {
+            "consultation": each.id,
+            "patient": each.patient,
+            "by": self._node.desk.describe(row.author),
+            "mine": each.mine,
+            "deadline": moment_text(row.deadline) if row.deadline else None,
+            "replies": len(each.replies),
+            "closed": bool(row.closed),
+        }
+
+    def all(self, *, patient: bytes = b"", mine: bool = False) -> list[Consultation]:
+        """Consultations known here; ``mine``: those that this device is asked."""
+        own = self._node.opener.secrets()
+        found = []
+        for key, row in CONSULTS.scan(self._node.state(), patient):
+            whole = patient + key
+            asked = row.to in own
+            if asked or not mine:
+                replies = [name for name, _ in REPLIES.scan(self._node.state(), whole[16:])]
+                found.append(
+                    Consultation(
+                        id=whole[16:],
+                        patient=whole[:16],
+                        row=row,
+                        replies=tuple(replies),
+                        mine=asked,
+                    )
+                )
+        return sorted(
+            found, key=lambda each: (bool(each.row.closed), each.row.deadline or 2**53, each.id)
+        )
+
+    async def question(self, consult: bytes) -> Question:
+        """What is asked, with its attachments. Raises ``Denied`` if this device is no party."""
+        entry, body = self._asked(consult)
+        patient = entry.envelope.subject
+        case = self._island.keys(patient, body.wraps)
+        await self._island.announce(patient, [entry], under=(consult,))
+        self._refuse_stranger(patient, consult)
+        opened = self._island.open(entry, body.sealed, case.key)
+        return codec.decode(opened.resource, Question, limit=RECORD_BYTES_MAX)
+
+    async def answers(self, consult: bytes) -> list[Answered]:
+        """The replies; one that does not open under the case's key is left out.
+
+        Once it is closed, who was asked reads only what this place answered.
+        """
+        entry, body = self._asked(consult)
+        patient = entry.envelope.subject
+        case = self._island.keys(patient, body.wraps)
+        names = [name for name, _ in REPLIES.scan(self._node.state(), consult)]
+        here = [at for name in names if (at := self._node.find(name)) is not None]
+        own = [entry for entry in here if is_of_this_place(self._node.desk, entry.author)]
+        try:
+            self._refuse_stranger(patient, consult)
+        except Denied:
+            if not own:
+                raise
+            here = own  # who was asked reads what this place answered
+        await self._island.announce(patient, here, under=(consult,))
+        if here is not own:
+            self._refuse_stranger(patient, consult)  # it may have been closed meanwhile
+        return [opened for at in here if (opened := self._opened(at, case)) is not None]
+
+    def _opened(self, entry: Entry, case: CaseKeys) -> Answered | None:
+        body = self._node.body(entry)
+        if not isinstance(body, ConsultReply):
+            return None
+        try:
+            opened = self._island.open(entry, body.sealed, case.key)
+            reply = codec.decode(opened.resource, Reply, limit=RECORD_BYTES_MAX)
+        except (Denied, DecodeError, LocalProtocolError):
+            return None
+        return Answered(id=entry.id, author=entry.author, reply=reply)
+
+    def _refuse_stranger(self, patient: bytes, consult: bytes) -> None:
+        """Raises ``Denied`` if the case is closed and this device is not where it was asked."""
+        row = consult_row(self._node.state(), patient, consult)
+        if row is None:
+            raise Denied("no such consultation counts here")
+        own = self._node.opener.secrets(patient)
+        if row.to in own and row.author != self._node.key:
+            refuse_closed(row.closed, 0, self._node.opener.now_ms())
+
+    # --- teaching -----------------------------------------------------------------------------
+
+    async def teaching_copy(self, consult: bytes) -> bytes:
+        """The case without identifiers, as a FHIR Bundle in JSON: words and pictures stay behind.
+
+        The pseudonym is new at each call, and so is the shift of all dates. Raises ``Denied``
+        unless the patient's leave stands now.
+        """
+        entry, _ = self._asked(consult)
+        patient = entry.envelope.subject
+        row = consult_row(self._node.state(), patient, consult)
+        if row is None or not teaching_leave(row, self._node.opener.now_ms()):
+            raise Denied(
+                "the patient has not given leave to teach with this case",
+                hint="`p2pmed consult teach` with the patient's card",
+            )
+        return without_identifiers(self._node.desk, await self.question(consult))
+
+    @act(example="77c0 lesson.json")
+    async def copy(
+        self, consult: ConsultationId, file: Annotated[Path, Says(form="new", find=local_path)]
+    ) -> WrittenFile:
+        """Copy a consultation without identifiers."""
+        raw = await self.teaching_copy(consult)
+        await asyncio.to_thread(write_new, file, raw)
+        return WrittenFile(str(file), len(raw))
+
+    def _asked(self, consult: bytes) -> tuple[Entry, ConsultRequest]:
+        return cast(tuple[Entry, ConsultRequest], self._island.entry(consult, ConsultRequest))

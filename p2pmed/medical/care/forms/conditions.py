@@ -1,0 +1,65 @@
+"""When a question is asked: FHIR's ``enableWhen``, over the answers to other questions.
+
+Rule: one answer of several that fits is enough. A question without an answer fits nothing but the
+condition that it has none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from decimal import Decimal
+from operator import eq, ge, gt, le, lt, ne
+from typing import Any, Final
+
+from p2pmed.medical.care.forms.questionnaire import Condition, Item, Quantity
+from p2pmed.medical.care.forms.reading import Member
+from p2pmed.medical.care.terminology import Coding
+
+__all__ = ["OPERATORS", "is_met"]
+
+COMPARED: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
+    "=": eq,
+    "!=": ne,
+    ">": gt,
+    "<": lt,
+    ">=": ge,
+    "<=": le,
+}
+OPERATORS: Final = frozenset({"exists", *COMPARED})
+
+
+def is_met(item: Item, answers_to: Callable[[str], tuple[Member, ...]]) -> bool:
+    """Whether an item is asked; ``answers_to`` gives the answers to a question by its linkId."""
+    if not item.enable_when:
+        return True
+    met = (_holds(each, answers_to(each.question)) for each in item.enable_when)
+    return any(met) if item.enable_behavior == "any" else all(met)
+
+
+def _holds(condition: Condition, answers: tuple[Member, ...]) -> bool:
+    if condition.operator == "exists":
+        return bool(answers) is bool(condition.answer)
+    return any(_fits(condition.operator, value, condition.answer) for _, value in answers)
+
+
+def _fits(operator: str, value: Any, wanted: Any) -> bool:
+    compare = COMPARED[operator]
+    match wanted:
+        case Coding():
+            if not isinstance(value, Mapping):
+                return operator == "!="  # an answer in words
+            systems = {value.get("system") or wanted.system, wanted.system or value.get("system")}
+            same = value.get("code") == wanted.code and len(systems) == 1
+            return same is (operator == "=")
+        case Quantity():
+            if not isinstance(value, Mapping) or value.get("code", "") != wanted.code:
+                return False  # another unit cannot be compared
+            return compare(Decimal(value["value"]), wanted.value)
+        case bool():
+            return compare(value, wanted)
+        case int() | Decimal():
+            return compare(Decimal(value), wanted)
+    size = min(len(str(value)), len(wanted))
+    if operator not in ("=", "!=") and str(value)[:size] == wanted[:size] and value != wanted:
+        return False  # a month and a day within it: neither is before the other
+    return compare(str(value), wanted)

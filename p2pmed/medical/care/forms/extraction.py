@@ -1,0 +1,266 @@
+"""What answers say beyond the form: observations, conditions, tasks as records of their own.
+
+Two ways of HL7's Structured Data Capture: an item with a code and ``observationExtract`` becomes an
+Observation; an item with ``definitionExtract`` becomes a resource, whose elements are answers whose
+``definition`` names them, and fixed values (``definitionExtractValue``).
+
+Rule: nothing is made of a question that was not asked or not answered. Ids are made of the
+response's id and the item, so that the same response never gives two.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from hashlib import sha256
+from typing import Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.forms.filling import Asked, Filled
+from p2pmed.medical.care.forms.questionnaire import Extension, Item
+from p2pmed.medical.care.forms.reading import Member, shown
+from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.schema import is_resource_type, spellings
+
+__all__ = ["check_extraction", "extracted"]
+
+OBSERVATION: Final = "sdc-questionnaire-observationExtract"
+CATEGORY: Final = "sdc-questionnaire-observation-extract-category"
+DEFINITION: Final = "sdc-questionnaire-definitionExtract"
+VALUE: Final = "sdc-questionnaire-definitionExtractValue"
+TYPES: Final = "http://hl7.org/fhir/StructureDefinition/"
+SURVEY: Final = {
+    "coding": [
+        {"system": "http://terminology.hl7.org/CodeSystem/observation-category", "code": "survey"}
+    ]
+}
+SUBJECTS: Final = ("subject", "patient", "for")
+"""By which element a resource names its patient."""
+
+
+def extracted(filled: Filled, response: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Resources that the answers give. ``response`` has its id, subject and the time."""
+    for asked in filled.every():
+        if not asked.is_asked or not asked.is_answered():
+            continue
+        if asked.answers and asked.item.code and _inherited(filled, asked, OBSERVATION) is True:
+            yield from _observations(filled, asked, response)
+        for each in asked.item.all(DEFINITION):
+            yield _defined(asked, each, response)
+
+
+def _inherited(filled: Filled, asked: Asked, name: str) -> Any:
+    """What the nearest extension of a name says: the item's, of one above it, or the form's."""
+    here: Asked | None = asked
+    while here is not None:
+        if (found := here.item.says(name)) is not None:
+            return found
+        here = here.above
+    return filled.form.says(name)
+
+
+def _id(response: Mapping[str, Any], asked: Asked, what: str) -> str:
+    return sha256(f"{response['id']} {asked.name} {what}".encode()).hexdigest()[:32]
+
+
+# --- observations ----------------------------------------------------------------------------
+
+
+def _observations(
+    filled: Filled, asked: Asked, response: Mapping[str, Any]
+) -> Iterator[dict[str, Any]]:
+    """One for each answer."""
+    item = asked.item
+    chosen = [each for each in item.code if any(_is_chosen(one) for one in each.extension)]
+    codes = [
+        {name: value for name, value in (("system", c.system), ("code", c.code)) if value}
+        | ({"display": c.display} if c.display else {})
+        for c in chosen or item.code
+    ]
+    category = _inherited(filled, asked, CATEGORY)
+    for number, answer in enumerate(asked.answers):
+        name, value = _measured(item, answer)
+        yield {
+            "resourceType": "Observation",
+            "id": _id(response, asked, str(number)),
+            "status": "final",
+            "category": [_concept(category) if category else SURVEY],
+            "code": {"coding": codes, **({"text": item.text} if item.text else {})},
+            "subject": response["subject"],
+            "effectiveDateTime": response["authored"],
+            name: value,
+            "derivedFrom": [{"reference": f"QuestionnaireResponse/{response['id']}"}],
+        }
+
+
+def _is_chosen(extension: Extension) -> bool:
+    return extension.name == OBSERVATION and extension.value is True
+
+
+def _concept(value: Any) -> dict[str, Any]:
+    return {
+        "coding": [
+            {"system": each.system, "code": each.code}
+            | ({"display": each.display} if each.display else {})
+            for each in value.coding
+        ]
+    }
+
+
+def _measured(item: Item, answer: Member) -> Member:
+    """An answer as an Observation's value: a number with its unit, a code as a concept."""
+    name, value = answer
+    match name:
+        case "valueCoding":
+            plain = {key: each for key, each in value.items() if key != "extension"}
+            return "valueCodeableConcept", {"coding": [plain], "text": shown(answer)}
+        case "valueDecimal" | "valueInteger":
+            if not item.units:
+                return (
+                    ("valueInteger", value)
+                    if name == "valueInteger"
+                    else (
+                        "valueQuantity",
+                        {"value": value},
+                    )
+                )
+            unit = item.units[0]
+            made = {"value": value, "unit": unit.display or unit.code}
+            return "valueQuantity", made | (
+                {"system": unit.system, "code": unit.code} if unit.system else {}
+            )
+        case "valueDate":
+            return "valueDateTime", value
+        case "valueUri":
+            return "valueString", value
+    return answer
+
+
+# --- by definition ---------------------------------------------------------------------------
+
+
+def check_extraction(item: Item) -> str:
+    """Why an item cannot become a record; empty if it can, or is not meant to."""
+    if isinstance(item.says(OBSERVATION), str):
+        return "observations within others are not made"
+    if any(each.part("expression") for each in item.all(VALUE)):
+        return "calculated values are not put into records"
+    for each in item.all(DEFINITION):
+        kind = _kind(each)
+        if not is_resource_type(kind):
+            return f"{each.part('definition')} is no resource type of FHIR R4"
+        for below in _scope(item):
+            for path in _paths(below, kind):
+                try:
+                    _place({}, kind, path, [])
+                except ConfigError as error:
+                    return str(error)
+    return ""
+
+
+def _kind(extension: Extension) -> str:
+    return str(extension.part("definition") or "").partition("|")[0].removeprefix(TYPES)
+
+
+def _scope(item: Item) -> Iterator[Item]:
+    yield item
+    for each in item.item:
+        yield from _scope(each)
+
+
+def _paths(item: Item, kind: str) -> Iterator[str]:
+    """Elements of a resource that an item fills."""
+    for each in (item.definition, *(str(e.part("definition") or "") for e in item.all(VALUE))):
+        type_, _, path = each.partition("#")
+        if type_.partition("|")[0] == TYPES + kind and path:
+            yield path
+
+
+def _defined(asked: Asked, extension: Extension, response: Mapping[str, Any]) -> dict[str, Any]:
+    kind = _kind(extension)
+    made: dict[str, Any] = {"resourceType": kind, "id": _id(response, asked, kind)}
+    for element in SUBJECTS:
+        if spellings(kind, element):
+            made[element] = response["subject"]
+            break
+    for each in asked.every():
+        if not each.is_asked or not each.is_answered():
+            continue
+        for fixed in each.item.all(VALUE):
+            path = str(fixed.part("definition") or "").partition("#")[2]
+            value = next((one for one in fixed.extension if one.name == "fixed-value"), None)
+            if value is not None and path in _paths(each.item, kind):
+                _place(made, kind, path, [_fixed(value)])
+        own = each.item.definition.partition("#")[2]
+        if each.answers and own in _paths(each.item, kind):
+            _place(made, kind, own, [_measured(each.item, answer) for answer in each.answers])
+    return made
+
+
+def _fixed(extension: Extension) -> Member:
+    value = extension.value
+    if hasattr(value, "coding"):
+        return "valueCodeableConcept", _concept(value)
+    return "valueString", value if isinstance(value, bool | str) else Number(value)
+
+
+def _place(made: dict[str, Any], kind: str, path: str, answers: Sequence[Member]) -> None:
+    """Put answers where an element of a resource stands, such as ``Condition.code.text``.
+
+    Raises ``ConfigError`` if there is no such element.
+    """
+    here, owner = made, kind
+    parts = path.split(".")[1:]
+    for at, part in enumerate(parts):
+        choices = spellings(owner, part.removesuffix("[x]"))
+        if not choices:
+            raise ConfigError(f"{path} is no element of FHIR R4")
+        field, type_, several = choices[0]
+        if at < len(parts) - 1:
+            inner: Any = here.setdefault(field, [{}] if several else {})
+            here, owner = (inner[0] if several else inner), type_
+        elif answers:
+            field, values = _fitting(path, choices, answers)
+            here[field] = [*here.get(field, []), *values] if several else values[0]
+
+
+def _fitting(
+    path: str, choices: Sequence[tuple[str, str, bool]], answers: Sequence[Member]
+) -> tuple[str, list[Any]]:
+    """The spelling of an element that takes these answers, and their values as it has them."""
+    for field, type_, _ in choices:
+        values = [_as(type_, *answer) for answer in answers]
+        if None not in values:
+            return field, values
+    raise ConfigError(f"{path}: the answer is of another type")
+
+
+def _as(type_: str, name: str, value: Any) -> Any:
+    """An answer as an element of a type has it; ``None`` if it cannot be."""
+    match type_:
+        case "CodeableConcept":
+            return (
+                value
+                if name == "valueCodeableConcept"
+                else ({"text": value} if name == "valueString" else None)
+            )
+        case "Coding":
+            return value["coding"][0] if name == "valueCodeableConcept" else None
+        case "code":
+            if name == "valueCodeableConcept":
+                return value["coding"][0].get("code")
+            return value if name == "valueString" else None
+        case "Quantity" | "SimpleQuantity" | "Age" | "Duration":
+            return value if name == "valueQuantity" else None
+        case "Annotation":
+            return {"text": value} if name == "valueString" else None
+        case "string" | "markdown" | "uri":
+            if name == "valueCodeableConcept":
+                return value["text"]
+            return value if name == "valueString" else None
+        case "boolean":
+            return value if isinstance(value, bool) else None
+        case "date" | "dateTime":
+            return value if name == "valueDateTime" else None
+        case "integer" | "positiveInt" | "unsignedInt" | "decimal":
+            return value if isinstance(value, Number) else None
+    return None

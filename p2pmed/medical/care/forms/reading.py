@@ -1,0 +1,244 @@
+"""What somebody typed or chose, as the value that FHIR keeps; a fault is a sentence for them.
+
+Rule: nothing is guessed. What may mean two things, such as 1,250, is asked about again.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Sequence
+from datetime import date
+from decimal import Decimal, InvalidOperation
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.forms.questionnaire import Answer, Item, Quantity, Scored
+from p2pmed.medical.care.terminology import Coding
+from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.record.calendars import Calendar, typed_date
+from p2pmed.values import Value, replace
+
+__all__ = ["Clock", "Fault", "Option", "given", "options_of", "read_answer", "shown"]
+
+TEXT_MAX: Final = 20_000
+_NUMBER: Final = re.compile(r"([+-]?\d{1,15}(?:\.\d{1,9})?)\s*(.*)", re.DOTALL)
+_THOUSANDS: Final = re.compile(r"[+-]?\d{1,3}(?:,\d{3})+(?!\d)")
+_TIME: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?")
+_MOMENT: Final = re.compile(r"(.+?)[T ]+(\d{1,2}:\d\d(?::\d\d)?)(Z|[+-]\d\d:\d\d)?")
+YES: Final = {"true": True, "yes": True, "false": False, "no": False}
+
+Member = tuple[str, Any]
+"""The name under which FHIR keeps an answer, such as ``valueCoding``, and its value as JSON."""
+
+
+class Fault(ConfigError):
+    """An answer that cannot be kept, with a sentence for the person who gave it."""
+
+
+class Clock(Value):
+    """What day it is, how dates are written, and the zone of the clinic, such as +06:30."""
+
+    day: date
+    calendar: Calendar
+    zone: str
+
+
+class Option(Value):
+    """An answer that is offered."""
+
+    key: str
+    """What is sent for it."""
+    text: str
+    member: Member
+
+
+def _plain(value: Any) -> Any:
+    """A value as JSON, numbers as they were written."""
+    if isinstance(value, Decimal):
+        return Number(format(value, "f"))
+    if isinstance(value, int) and not isinstance(value, bool):
+        return Number(value)
+    if isinstance(value, msgspec.Struct):
+        return _plain(msgspec.to_builtins(value, builtin_types=(Decimal,)))
+    if isinstance(value, dict):
+        return {name: _plain(each) for name, each in value.items()}
+    return [_plain(each) for each in value] if isinstance(value, list | tuple) else value
+
+
+def given(answer: Answer) -> Member:
+    """An offered or initial value as it is kept."""
+    name, value = answer.member()
+    scores = tuple(each for each in answer.extension if each.name in ("ordinalValue", "itemWeight"))
+    if isinstance(value, Scored) and scores:
+        value = replace(value, extension=(*value.extension, *scores))
+    return name, _plain(value)
+
+
+def options_of(answers: Sequence[Answer], codes: Sequence[Coding]) -> tuple[Option, ...]:
+    """What can be chosen: the form's own answers, or the codes of its value set."""
+    members = [given(each) for each in answers]
+    members += [("valueCoding", _plain(each)) for each in codes]
+    plain = [_key(member) for member in members]
+    return tuple(
+        Option(
+            key if plain.count(key) == 1 else f"{member[1].get('system', '')}|{key}",
+            shown(member),
+            member,
+        )
+        for key, member in zip(plain, members, strict=True)
+    )
+
+
+def _key(member: Member) -> str:
+    value = member[1]
+    return value.get("code") or value.get("display", "") if isinstance(value, dict) else str(value)
+
+
+def shown(member: Member) -> str:
+    """A value for people, as it was written."""
+    name, value = member
+    if name == "valueCoding":
+        return str(value.get("display") or value.get("code") or "")
+    if name == "valueQuantity":
+        return f"{value.get('value', '')} {value.get('unit') or value.get('code') or ''}".strip()
+    if name == "valueBoolean":
+        return "yes" if value else "no"
+    return str(value)
+
+
+def read_answer(item: Item, text: str, options: Sequence[Option], clock: Clock) -> Member:
+    """One answer to a question. Raises ``Fault``."""
+    text = text.strip()
+    match item.type:
+        case "choice" | "open-choice":
+            return _chosen(item, text, options)
+        case "boolean":
+            if text.lower() not in YES:
+                raise Fault("yes or no?")
+            return "valueBoolean", YES[text.lower()]
+        case "decimal" | "integer":
+            number = _number(text, whole=item.type == "integer")
+            _check_limits(item, number)
+            name = "valueInteger" if item.type == "integer" else "valueDecimal"
+            return name, Number(format(number, "f"))
+        case "quantity":
+            return "valueQuantity", _quantity(item, text)
+        case "date":
+            return "valueDate", _date(item, text, clock)
+        case "dateTime":
+            return "valueDateTime", _moment(item, text, clock)
+        case "time":
+            return "valueTime", _time(text)
+    return ("valueUri" if item.type == "url" else "valueString"), _text(item, text)
+
+
+def _chosen(item: Item, text: str, options: Sequence[Option]) -> Member:
+    found = [each for each in options if each.key == text]
+    found = found or [each for each in options if each.text.casefold() == text.casefold()]
+    if len(found) == 1:
+        return found[0].member
+    if item.type == "open-choice" and not found:
+        return "valueString", _text(item, text)
+    raise Fault("choose one of the answers")
+
+
+def _digits(text: str) -> str:
+    """In our digits, with a decimal point."""
+    plain = "".join(str(unicodedata.decimal(char, char)) for char in text)
+    if _THOUSANDS.match(plain):
+        raise Fault("is the comma a decimal point? Write 1250 or 1.25")
+    return plain.replace("\u066b", ".").replace(",", ".")
+
+
+def _number(text: str, *, whole: bool) -> Decimal:
+    found = _NUMBER.fullmatch(_digits(text))
+    if found is None or found[2]:
+        raise Fault("a number is needed")
+    try:
+        number = Decimal(found[1])
+    except InvalidOperation:
+        raise Fault("a number is needed") from None
+    if whole and number != number.to_integral_value():
+        raise Fault("a whole number is needed")
+    return number
+
+
+def _check_limits(item: Item, number: Decimal) -> None:
+    places = item.says("maxDecimalPlaces")
+    exponent = number.as_tuple().exponent
+    if places is not None and isinstance(exponent, int) and -exponent > places:
+        raise Fault(f"at most {places} decimals")
+    low, high = item.says("minValue"), item.says("maxValue")
+    if isinstance(low, int | Decimal) and number < low:
+        raise Fault(f"at least {low}")
+    if isinstance(high, int | Decimal) and number > high:
+        raise Fault(f"at most {high}")
+
+
+def _quantity(item: Item, text: str) -> dict[str, Any]:
+    """``70 kg``; without a unit where there is only one."""
+    found = _NUMBER.fullmatch(_digits(text))
+    if found is None:
+        raise Fault("a number is needed")
+    number, typed = Decimal(found[1]), found[2].strip()
+    _check_limits(item, number)
+    units = item.units
+    fitting = [each for each in units if typed in (each.code, each.display)]
+    if not fitting and not typed and len(units) == 1:
+        fitting = list(units)
+    if units and not fitting:
+        raise Fault(f"in which unit? {', '.join(each.display or each.code for each in units)}")
+    unit = fitting[0] if fitting else Coding(display=typed)
+    made = Quantity(
+        value=number, unit=unit.display or unit.code, system=unit.system, code=unit.code
+    )
+    return dict(_plain(made))
+
+
+def _date(item: Item, text: str, clock: Clock) -> str:
+    try:
+        found = typed_date(text, clock.calendar, clock.day)
+    except ConfigError as error:
+        raise Fault(f"{error}. {error.hint}".strip(". ")) from None
+    if not found:
+        raise Fault("a date is needed, such as 2027-03-31")
+    low, high = item.says("minValue"), item.says("maxValue")
+    if isinstance(low, str) and found < low[: len(found)]:
+        raise Fault(f"not before {low}")
+    if isinstance(high, str) and found > high[: len(found)]:
+        raise Fault(f"not after {high}")
+    return found
+
+
+def _moment(item: Item, text: str, clock: Clock) -> str:
+    """A date, or a date with a time in the clinic's zone."""
+    found = _MOMENT.fullmatch(text)
+    if found is None:
+        return _date(item, text, clock)
+    day = _date(item, found[1], clock)
+    if len(day) != len("2027-03-31"):
+        raise Fault("a time needs the whole date")
+    return f"{day}T{_time(found[2])}{found[3] or clock.zone}"
+
+
+def _time(text: str) -> str:
+    found = _TIME.fullmatch(_digits(text))
+    if found is None:
+        raise Fault("a time is needed, such as 14:30")
+    return f"{int(found[1]):02}:{found[2]}:{found[3] or '00'}"
+
+
+def _text(item: Item, text: str) -> str:
+    most = min(item.max_length or TEXT_MAX, TEXT_MAX)
+    if len(text) > most:
+        raise Fault(f"at most {most} characters")
+    if len(text) < (item.says("minLength") or 0):
+        raise Fault(f"at least {item.says('minLength')} characters")
+    if item.type == "url" and (":" not in text or any(char.isspace() for char in text)):
+        raise Fault("an address is needed, such as https://clinic.example")
+    if any(unicodedata.category(char) == "Cc" and char not in "\n\r\t" for char in text):
+        raise Fault("there is a character in it that nobody can read")
+    return text

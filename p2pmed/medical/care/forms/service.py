@@ -1,0 +1,330 @@
+"""``node.forms``: load forms, and fill them in for a patient.
+
+Rule: answers are checked here, whatever a page has checked before. The response and all records
+that are made of it are one submission, the response last: whoever has it has all.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping
+from datetime import datetime, timedelta
+from functools import cache
+from importlib.resources import files
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.medical.asked import Patient
+from p2pmed.medical.care.forms import words
+from p2pmed.medical.care.forms.answers import (
+    AllForms,
+    FilledIn,
+    Form,
+    FormShown,
+    LoadedForms,
+    Made,
+    Question,
+)
+from p2pmed.medical.care.forms.extraction import extracted
+from p2pmed.medical.care.forms.filling import Filled, Offer, fill
+from p2pmed.medical.care.forms.questionnaire import Item, Questionnaire, read_form
+from p2pmed.medical.care.forms.reading import Clock, options_of
+from p2pmed.medical.care.forms.support import check_form, lacking
+from p2pmed.medical.care.terminology import (
+    FILE_BYTES_MAX,
+    Coding,
+    Resource,
+    Work,
+    find_work,
+    open_package,
+    put,
+    remove,
+    works,
+)
+from p2pmed.medical.desk import Rows
+from p2pmed.medical.fhir.json import spelled
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.medical.record.typed_fields import reference
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Forms"]
+
+QUESTIONNAIRE: Final = "Questionnaire"
+CODES: Final = ("CodeSystem", "ValueSet", "ConceptMap")
+OPTIONS_MAX: Final = 200
+"""Codes that are offered in a list; of more, those that fit what was typed."""
+FOUND: Final = 10
+FOLDER: Final = files("p2pmed.medical.care.forms").joinpath("own")
+
+FormName: TypeAlias = Annotated[str, Says(help="the form: its address or title")]
+Answers: TypeAlias = Annotated[
+    Mapping[str, Any],
+    Says(help='answers by linkId: {"fever": "yes", "signs": ["Fits"]}', form="json"),
+]
+
+
+@cache
+def _own() -> dict[str, Questionnaire]:
+    """Forms that come with p2pmed, by their address."""
+    names = sorted(each.name for each in FOLDER.iterdir() if each.name.endswith(".json"))
+    found = [read_form(FOLDER.joinpath(name).read_bytes(), name) for name in names]
+    return {form.url: form for form in found}
+
+
+class Forms:
+    """``node.forms``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    # --- which there are --------------------------------------------------------------------
+
+    @act(example="/media/stick/antenatal.json", words=words.loaded, does="Save")
+    async def load(
+        self,
+        file: Annotated[str, Says(help="a Questionnaire, or a FHIR package", form="path")],
+    ) -> LoadedForms:
+        """Load forms from a file.
+
+        What of a form does not work here is named. Code systems and value sets in the same package
+        are loaded too.
+        """
+        name = file.rpartition("/")[2]
+        return await self.take(await self._node.desk.file(file, FILE_BYTES_MAX), name)
+
+    async def take(self, raw: bytes, name: str) -> LoadedForms:
+        """Load forms from the bytes of a file called ``name``."""
+        package = open_package(raw, name)
+        forms = [each for each in package.resources if each[0] == QUESTIONNAIRE]
+        if not forms:
+            raise ConfigError(f"{name}: no Questionnaire is in it")
+        made = [(_checked(raw, file), raw) for _, file, raw in forms]
+        has_codes = any(kind in CODES for kind, _, _ in package.resources)
+        loaded = await self._node.codes.put(package) if has_codes else None
+        now = self._node.desk.now_ms()
+
+        def write(rows: Rows) -> None:
+            for form, content in made:
+                head = Resource(
+                    resource_type=QUESTIONNAIRE,
+                    url=form.url,
+                    version=form.version,
+                    name=form.name,
+                    title=form.title,
+                )
+                put(rows, head, content, package=package.name, now_ms=now)
+
+        await self._node.desk.library.write(write)
+        told = tuple([await self._told(form) for form, _ in made])
+        return LoadedForms(forms=told, works=len(loaded.works) if loaded else 0)
+
+    @act(name="list", words=words.listed)
+    async def all(self) -> AllForms:
+        """Forms that can be filled in."""
+        loaded = await self._loaded()
+        every = {**_own(), **{form.url: form for form in loaded}}
+        return AllForms(tuple([await self._told(form) for form in every.values()]))
+
+    @act(example="http://clinic.example/forms/tea", words=words.listed, does="Delete")
+    async def remove(self, form: FormName) -> AllForms:
+        """Take a loaded form away; answers that were given to it stay."""
+
+        def drop(rows: Rows) -> None:
+            remove(rows, find_work(rows, QUESTIONNAIRE, form))
+
+        await self._node.desk.library.write(drop)
+        return await self.all()
+
+    async def form(self, name: str) -> Questionnaire:
+        """A form by its address or title. Raises ``ConfigError`` unless it is one."""
+
+        def find(rows: Rows) -> Work | None:
+            try:
+                return find_work(rows, QUESTIONNAIRE, name)
+            except ConfigError:
+                return None
+
+        work = await self._node.desk.library.read(find)
+        if work is not None:
+            return read_form(work.body.encode(), work.called)
+        for form in _own().values():
+            if name.casefold() in (form.url, form.title.casefold(), form.name.casefold()):
+                return form
+        raise ConfigError(f"no form is called {name[:200]}", hint="see `p2pmed forms list`")
+
+    async def _loaded(self) -> list[Questionnaire]:
+        found = await self._node.desk.library.read(
+            lambda rows: tuple(works(rows, "type = 'Questionnaire' AND newest"))
+        )
+        return [read_form(work.body.encode(), work.called) for work in found]
+
+    async def _told(self, form: Questionnaire) -> Form:
+        lacks = [*lacking(form)]
+        for item in form.every():
+            if item.answer_value_set:
+                try:
+                    if not await self._codes(form, item.answer_value_set):
+                        lacks.append(f"{item.link_id}: its value set has no codes that are loaded")
+                except ConfigError as error:
+                    lacks.append(f"{item.link_id}: {error}")
+        return Form(
+            url=form.url,
+            version=form.version,
+            title=form.called,
+            questions=sum(each.is_question for each in form.every()),
+            own=form.url in _own(),
+            lacks=tuple(dict.fromkeys(lacks)),
+        )
+
+    @act(example="'Antenatal contact'", words=words.shown)
+    async def show(self, form: FormName) -> FormShown:
+        """The questions of a form."""
+        found = await self.form(form)
+        offers = await self._offers(found, {})
+        questions = tuple(_questions(found.items, offers, 0))
+        return FormShown(form=await self._told(found), questions=questions)
+
+    # --- filling in -------------------------------------------------------------------------
+
+    async def filled(
+        self,
+        form: Questionnaire,
+        answers: Mapping[str, Any],
+        patient: bytes,
+        *,
+        seen: Collection[str] | None = None,
+    ) -> Filled:
+        """The form with these answers, checked and calculated; ``seen`` as ``fill`` has it."""
+        days, now = self._node.desk.days, self._moment()
+        today = EPOCH + timedelta(days=days.this_day())
+        clock = Clock(today, days.calendar, now.isoformat()[-6:])
+        person = {}
+        if any("%patient" in each for each in _expressions(form)):
+            person = json.loads(await self._node.people.known(patient) or b"{}")
+        offers = await self._offers(form, answers)
+        return fill(form, answers, offers, clock, seen=seen, patient=person)
+
+    @act(example="3f2a 'Antenatal contact' answers.json", words=words.filled)
+    async def fill(self, patient: Patient, form: FormName, answers: Answers) -> FilledIn:
+        """Fill in a form for a patient.
+
+        The answers are kept as they were given; observations, conditions and tasks are made of
+        them where the form says so.
+        """
+        filled = await self.filled(await self.form(form), answers, patient)
+        faults = [f"{each.item.link_id}: {each.fault}" for each in filled.faults()]
+        if faults:
+            raise ConfigError("; ".join(faults[:20]), hint="nothing was kept: put these right")
+        return await self.keep(filled, patient)
+
+    async def keep(self, filled: Filled, patient: bytes) -> FilledIn:
+        """Write answers that have no fault."""
+        response = filled.response()
+        if not response["item"]:
+            raise ConfigError("nothing was answered")
+        response |= {
+            "id": self._node.desk.entropy.token(16).hex(),
+            "subject": reference(patient),
+            "authored": self._moment().isoformat(timespec="seconds"),
+        }
+        labels = [{"system": e.system, "code": e.code} for e in filled.form.meta.security]
+        together, types = Together(self._node, patient), []
+        for resource in (*extracted(filled, response), response):
+            together.add(spelled(resource | ({"meta": {"security": labels}} if labels else {})))
+            types.append(resource["resourceType"])
+        *receipts, last = await together.write()
+        made = zip(types, receipts, strict=False)
+        return FilledIn(
+            receipt=last, records=tuple(Made(type=type_, id=each.id) for type_, each in made)
+        )
+
+    def _moment(self) -> datetime:
+        return datetime.fromtimestamp(self._node.desk.now_ms() / 1_000).astimezone()
+
+    async def _offers(self, form: Questionnaire, answers: Mapping[str, Any]) -> dict[str, Offer]:
+        """What each question offers; of a long value set, what fits the words that were typed."""
+        found: dict[str, Offer] = {}
+        for item in form.every():
+            codes: list[Coding] = []
+            is_long = False
+            if item.answer_value_set:
+                try:
+                    codes = await self._codes(form, item.answer_value_set)
+                except ConfigError:
+                    codes = []  # said when it was loaded
+                is_long = len(codes) > OPTIONS_MAX
+                if is_long:
+                    typed = _typed(answers, item.link_id)
+                    codes = [c for text in typed for c in await self._fitting(item, text)]
+            found[item.link_id] = Offer(options_of(item.answer_option, codes), is_long)
+        return found
+
+    async def _codes(self, form: Questionnaire, name: str) -> list[Coding]:
+        """Codes of a value set, of the form's own too; one more than are offered of a long one."""
+        codes, count = self._node.codes, OPTIONS_MAX + 1
+        inside = {f"#{json.loads(bytes(each)).get('id')}": bytes(each) for each in form.contained}
+        if name in inside:
+            members = await codes.expand_given(inside[name], count=count)
+        else:
+            members = await codes.expand(name, count=count, active=True)
+        return [
+            Coding(system=each.system, code=each.code, display=each.display)
+            for each in members.codes
+            if not each.abstract
+        ]
+
+    async def _fitting(self, item: Item, text: str) -> list[Coding]:
+        found = await self._node.codes.find(text, within=item.answer_value_set, count=FOUND)
+        return [
+            Coding(system=each.system, code=each.code, display=each.display) for each in found.codes
+        ]
+
+
+def _checked(raw: bytes, file: str) -> Questionnaire:
+    """A form from a file. Raises ``ConfigError`` that names it."""
+    try:
+        form = read_form(raw, file)
+        check_form(form)
+    except (InvalidTransaction, ConfigError) as error:
+        text = str(error) if str(error).startswith(file) else f"{file}: {error}"
+        raise ConfigError(text, hint=error.hint) from None
+    return form
+
+
+def _expressions(form: Questionnaire) -> Iterator[str]:
+    for owner in (form, *form.every()):
+        for each in owner.extension:
+            yield getattr(each.value, "expression", "")
+
+
+def _typed(answers: Any, link: str) -> list[str]:
+    """All that was typed for a question, in whatever group."""
+    if isinstance(answers, list):
+        return [text for each in answers for text in _typed(each, link)]
+    if not isinstance(answers, Mapping):
+        return []
+    own = answers.get(link)
+    texts = [str(each) for each in (own if isinstance(own, list) else [own]) if each]
+    return texts + [text for each in answers.values() for text in _typed(each, link)]
+
+
+def _questions(
+    items: tuple[Item, ...], offers: Mapping[str, Offer], level: int
+) -> Iterator[Question]:
+    for item in items:
+        if not item.is_hidden:
+            yield Question(
+                link=item.link_id,
+                text=" ".join(filter(None, (item.prefix, item.text))),
+                type=item.type,
+                needed=item.required,
+                repeats=item.repeats,
+                choices=tuple(each.text for each in offers[item.link_id].options),
+                unit=", ".join(each.display or each.code for each in item.units),
+                level=level,
+            )
+        yield from _questions(item.item, offers, level + 1)

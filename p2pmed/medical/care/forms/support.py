@@ -1,0 +1,147 @@
+"""Which parts of a form do not work here: named when it is loaded, never left out silently.
+
+Rule: what would change the meaning of the answers refuses the form. Other parts that do
+not work are named, item by item, and the form is taken.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.forms.conditions import OPERATORS
+from p2pmed.medical.care.forms.expressions import check_expression
+from p2pmed.medical.care.forms.extraction import check_extraction
+from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Questionnaire
+
+__all__ = ["ITEMS_MAX", "TYPES", "VARIABLES", "check_form", "lacking"]
+
+ITEMS_MAX: Final = 2_000
+TYPES: Final = frozenset(
+    {
+        *("group", "display", "boolean", "decimal", "integer", "date", "dateTime", "time"),
+        *("string", "text", "url", "choice", "open-choice", "quantity"),
+    }
+)
+USED: Final = frozenset(
+    {
+        *("questionnaire-unit", "questionnaire-unitOption", "questionnaire-hidden"),
+        *("questionnaire-itemControl", "questionnaire-minOccurs", "questionnaire-maxOccurs"),
+        *("minValue", "maxValue", "minLength", "maxDecimalPlaces", "ordinalValue", "itemWeight"),
+        *("variable", "sdc-questionnaire-calculatedExpression", "cqf-expression"),
+        *("sdc-questionnaire-enableWhenExpression", "sdc-questionnaire-initialExpression"),
+        *("sdc-questionnaire-observationExtract", "sdc-questionnaire-definitionExtract"),
+        *("sdc-questionnaire-observation-extract-category", "sdc-questionnaire-launchContext"),
+        *("sdc-questionnaire-definitionExtractValue", "questionnaire-optionExclusive"),
+    }
+)
+"""Extensions of which a form here makes use."""
+LOOKS: Final = frozenset(
+    {
+        *("questionnaire-choiceOrientation", "questionnaire-displayCategory", "entryFormat"),
+        *("questionnaire-sliderStepValue", "sdc-questionnaire-width"),
+        *("sdc-questionnaire-shortText", "sdc-questionnaire-preferredTerminologyServer"),
+        *("sdc-questionnaire-openLabel", "sdc-questionnaire-performerType", "designNote"),
+        *("questionnaire-optionPrefix", "sdc-questionnaire-columnCount"),
+    }
+)
+ABOUT: Final = ("rendering-", "artifact-", "cpg-knowledge", "structuredefinition-")
+"""How names begin. Both say how a form looks, or who made it: it says the same without."""
+CALCULATIONS: Final = (
+    "sdc-questionnaire-calculatedExpression",
+    "sdc-questionnaire-initialExpression",
+    "sdc-questionnaire-enableWhenExpression",
+    "variable",
+)
+VARIABLES: Final = frozenset({"resource", "context", "questionnaire", "qitem", "patient", "ucum"})
+"""What an expression may name without having defined it."""
+_VARIABLE: Final = re.compile(r"%`?([A-Za-z]\w*)")
+
+
+def check_form(form: Questionnaire) -> None:
+    """Raise ``ConfigError`` if answers to the form would not mean what its author meant."""
+    if not form.url:
+        raise ConfigError("the form has no url, by which its answers could name it")
+    every = list(form.every())
+    if len(every) > ITEMS_MAX:
+        raise ConfigError(f"the form has {len(every)} items where {ITEMS_MAX} can be")
+    links = Counter(item.link_id for item in every if item.type != "display" or item.link_id)
+    for link, count in links.items():
+        if not link or count > 1:
+            raise ConfigError(f"linkId {link!r}: each item needs one of its own")
+    if form.modifier_extension or any(item.modifier_extension for item in every):
+        raise ConfigError("the form has a modifierExtension, which changes what it means")
+    for item in every:
+        if item.type not in TYPES and item.required:
+            raise ConfigError(f"{item.link_id}: needs an answer of the type {item.type}, not made")
+        if len(item.enable_when) > 1 and item.enable_behavior not in ("all", "any"):
+            raise ConfigError(f"{item.link_id}: enableBehavior must say whether all or any count")
+        for each in item.enable_when:
+            if each.operator not in OPERATORS:
+                raise ConfigError(f"{item.link_id}: no comparison is called {each.operator!r}")
+            if each.answer is None:
+                raise ConfigError(
+                    f"{item.link_id}: compares {each.question!r} with nothing known here"
+                )
+            if each.question not in links:
+                raise ConfigError(f"{item.link_id}: depends on {each.question!r}, which is nowhere")
+
+
+def lacking(form: Questionnaire) -> Iterator[str]:
+    """What does not work here, in words, beginning with the item."""
+    yield from _extensions("the form", form.extension, VARIABLES | _defined(form.extension))
+    if form.all("sdc-questionnaire-definitionExtract"):
+        yield "the form: records are made of items, not of the whole form"
+    defined = VARIABLES | _defined(form.extension)
+    for item in form.every():
+        defined |= _defined(item.extension)
+    for item in form.every():
+        name = item.link_id or "a text"
+        if item.type == "attachment":
+            yield f"{name}: pictures and files cannot be given as answers"
+        elif item.type not in TYPES:
+            yield f"{name}: answers of the type {item.type} cannot be given"
+        extensions = (
+            *item.extension,
+            *(item.beside_text.extension if item.beside_text else ()),
+            *(each for option in item.answer_option for each in option.extension),
+            *(each for code in item.code for each in code.extension),
+        )
+        yield from _extensions(name, extensions, defined)
+        if fault := check_extraction(item):
+            yield f"{name}: its answers become no record of their own: {fault}"
+
+
+def _defined(extensions: tuple[Extension, ...]) -> frozenset[str]:
+    values = (each.value for each in extensions if each.name == "variable")
+    return frozenset(each.name for each in values if isinstance(each, Expression))
+
+
+def _extensions(
+    name: str, extensions: tuple[Extension, ...], defined: frozenset[str]
+) -> Iterator[str]:
+    for each in extensions:
+        if each.name in CALCULATIONS:
+            fault = _fault(each, defined)
+            if fault:
+                yield f"{name}: {each.name.rpartition('-')[2]} is not calculated: {fault}"
+        elif each.name not in USED | LOOKS and not each.name.startswith(ABOUT):
+            yield f"{name}: {each.name or 'an extension'} has no effect"
+
+
+def _fault(extension: Extension, defined: frozenset[str]) -> str:
+    """Why a calculation cannot be carried out; empty if it can."""
+    found = extension.value
+    if not isinstance(found, Expression) or found.language != "text/fhirpath":
+        return "it is not in FHIRPath"
+    unknown = set(_VARIABLE.findall(found.expression)) - defined
+    if unknown:
+        return f"%{min(unknown)} is not known"
+    try:
+        check_expression(found.expression)
+    except ConfigError as error:
+        return str(error)
+    return ""

@@ -1,0 +1,285 @@
+"""``node.pathways``: care pathways that are loaded, and the patients who are on one.
+
+Rule: that a patient is on a pathway is a CarePlan in the record, and why a step was not done is a
+Procedure that says so. Both are FHIR, and read by everybody who may read the record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import date, timedelta
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.answers import Written
+from p2pmed.medical.asked import Day, Patient
+from p2pmed.medical.care.pathways import words
+from p2pmed.medical.care.pathways.answers import (
+    AllPathways,
+    Begun,
+    Deviating,
+    Deviations,
+    Followed,
+    Pathway,
+    Progress,
+)
+from p2pmed.medical.care.pathways.comparing import Done, compare
+from p2pmed.medical.care.pathways.plan import Plan, Step, codings_of, read_plan
+from p2pmed.medical.care.terminology import (
+    FILE_BYTES_MAX,
+    Resource,
+    find_work,
+    open_package,
+    put,
+    remove,
+    works,
+)
+from p2pmed.medical.desk import Rows
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.rest.asking import read_search_asked
+from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.typed_fields import reference
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Pathways"]
+
+PLAN: Final = "PlanDefinition"
+NOT_DONE: Final = frozenset({"not-done", "not-taken", "cancelled", "entered-in-error"})
+
+PathwayName: TypeAlias = Annotated[str, Says(help="the pathway: its address or title")]
+
+
+class Pathways:
+    """``node.pathways``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    # --- which there are ----------------------------------------------------------------------
+
+    @act(example="/media/stick/diabetes.json", words=words.listed, does="Save")
+    async def load(
+        self, file: Annotated[str, Says(help="a PlanDefinition, or a FHIR package", form="path")]
+    ) -> AllPathways:
+        """Load care pathways from a file.
+
+        What of one is not understood here is named.
+        """
+        name = file.rpartition("/")[2]
+        package = open_package(await self._node.desk.file(file, FILE_BYTES_MAX), name)
+        found = [(inner, raw) for kind, inner, raw in package.resources if kind == PLAN]
+        if not found:
+            raise ConfigError(f"{name}: no PlanDefinition is in it")
+        plans = [(read_plan(raw, inner), raw) for inner, raw in found]
+        now = self._node.desk.now_ms()
+
+        def write(rows: Rows) -> None:
+            for plan, raw in plans:
+                head = Resource(
+                    resource_type=PLAN, url=plan.url, version=plan.version, title=plan.title
+                )
+                put(rows, head, raw, package=package.name, now_ms=now)
+
+        await self._node.desk.library.write(write)
+        return AllPathways(tuple(_told(plan) for plan, _ in plans))
+
+    @act(name="list", words=words.listed)
+    async def all(self) -> AllPathways:
+        """Care pathways that are loaded."""
+        return AllPathways(tuple(map(_told, await self._loaded())))
+
+    @act(example="'Diabetes, first year'", words=words.listed, does="Delete")
+    async def remove(self, pathway: PathwayName) -> AllPathways:
+        """Take a pathway away; records of patients stay."""
+        await self._node.desk.library.write(
+            lambda rows: remove(rows, find_work(rows, PLAN, pathway))
+        )
+        return await self.all()
+
+    async def _loaded(self) -> list[Plan]:
+        found = await self._node.desk.library.read(
+            lambda rows: tuple(works(rows, f"type = '{PLAN}' AND newest"))
+        )
+        return [read_plan(work.body.encode(), work.called) for work in found]
+
+    async def _plan(self, name: str) -> Plan:
+        work = await self._node.desk.library.read(lambda rows: find_work(rows, PLAN, name))
+        return read_plan(work.body.encode(), work.called)
+
+    # --- patients -----------------------------------------------------------------------------
+
+    @act(example="3f2a 'Diabetes, first year' 2026-03-01", words=words.begun)
+    async def begin(self, patient: Patient, pathway: PathwayName, day: Day | None = None) -> Begun:
+        """Put a patient on a pathway, from today or an earlier day."""
+        plan = await self._plan(pathway)
+        since = day_text(self._node.desk.days.this_day() if day is None else day)
+        care_plan = {
+            "resourceType": "CarePlan",
+            "instantiatesCanonical": [plan.url],
+            "status": "active",
+            "intent": "plan",
+            "title": plan.title,
+            "subject": reference(patient),
+            "period": {"start": since},
+        }
+        receipt = await self._node.patients.add(spelled(care_plan), patient=patient)
+        return Begun(receipt=receipt, title=plan.title, since=since)
+
+    @act(example="3f2a 'Diabetes, first year' eyes 'no eye doctor came'")
+    async def skip(
+        self,
+        patient: Patient,
+        pathway: PathwayName,
+        step: Annotated[str, Says(help="its title, or its id in the pathway")],
+        reason: str,
+    ) -> Written:
+        """Say why a step of a pathway is not done."""
+        found = _step(await self._plan(pathway), step)
+        if not found.codes:
+            raise ConfigError(f"{found.title}: it has no code, so nothing can be said of it")
+        if not reason.strip():
+            raise ConfigError("reason: why is it not done?")
+        codings = [{"system": each.system, "code": each.code} for each in found.codes]
+        procedure = {
+            "resourceType": "Procedure",
+            "status": "not-done",
+            "statusReason": {"text": reason.strip()},
+            "code": {"coding": codings[:1], "text": found.title},
+            "subject": reference(patient),
+            "performedDateTime": day_text(self._node.desk.days.this_day()),
+        }
+        receipt = await self._node.patients.add(spelled(procedure), patient=patient)
+        return Written(receipt=receipt)
+
+    @act(example="3f2a", words=words.progress, reads=True)
+    async def check(self, patient: Patient) -> Progress:
+        """See what a patient's pathways ask for, and what was done.
+
+        What was done late, early or otherwise is listed.
+        """
+        return Progress(await self.followed(await self._node.timelines.of(patient, person=True)))
+
+    @act(words=words.deviating, reads=True)
+    async def deviations(self) -> Deviations:
+        """List all patients whose care went another way than their pathways.
+
+        In a large home the first answer takes minutes, because all records are read.
+        """
+        found, seen = [], set[bytes]()
+        for patient in await self._begun_by():
+            names = person_of(self._node.state(), patient)
+            if names[0] not in seen:
+                seen.add(names[0])
+                found += await self._deviating(patient, names)
+        lacking = self._node.resources.table.lacking
+        found.sort(key=lambda each: (each.title, each.name, each.patient))
+        return Deviations(people=tuple(found), closed=len(lacking))
+
+    async def _begun_by(self) -> list[bytes]:
+        """Patients who are on any pathway."""
+        index = self._node.resources
+        await index.filled()
+        pairs = [("status", "active"), ("instantiates-canonical:missing", "false")]
+        asked = Question(read_search_asked("CarePlan", pairs), index.begins)
+        rows = index.table.rows(index.table.find(asked) or ())
+        return list(dict.fromkeys(row.patient for row in rows))
+
+    async def _deviating(self, patient: bytes, names: Sequence[bytes]) -> list[Deviating]:
+        timelines, people = self._node.timelines, self._node.people
+        entries = [entry for name in names for entry in timelines.entries(name)]
+        async with self._node.reads.searched(entries):
+            raw = people.read(people.versions(patient))
+            followed = await self.followed(await timelines.of(patient, person=True, purpose=None))
+        return [
+            Deviating(
+                patient=patient,
+                name=describe_person(raw)["name"] if raw else "",
+                title=each.title,
+                since=each.since,
+                deviations=each.deviations,
+            )
+            for each in followed
+            if each.deviations
+        ]
+
+    async def followed(self, items: Iterable[TimelineItem]) -> tuple[Followed, ...]:
+        """The pathways of a patient whose record is open."""
+        current = [each for each in items if not (each.retracted or each.superseded)]
+        records = [(each, parse(each.resource, each.kind)) for each in current if each.resource]
+        begun = list(_begun(records))
+        if not begun:
+            return ()
+        plans = {plan.url: plan for plan in await self._loaded()}
+        done = list(self._done(records))
+        today = EPOCH + timedelta(self._node.desk.days.this_day())
+        return tuple(
+            _followed(plans[url], since, done, today) for url, since in begun if url in plans
+        )
+
+    def _done(self, records: Iterable[tuple[TimelineItem, Mapping[str, Any]]]) -> Iterator[Done]:
+        days = self._node.desk.days
+        for item, resource in records:
+            when = item.recorded_ms if item.occurred_ms is None else item.occurred_ms
+            said = resource.get("statusReason") or resource.get("reasonCode") or {}
+            concept = said[0] if isinstance(said, list) and said else said
+            text = str(concept.get("text", "")) if isinstance(concept, Mapping) else ""
+            yield Done(
+                id=item.id,
+                day=EPOCH + timedelta(days.begun(when)),
+                codes=tuple(codings_of(resource)),
+                form=str(resource.get("questionnaire", "")),
+                reason=text if resource.get("status") in NOT_DONE else None,
+            )
+
+
+def _told(plan: Plan) -> Pathway:
+    return Pathway(
+        url=plan.url,
+        version=plan.version,
+        title=plan.title,
+        steps=len(plan.steps),
+        unsupported=plan.unsupported,
+    )
+
+
+def _step(plan: Plan, name: str) -> Step:
+    wanted = name.strip().casefold()
+    found = [each for each in plan.steps if wanted in (each.id.casefold(), each.title.casefold())]
+    if len(found) != 1:
+        titles = ", ".join(each.title for each in plan.steps[:12])
+        raise ConfigError(f"no step is called {name[:200]}", hint=f"there are: {titles}")
+    return found[0]
+
+
+def _begun(
+    records: Iterable[tuple[TimelineItem, Mapping[str, Any]]],
+) -> Iterator[tuple[str, date]]:
+    """Pathways that somebody put the patient on, and since when."""
+    for item, resource in records:
+        if item.kind == "CarePlan" and resource.get("status") == "active":
+            start = str(resource.get("period", {}).get("start", ""))[:10]
+            try:
+                since = date.fromisoformat(start)
+            except ValueError:
+                continue
+            for url in resource.get("instantiatesCanonical", ()):
+                yield str(url).partition("|")[0], since
+
+
+def _followed(plan: Plan, since: date, done: Iterable[Done], today: date) -> Followed:
+    steps = compare(plan, since, done, today)
+    return Followed(
+        title=plan.title,
+        url=plan.url,
+        since=since.isoformat(),
+        steps=steps,
+        deviations=tuple(each.title for each in steps if each.deviates),
+    )

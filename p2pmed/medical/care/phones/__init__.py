@@ -1,0 +1,22 @@
+"""A day's list on a phone that leaves the clinic, and the visits that it brings back.
+
+``carried.py`` is what travels, and how it is sealed both ways; ``answers.py`` what the acts answer,
+and ``words.py`` how people read it.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import CLINICS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="phone",
+    help="a day's list on a phone without the node, and the visits that come back",
+    service="p2pmed.medical.care.phones.service:Phones",
+    attribute="phones",
+    places=CLINICS,
+)
+"""Its pages are ``web/phone``."""

@@ -1,0 +1,300 @@
+"""``node.phones``: a day's list for a phone, and the visits that it brings back.
+
+Rule of this file: what a phone brought stays until it is in the records, or a person has said that
+it belongs in none. Whatever is unclear is asked, beside what is known, and the rest is saved.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+
+from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.identity.sealing import wrap
+from p2pmed.medical.asked import Patient
+from p2pmed.medical.care.phones import words
+from p2pmed.medical.care.phones.answers import (
+    CameBack,
+    LentList,
+    PhoneList,
+    PhoneLists,
+    SavedVisit,
+    WaitingVisit,
+)
+from p2pmed.medical.care.phones.carried import (
+    CarriedList,
+    CarriedPerson,
+    keys_of,
+    new_code,
+    new_secret,
+    public_of,
+    seal_list,
+)
+from p2pmed.medical.care.phones.lists import Carried, Lent, PhoneRows, Secrets, State, Step
+from p2pmed.medical.care.phones.visits import PhoneVisits, Saved
+from p2pmed.medical.care.vaccines.answers import Stand
+from p2pmed.medical.care.visits.answers import Recorded
+from p2pmed.medical.care.visits.danger import signs_for
+from p2pmed.medical.care.visits.fields import asked_first
+from p2pmed.medical.care.visits.follow_up import offered
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.display.values import data_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.values import Moment
+from p2pmed.wire import codec
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Phones"]
+
+DOMAIN: Final = "list on a phone"
+HOUR_MS: Final = 3_600_000
+HOURS: Final = 14
+CHILD_MONTHS: Final = 18 * 12
+PEOPLE_MAX: Final = 100
+PIN_DIGITS_MIN: Final = 4
+
+
+ListId: TypeAlias = Annotated[str, Says(help="first digits of the list", limit=64)]
+VisitId: TypeAlias = Annotated[str, Says(help="first digits of the visit", limit=64)]
+
+
+class Phones:
+    """``node.phones``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self.rows = PhoneRows(node)
+        self._visits = PhoneVisits(node, self.rows)
+        self._saving = asyncio.Lock()
+
+    # --- a list leaves ----------------------------------------------------------------------
+
+    @act(example="3f2a 77c0 --by 'Ma Aye'", words=words.lent, does="Make")
+    async def lend(
+        self,
+        patients: Annotated[tuple[Patient, ...], Says(items=PEOPLE_MAX)] = (),
+        *,
+        pin: Annotated[str, Says(form="secret", help="typed on the phone, 4 digits or more")],
+        by: Annotated[str, Says(help="who carries the phone; else who is signed in")] = "",
+        hours: Annotated[int, Says(help="until the list ends", limit=72)] = HOURS,
+    ) -> LentList:
+        """Make a day's list for a phone; left open, of patients who are expected or late."""
+        if not (pin.isdecimal() and len(pin) >= PIN_DIGITS_MIN):
+            raise ConfigError("pin: four digits or more are needed", hint="six are better")
+        node, entropy = self._node, self._node.desk.entropy
+        chosen = list(dict.fromkeys(patients or [who for who, _ in await self.round()]))
+        if not chosen or not hours:
+            raise ConfigError("this list would be empty", hint="name patients, and some hours")
+        now = node.desk.now_ms()
+        made = Secrets(
+            key=new_secret(entropy),
+            token=entropy.token(16).hex(),
+            by=by or str(node.sessions.status()["staff"] or ""),
+            people=tuple(chosen),
+        )
+        carried = CarriedList(
+            token=made.token,
+            key=public_of(made.key).hex(),
+            until_ms=now + hours * HOUR_MS,
+            people=tuple([await self._carried(patient) for patient in chosen]),
+            other=_anybody(),
+        )
+        code = new_code(entropy)
+        name, key = await asyncio.to_thread(keys_of, pin, code)
+        lent = Lent(
+            made_ms=now,
+            until_ms=carried.until_ms,
+            state=State.OFFERED,
+            since_ms=now,
+            secrets=wrap(
+                node.keys.box_public,
+                codec.encode(made),
+                domain=DOMAIN,
+                context=(node.network, name),
+            ),
+            sealed=seal_list(carried, key, entropy),
+        )
+        await self.rows.keep(name, lent)
+        shown = f"{code[:5]}-{code[5:]}"
+        return LentList(list=name, code=shown, until=Moment(lent.until_ms), count=len(chosen))
+
+    async def round(self) -> Sequence[tuple[bytes, str]]:
+        """Who is expected today or missed a visit, and why: the usual list of a round."""
+        node = self._node
+        day = await node.visits.today(limit=PEOPLE_MAX)
+        late = {each.patient: each.text for each in day.missed}
+        expected = node.visits.agenda.expected(node.desk.days.this_day())
+        people = await node.visits.people(expected)
+        return [*({who: expected[who] for who in people} | late).items()][:PEOPLE_MAX]
+
+    async def _carried(self, patient: bytes) -> CarriedPerson:
+        """What the round needs to know of somebody."""
+        before = await self._node.visits.before(patient)
+        known = parse(await self._node.people.known(patient) or b"{}", "Patient")
+        planned = [each for each in before.planned_for if each]
+        return CarriedPerson(
+            name=before.name,
+            names=before.names,
+            gender=before.gender,
+            birth_date=before.birth_date,
+            address=data_text(known.get("address")),
+            phone=before.phone,
+            why=", ".join(planned) or before.arrived,
+            allergies=before.allergies,
+            problems=before.problems,
+            medicines=before.medicines,
+            vaccines=await self._due(patient, before.months),
+            measured=tuple(f"{m.label} {m.text}, {m.day}" for m in before.measured),
+            danger=before.danger,
+            fields=before.fields,
+            usual=_usual(before.months),
+            signs={words: level.value for words, level in before.signs.items()},
+            days=before.days,
+            offers=before.offers,
+        )
+
+    async def _due(self, patient: bytes, months: int | None) -> tuple[str, ...]:
+        """Vaccines that a child may get today."""
+        if months is None or months >= CHILD_MONTHS:
+            return ()
+        lines = (await self._node.vaccines.show(patient)).lines
+        return tuple(each.name for each in lines if each.stand in (Stand.DUE, Stand.LATE))
+
+    # --- lists on phones --------------------------------------------------------------------
+
+    @act(words=words.listed)
+    def lists(self) -> PhoneLists:
+        """Lists that phones have, or had in the last days."""
+        now = self._node.desk.now_ms()
+        found = []
+        for name, lent in self.rows.lists():
+            secrets = self._secrets(name)
+            over = lent.until_ms < now and lent.state < State.BACK
+            found.append(
+                PhoneList(
+                    list=name,
+                    by=secrets.by if secrets else "",
+                    count=len(secrets.people) if secrets else 0,
+                    made=Moment(lent.made_ms),
+                    until=Moment(lent.until_ms),
+                    state="over" if over else lent.state.name.lower(),
+                )
+            )
+        return PhoneLists(tuple(sorted(found, key=lambda each: -each.made)))
+
+    @act(example="3f2a", words=words.listed, does="Stop")
+    async def end(self, which: ListId) -> PhoneLists:
+        """End the list of a lost phone: it goes when that phone next comes near the clinic."""
+        names = (name for name, _ in self.rows.lists())
+        name = find_one(names, which, "list", "see `p2pmed phone lists`")
+        await self.rows.move(name, State.ENDED)
+        return self.lists()
+
+    # --- what came back ---------------------------------------------------------------------
+
+    @act(words=words.came)
+    async def waiting(self) -> CameBack:
+        """Visits that phones brought, and that are in no record yet."""
+        return CameBack(waiting=tuple(await self._waiting()))
+
+    @act(words=words.came, does="Save")
+    async def save(self) -> CameBack:
+        """Put visits that phones brought into the records; what is unclear waits for an answer."""
+        saved = await self.bring_in()
+        return CameBack(
+            saved=tuple(_saved(*each) for each in saved), waiting=tuple(await self._waiting())
+        )
+
+    async def bring_in(self) -> list[Saved]:
+        """The same: patient, name and visit of each that is saved now."""
+        async with self._saving:
+            saved = []
+            for carried in self._came():
+                secrets = self._secrets(carried.list)
+                found = await self._visits.save(carried, secrets)
+                saved += [found] if found else []
+            return saved
+
+    @act(example="77c0 --patient 3f2a", words=words.came, does="Save")
+    async def settle(
+        self,
+        visit: VisitId,
+        *,
+        patient: Annotated[Patient | None, Says(help="whom the phone met")] = None,
+        sure: Annotated[bool, Says(help="it is right as it is: somebody new, say")] = False,
+        drop: Annotated[bool, Says(help="it belongs in no record")] = False,
+    ) -> CameBack:
+        """Answer what is unclear about a visit that a phone brought."""
+        if (patient is not None) + sure + drop != 1:
+            raise ConfigError("one answer is needed", hint="--patient, --sure or --drop")
+        async with self._saving:  # whoever answered before has settled it
+            every = {each.visit: each for each in self._came()}
+            carried = every[find_one(every, visit, "visit", "see `p2pmed phone waiting`")]
+            if drop:
+                await self._visits.drop(carried)
+                found = None
+            else:
+                secrets = self._secrets(carried.list)
+                found = await self._visits.save(carried, secrets, patient=patient, sure=True)
+        return CameBack(
+            saved=(_saved(*found),) if found else (), waiting=tuple(await self._waiting())
+        )
+
+    def count(self) -> int:
+        """How many visits wait."""
+        return len(self._came())
+
+    def _came(self) -> list[Carried]:
+        waiting = [each for each in self.rows.visits() if each.step is not Step.SAVED]
+        return sorted(waiting, key=lambda each: (each.came_ms, each.visit))
+
+    async def _waiting(self) -> list[WaitingVisit]:
+        return [await self._visits.told(each, self._secrets(each.list)) for each in self._came()]
+
+    def _secrets(self, name: bytes) -> Secrets | None:
+        """What opens a list's visits; ``None`` if another device made it. Raises ``Locked``."""
+        lent, context = self.rows.lent(name), (self._node.network, name)
+        for box in self._node.sessions.boxes().values():
+            if lent is not None:
+                with contextlib.suppress(Denied, DecodeError):
+                    raw = box.unwrap(lent.secrets, domain=DOMAIN, context=context)
+                    return codec.decode(raw, Secrets)
+        return None
+
+
+def _saved(patient: bytes, name: str, recorded: Recorded, doubts: Sequence[str]) -> SavedVisit:
+    return SavedVisit(
+        patient=patient,
+        name=name,
+        visit=recorded.receipt.id,
+        check=(
+            *doubts,
+            *recorded.allergies,
+            *(each.text for each in recorded.questions),
+            *recorded.danger.words,
+            *recorded.danger.again,
+        ),
+    )
+
+
+def _usual(months: int | None) -> dict[str, tuple[float, float]]:
+    """Between which values each measurement usually lies at an age."""
+    limits = {each.name: usual().limits(each.name, months) for each in usual().measurements}
+    return {name: (float(low), float(high)) for name, (_, low, high, _) in limits.items()}
+
+
+def _anybody() -> CarriedPerson:
+    """What is asked about somebody whom nobody knows yet."""
+    return CarriedPerson(
+        name="",
+        fields=asked_first(None, ()),
+        usual=_usual(None),
+        signs={words: level.value for words, level in signs_for(None).items()},
+        offers=offered(None, 0),
+    )

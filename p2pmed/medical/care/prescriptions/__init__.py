@@ -1,0 +1,25 @@
+"""Prescriptions that any pharmacy can fill, once: also where villages are cut off from each other.
+
+``quantities.py`` says what a dose comes to, ``supplies.py`` what is left of a prescription.
+``bodies.py`` and ``rules.py`` are the types of transactions, ``rows.py`` their tables.
+``contents.py`` is what is sealed of it, ``sheet.py`` what is printed, ``fhir.py`` what other
+people's software reads. ``checks.py`` is what speaks against a medicine, by tables or, with
+``alike.py``, by words. ``service.py`` is what a pharmacy does; the prescriber has the record open,
+so that is done in ``medical/care/prescriptions/prescribing.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import MEDICINES, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="prescription",
+    help="prescriptions: write, print, fill once, cancel",
+    service="p2pmed.medical.care.prescriptions.prescribing:Prescriptions",
+    attribute="prescriptions",
+    places=MEDICINES,
+)

@@ -1,0 +1,160 @@
+"""What the acts of prescriptions answer."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.rows import State
+from p2pmed.values import Discreet, Value
+
+__all__ = [
+    "Ended",
+    "Gave",
+    "Given",
+    "Holding",
+    "Issued",
+    "Line",
+    "OnPaper",
+    "Published",
+    "Shown",
+    "Waiting",
+]
+
+
+class Given(Discreet, kw_only=True):
+    """Some of it that was handed over."""
+
+    id: bytes
+    day: str
+    place: str
+    quantity: int
+    medicine: str
+    """Where it is another one than was prescribed."""
+    reason: str
+
+
+class Shown(Discreet, kw_only=True):
+    """A prescription, for whoever fills it."""
+
+    prescription: bytes
+    number: str
+    """For the telephone."""
+    state: State
+    known: bool
+    """Whether the ledger here has heard of it; else it is read from the sheet alone."""
+    patient: str
+    birth_date: str
+    medicine: str
+    unit: Unit | None
+    dose: str
+    """How it is taken, in words."""
+    directions: str
+    fixed: bool
+    """Whether no other maker's may be given."""
+    controlled: bool
+    quantity: int
+    """Of one supply."""
+    supplies: int
+    given: int
+    left: int
+    """That may be given now."""
+    due: str | None
+    """From which day the next supply may be given."""
+    written: str
+    until: str
+    pharmacy: str
+    """The place that alone may fill it, if one is named."""
+    holder: str
+    """The place that is preparing it."""
+    prescriber: str
+    clinic: str
+    phone: str
+    checked: tuple[str, ...]
+    unchecked: tuple[str, ...]
+    accepted: tuple[str, ...]
+    gifts: tuple[Given, ...]
+    why_not: str
+    """Why nothing can be given here now; else empty."""
+
+
+class Line(Discreet, kw_only=True):
+    """A prescription in a list."""
+
+    prescription: bytes
+    number: str
+    state: State
+    patient: str
+    medicine: str
+    left: str
+    until: str
+
+
+class Waiting(Value, kw_only=True):
+    """Prescriptions of this place that are not finished, the newest first."""
+
+    prescriptions: tuple[Line, ...]
+    more: int = 0
+    """Older ones that are not listed."""
+
+
+class Issued(Written, kw_only=True):
+    """A prescription that was written."""
+
+    named: ClassVar[str] = "prescription"
+    number: str
+    medicine: str
+    quantity: str
+    """Of one supply, in words."""
+    supplies: int
+    until: str
+    checked: tuple[str, ...]
+    unchecked: tuple[str, ...]
+    accepted: tuple[str, ...]
+    code: str
+    """What its sheet shows as a QR code."""
+
+
+class OnPaper(Discreet, kw_only=True):
+    """What stands on the sheet of a prescription."""
+
+    number: str
+    code: str
+    shown: Shown
+
+
+class Holding(Written, kw_only=True):
+    """That this place is preparing a prescription."""
+
+    number: str
+    left: str
+
+
+class Gave(Written, kw_only=True):
+    """What was handed over, and what is owed."""
+
+    gave: str
+    owed: str
+    due: str | None
+    alone: bool
+    """Whether it was given without a connection: the box on the sheet is the only lock then."""
+    unchecked: tuple[str, ...]
+    """Of another medicine than prescribed: what nobody has compared with it, and what to ask."""
+
+
+class Ended(Written, kw_only=True):
+    """That nothing more shall be given."""
+
+    holder: str
+    """A pharmacy that was preparing it: somebody must call there."""
+    given: str
+    """What the patient has of it; empty if nothing."""
+
+
+class Published(Written, kw_only=True):
+    """Rows of a table of medicines."""
+
+    substances: int
+    unconfirmed: int
+    """For which nobody answers."""

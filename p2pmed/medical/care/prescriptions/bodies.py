@@ -1,0 +1,113 @@
+"""What is written about a prescription, and why it is refused.
+
+Everybody sees how much was prescribed, and not of what or for whom: that is sealed, and the
+envelope's subject is a name made for this prescription (``contents.py``).
+"""
+
+from __future__ import annotations
+
+from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.reasons import RefusalReason
+from p2pmed.medical.care.prescriptions.rows import Terms, Units
+from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.telling import Told
+from p2pmed.wire.codec import Bytes32, Wire
+
+__all__ = [
+    "PrescriptionEnd",
+    "PrescriptionGive",
+    "PrescriptionHold",
+    "PrescriptionIssue",
+    "PrescriptionRefusal",
+    "PrescriptionRelease",
+    "PrescriptionUndo",
+]
+
+
+class PrescriptionRefusal(RefusalReason):
+    """Why an act on a prescription is refused; the last two are contradictions."""
+
+    UNKNOWN = "prescription_unknown", "This prescription is not known here yet."
+    REPEATS = "repeat_not_allowed", "This medicine needs a new prescription each time."
+    ELSEWHERE = "prescription_elsewhere", "Only the pharmacy that is named on it may fill it."
+    HELD = "prescription_held", "Another pharmacy is preparing it."
+    NOT_HELD = "prescription_not_held", "Your pharmacy is not preparing this prescription."
+    FILLED = "prescription_filled", "It was given in full."
+    EARLY = "prescription_early", "The next supply is not due yet."
+    OVER = "quantity_over", "That is more than is left on this prescription."
+    EXPIRED = "prescription_expired", "It is too old; its prescriber can write a new one."
+    CANCELLED = "prescription_cancelled", "Its prescriber cancelled it. Do not give it."
+    CLOSED = "prescription_closed", "The rest of it was not wanted, and is closed."
+    UNDONE = "dispense_undone", "This was undone already."
+    TWICE = (
+        "prescription_twice",
+        "Two places gave this prescription, and neither knew of the other. Call the patient, who "
+        "may have twice the dose.",
+    )
+    AFTER_END = (
+        "prescription_after_end",
+        "It was given where nobody knew that it had been ended. Call the patient.",
+    )
+
+
+class PrescriptionIssue(Wire):
+    """``prescription.issue``: a medicine for a patient. The id names the prescription."""
+
+    terms: Terms
+    told: Told
+    """The key of what is sealed, for the prescriber's place and the pharmacy that is named."""
+    sealed: Sealed
+    """What is prescribed, for whom, and how it is taken."""
+
+    @property
+    def fault(self) -> str:
+        """See ``Wire.fault``."""
+        if self.terms.until < self.terms.written:
+            return "terms.until: before it was written"
+        if self.terms.supplies > 1 and not self.terms.days:
+            return "terms.days: repeats need to say how long one supply lasts"
+        return ""
+
+
+class PrescriptionHold(Wire):
+    """``prescription.hold``: the author's pharmacy is preparing it, and nobody else shall."""
+
+    prescription: Bytes32
+    day: Day
+    told: Told
+    """The key of what is sealed, so that each till of the pharmacy can go on."""
+
+
+class PrescriptionRelease(Wire):
+    """``prescription.release``: it is not, after all."""
+
+    prescription: Bytes32
+
+
+class PrescriptionGive(Wire):
+    """``prescription.give``: so much of it was handed over."""
+
+    prescription: Bytes32
+    day: Day
+    quantity: Units
+    told: Told
+    """The key of what is sealed, so that the place finds the patient after a recall."""
+    sealed: Sealed
+    """Which medicine, and who gave it."""
+
+
+class PrescriptionUndo(Wire):
+    """``prescription.undo``: it was not handed over after all, and is still on the counter."""
+
+    prescription: Bytes32
+    given: Bytes32
+
+
+class PrescriptionEnd(Wire):
+    """``prescription.end``: nothing more of it shall be given."""
+
+    prescription: Bytes32
+    day: Day
+    cancelled: bool
+    """By its prescriber's place; else a pharmacy closes what the patient does not want."""
+    reason: Code

@@ -1,0 +1,302 @@
+"""What speaks against a prescription, by published tables and the patient's record.
+
+Rule: few findings, each with something to do, the gravest first. What could not be looked for is
+said, with the question to ask the patient: silence would read as "none". Words are compared as
+whole words, in any letter case. Pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from fractions import Fraction
+from typing import Final
+
+from p2pmed.medical.care.prescriptions.alike import plainly, share_a_word
+from p2pmed.medical.care.prescriptions.known import Allergy, Known, Taken, months_between
+from p2pmed.medical.care.prescriptions.quantities import spelled
+from p2pmed.medical.care.prescriptions.tables import Dose, Level, Substance
+from p2pmed.values import Discreet
+
+__all__ = ["ASK", "Checked", "Finding", "Order", "against_allergies", "check", "named_in"]
+
+CHILD_MONTHS: Final = 144
+"""Under twelve years a dose needs a weight."""
+WEIGHED_MONTHS: Final = ((12, 1), (60, 3), (CHILD_MONTHS, 12))
+"""Up to which age, how old a weight may be."""
+ASK: Final = "Ask: has any medicine ever made you ill?"
+
+
+class Order(Discreet, kw_only=True):
+    """What is to be prescribed."""
+
+    medicine: str
+    daily: Fraction | None
+    """Micrograms on a day on which it is taken; ``None`` if the dose does not say."""
+
+
+class Finding(Discreet, kw_only=True):
+    """Something that speaks against it."""
+
+    level: Level
+    text: str
+
+
+class Checked(Discreet, kw_only=True):
+    """What came of all checks."""
+
+    found: tuple[Finding, ...]
+    """The gravest first."""
+    checked: tuple[str, ...]
+    """What was looked for."""
+    unchecked: tuple[str, ...]
+    """What could not be, and what to ask."""
+
+
+def check(order: Order, known: Known, tables: Mapping[str, Substance], today: str) -> Checked:
+    """Everything that ``tables`` and the record say of ``order``."""
+    own = tuple(_found_in((order.medicine,), tables))
+    allergic, uncompared = against_allergies(order.medicine, known, tables)
+    unchecked = list(uncompared)
+    found = [*_never(order, known, own, tables), *allergic]
+    if known.closed:
+        unchecked.append(f"{known.closed} records are closed to this place. {ASK}")
+    if not own:
+        why = "no table of medicines is published here" if not tables else "it is in no table here"
+        unchecked.append(f"{order.medicine}: {why}. {ASK}")
+        found += [_twice(taken) for taken in known.taken if not taken.never and _like(order, taken)]
+        found += [again] if order.daily and (again := _weigh_first(known, today)) else []
+        return Checked(found=_gravest_first(found), checked=(), unchecked=tuple(unchecked))
+    others = [(taken, tuple(_found_in(taken.words, tables))) for taken in known.taken]
+    for taken, same in others:
+        if taken.never:
+            continue
+        if {each.code for each in same} & {each.code for each in own}:
+            found.append(_twice(taken))
+        found += _together(own, same)
+    checks = ["the same medicine twice", "interactions"]
+    if not known.asked:
+        unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
+    elif not uncompared:
+        checks.insert(0, "allergies")
+    strange = [taken.words[0] for taken, same in others if not same and not taken.never]
+    if strange:
+        unchecked.append(f"interactions with {', '.join(strange)[:120]}: in no table here")
+    for name, looked, why in (
+        ("dose", _dose(order, own, known, today), "no table for this patient, or no strength"),
+        ("pregnancy", _unborn(own, known), "its table says nothing. Ask"),
+        ("kidneys", _kidneys(own, known), ""),
+    ):
+        if looked is None:
+            unchecked.append(f"{name}: {why}")
+        else:
+            checks.append(name)
+            found += looked
+    unconfirmed = [each.code for each in own if not each.confirmed_by]
+    if unconfirmed:
+        unchecked.append(f"the table of {', '.join(unconfirmed)} is confirmed by nobody")
+    return Checked(found=_gravest_first(found), checked=tuple(checks), unchecked=tuple(unchecked))
+
+
+def _gravest_first(found: Iterable[Finding]) -> tuple[Finding, ...]:
+    return tuple(sorted(found, key=lambda each: -each.level))
+
+
+def _found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[Substance]:
+    """The substances that ``words`` name."""
+    texts = [f" {plainly(each)} " for each in words]
+    for each in tables.values():
+        if any(f" {plainly(name)} " in text for name in each.names for text in texts):
+            yield each
+
+
+def _like(order: Order, taken: Taken) -> bool:
+    """Whether two names begin alike, where no table knows them."""
+    first, other = (plainly(name).partition(" ")[0] for name in (order.medicine, taken.words[0]))
+    return first == other
+
+
+def _twice(taken: Taken) -> Finding:
+    last = f" for {taken.days} days" if taken.days else ""
+    text = f"{taken.words[0]} is there already{last}. Instead of it, or on top?"
+    return Finding(level=Level.ASK, text=text)
+
+
+def _never(
+    order: Order, known: Known, own: Sequence[Substance], tables: Mapping[str, Substance]
+) -> Iterator[Finding]:
+    """Orders not to give it, by whatever name, or not to give anything of its group."""
+    codes = _with_groups(own)
+    for taken in known.taken:
+        same = any(each.code in codes for each in _found_in(taken.words, tables))
+        if taken.never and (same or _like(order, taken)):
+            text = f"The record says of {taken.words[0]}: not to be given."
+            yield Finding(level=Level.STOP, text=text)
+
+
+def against_allergies(
+    medicine: str, known: Known, tables: Mapping[str, Substance]
+) -> tuple[tuple[Finding, ...], tuple[str, ...]]:
+    """What the patient's allergies have against ``medicine``, and those to medicines that could not
+    be compared with it: by the tables, and where they know nothing, by words.
+    """
+    own = tuple(_found_in((medicine,), tables))
+    found, uncompared = [], []
+    for allergy in known.allergies:
+        to = tuple(_found_in(allergy.words, tables))
+        if finding := _against(allergy, to, medicine, own):
+            found.append(finding)
+        elif allergy.to_medicine and not (own and to):
+            uncompared.append(f"{_allergic(allergy)}: ask, and compare")
+    return tuple(found), tuple(uncompared)
+
+
+def named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...]:
+    """The substances that the name of a medicine says; groups of them are none."""
+    return tuple(_found_in((text,), tables))
+
+
+def _against(
+    allergy: Allergy, to: Sequence[Substance], medicine: str, own: Sequence[Substance]
+) -> Finding | None:
+    """``to`` is what the tables know of the allergy, ``own`` what they know of the medicine."""
+    codes, same = {each.code for each in to}, Level.ASK if allergy.mild else Level.STOP
+    if codes & _with_groups(own) or _is_named(allergy, own):
+        return Finding(level=same, text=f"{_had(allergy)}. This contains it.")
+    if share_a_word(allergy.words[0], medicine):
+        return Finding(level=same, text=f"{_had(allergy)}. By its name, this contains it.")
+    wider = _with_groups(to)
+    related = [each.level for one in own for each in one.related if each.to in wider]
+    if any(group in wider for one in own for group in one.groups):
+        related.append(Level.ASK)
+    if not related:
+        return None
+    level = Level.STOP if allergy.grave else max(related)
+    text = f"{_had(allergy)}, which is related. What happened then?"
+    return Finding(level=level, text=text)
+
+
+def _with_groups(substances: Sequence[Substance]) -> set[str]:
+    """Their codes, and those of the groups that they belong to."""
+    return {code for each in substances for code in (each.code, *each.groups)}
+
+
+def _is_named(allergy: Allergy, own: Sequence[Substance]) -> bool:
+    return any(_found_in(allergy.words, {each.code: each for each in own}))
+
+
+def _had(allergy: Allergy) -> str:
+    if not allergy.reaction:
+        return _allergic(allergy)
+    year = f" in {allergy.year}" if allergy.year else ""
+    return f"The patient had {allergy.reaction}{year} from {allergy.words[0]}"
+
+
+def _allergic(allergy: Allergy) -> str:
+    """In words that may say so themselves: "Allergy to nut"."""
+    what = allergy.words[0]
+    says_so = any(word in what.casefold() for word in ("allerg", "intoleran"))
+    return what if says_so else f"Allergic to {what}"
+
+
+def _together(own: Sequence[Substance], others: Sequence[Substance]) -> Iterator[Finding]:
+    """Each pair once, whichever of the two rows has it; the gravest, if both do."""
+    found: dict[frozenset[str], Finding] = {}
+    for one, other in [(a, b) for a in own for b in others] + [(b, a) for a in own for b in others]:
+        for row in one.together:
+            pair = frozenset({one.code, other.code})
+            graver = pair not in found or row.level > found[pair].level
+            if row.other in (other.code, *other.groups) and graver:
+                text = f"{one.code} with {other.code} can cause {row.effect}. {row.instead}"
+                found[pair] = Finding(level=row.level, text=text.strip())
+    yield from found.values()
+
+
+def _dose(order: Order, own: Sequence[Substance], known: Known, today: str) -> list[Finding] | None:
+    """``None`` if there is nothing to compare with."""
+    rows = [row for each in own for row in each.doses]
+    if not rows or order.daily is None or len(own) != 1:
+        return None
+    again, fitting = _weigh_first(known, today), [row for row in rows if _fits(row, known)]
+    if not again and not fitting:
+        return None
+    # A slip of the decimal point shows by an old weight too.
+    found = [finding for row in fitting for finding in _beyond(row, order.daily, known)]
+    return [again, *found] if again else found
+
+
+def _weigh_first(known: Known, today: str) -> Finding | None:
+    """A child grows out of a dose."""
+    if known.months is None or known.months >= CHILD_MONTHS:
+        return None
+    allowed = next(old for until, old in WEIGHED_MONTHS if known.months < until)
+    if known.weight is None:
+        return Finding(level=Level.ASK, text="Weigh the child first.")
+    old = months_between(known.weight.day, today)
+    if old is not None and old <= allowed:
+        return None
+    last = f"Last weight: {_round(known.weight.value / 1_000)} kg, {known.weight.day}."
+    return Finding(level=Level.ASK, text=f"Weigh the child first. {last}")
+
+
+def _fits(row: Dose, known: Known) -> bool:
+    """Whether a row is about this patient; without a weight, only one for any weight is."""
+    months = known.months
+    by_age = months is None or row.months_from <= months < (row.months_to or months + 1)
+    if known.weight is None:
+        return by_age and not (row.grams_from or row.grams_to)
+    grams = known.weight.value
+    return by_age and row.grams_from <= grams < (row.grams_to or grams + 1)
+
+
+def _beyond(row: Dose, daily: Fraction, known: Known) -> Iterator[Finding]:
+    """More than the most of a day, or less than half of the least."""
+    kilograms = known.weight.value / 1_000 if known.weight else None
+    limits = [Fraction(row.most_day)] if row.most_day else []
+    limits += [row.most_kg_day * kilograms] if row.most_kg_day and kilograms else []
+    who = f" for {_round(kilograms)} kg" if kilograms else ""
+    amount = f"{_round(daily / 1_000)} mg a day"
+    if limits and daily > min(limits):
+        most = min(limits)
+        if daily >= 2 * most:
+            text = f"{amount} is {_round(daily / most)} times the most{who}."
+            yield Finding(level=Level.STOP, text=f"{text} Look at the decimal point.")
+        else:
+            text = f"{amount} is more than the most{who}: {_round(most / 1_000)} mg."
+            yield Finding(level=Level.ASK, text=text)
+    if row.least_kg_day and kilograms and daily * 2 < row.least_kg_day * kilograms:
+        least = _round(row.least_kg_day * kilograms / 1_000)
+        text = f"{amount} is less than half of the least{who}: {least} mg."
+        yield Finding(level=Level.ASK, text=text)
+
+
+def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
+    """``None`` where the table says nothing of it."""
+    if not known.bears or known.pregnant is False:
+        return []
+    rows = [(each, row) for each in own for row in each.unborn]
+    found = []
+    for each, row in rows:
+        weeks = f" from week {row.weeks_from} on" if row.weeks_from else ""
+        asked = "" if known.pregnant else "Could the patient be pregnant? "
+        text = f"{each.code} can harm an unborn child{weeks}. {asked}{row.instead}".strip()
+        found.append(Finding(level=row.level if known.pregnant else Level.ASK, text=text))
+    return found or None
+
+
+def _kidneys(own: Sequence[Substance], known: Known) -> list[Finding]:
+    """Silent without a value: most people have none."""
+    measured = known.filtration
+    rows = [(each, row) for each in own for row in each.kidneys]
+    return [
+        Finding(
+            level=row.level,
+            text=f"Kidney value {_round(measured.value)} on {measured.day}: {row.what}",
+        )
+        for _, row in rows
+        if measured is not None and measured.value < row.under
+    ]
+
+
+def _round(number: Fraction) -> str:
+    """To a tenth, for a sentence."""
+    return spelled(Fraction(round(number * 10), 10)) if number < 100 else str(round(number))

@@ -1,0 +1,131 @@
+"""What is sealed of a prescription: what, for whom, how it is taken, and what was handed over.
+
+Rule: a prescription has a key of its own, made from the patient's key for medicines and its name.
+So the patient's record has it, and a pharmacy that is given this one key reads this prescription
+and nothing else. Implements ``spec/prescriptions.md``, clauses 11 to 14.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Annotated, Final
+
+import msgspec
+
+from p2pmed.engine import Entropy
+from p2pmed.identity import sealing
+from p2pmed.identity.persons import Countersignature
+from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.record import telling
+from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.sealed import Place, Sealed, open_body, seal_body
+from p2pmed.medical.record.telling import Use, key_of_one, names_for
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Text, Wire
+
+__all__ = [
+    "Handed",
+    "Prescribed",
+    "key_of",
+    "names_of",
+    "open_handed",
+    "open_prescribed",
+    "seal_contents",
+    "tell_key",
+    "told_key",
+]
+
+DOMAIN: Final = "prescription"
+KIND: Final = "p2pmed/prescription"
+CONTENT_BYTES_MAX: Final = 64 * 1024
+
+Line = Annotated[str, msgspec.Meta(max_length=200)]
+Lines = Annotated[tuple[Line, ...], msgspec.Meta(max_length=8)]
+
+
+class Prescribed(Wire):
+    """What a prescriber wrote; words stay as they were typed."""
+
+    patient: Line
+    birth: Annotated[str, msgspec.Meta(max_length=10)]
+    reach: Line
+    """The patient's telephone: a pharmacy calls after a recall."""
+    medicine: Annotated[str, msgspec.Meta(min_length=1, max_length=200)]
+    unit: Unit
+    """What is counted."""
+    dose: Annotated[str, msgspec.Meta(max_length=20)]
+    """Units at one time, as a label shows them: ``½``; empty if the directions say it."""
+    times: Annotated[int, msgspec.Meta(ge=0, le=24)]
+    """A day."""
+    every: Annotated[int, msgspec.Meta(ge=1, le=366)]
+    """Days from one such day to the next."""
+    directions: Line
+    fixed: bool
+    """No other maker's either."""
+    prescriber: Line
+    clinic: Line
+    phone: Line
+    checked: Lines
+    """What was looked for in the patient's record, and not found."""
+    unchecked: Lines
+    """What could not be looked for: the pharmacy asks."""
+    accepted: Lines
+    """What was found, and why it is prescribed all the same."""
+    agreed: Annotated[tuple[Countersignature, ...], msgspec.Meta(max_length=1)]
+    """The second person's word for it, where it was grave."""
+
+
+class Handed(Wire):
+    """What a pharmacy gave, and to whom: the sheet goes home with the patient."""
+
+    patient: Line
+    birth: Annotated[str, msgspec.Meta(max_length=10)]
+    reach: Line
+    medicine: Line
+    reason: Line
+    """Why it is another one than was prescribed; empty if it is not."""
+    packs: Annotated[tuple[Text, ...], msgspec.Meta(max_length=20)]
+    pharmacy: Line
+
+
+def names_of(key: CategoryKey, patient: bytes, first: int) -> list[bytes]:
+    """The next ``NAMES_AT_ONCE`` names (16 bytes) for prescriptions of a patient."""
+    return names_for(Use.PRESCRIPTION, key, patient, first)
+
+
+def key_of(key: CategoryKey, name: bytes) -> bytes:
+    """The key (32 bytes) of the prescription ``name``, from the patient's key for medicines."""
+    return key.derive(salt=name, info=b"p2pmed/1 prescription key")[: sealing.KEY_BYTES]
+
+
+def seal_contents(
+    contents: Prescribed | Handed, *, key: bytes, place: Place, entropy: Entropy
+) -> Sealed:
+    """``contents`` for whoever has the prescription's ``key``; ``place.patient`` is its name."""
+    named = _named(key, entropy.token(16))
+    raw = codec.encode(contents)
+    return seal_body(raw, kind=KIND, key=named, place=place, entropy=entropy).named()
+
+
+def open_prescribed(sealed: Sealed, *, key: bytes, place: Place) -> Prescribed:
+    """Inverse of ``seal_contents``. Raises ``DecodeError`` for another key, or what is none."""
+    return codec.decode(_opened(sealed, key, place), Prescribed, limit=CONTENT_BYTES_MAX)
+
+
+def open_handed(sealed: Sealed, *, key: bytes, place: Place) -> Handed:
+    """Inverse of ``seal_contents``. Raises ``DecodeError`` for another key, or what is none."""
+    return codec.decode(_opened(sealed, key, place), Handed, limit=CONTENT_BYTES_MAX)
+
+
+def _opened(sealed: Sealed, key: bytes, place: Place) -> bytes:
+    return open_body(sealed, key=_named(key, sealed.key_id), place=place).resource
+
+
+def _named(key: bytes, key_id: bytes) -> CategoryKey:
+    return key_of_one(key, key_id, Category.MEDICATION)
+
+
+tell_key = partial(telling.tell_key, domain=DOMAIN)
+"""A prescription's key for the holders of some X25519 keys."""
+told_key = partial(telling.told_key, domain=DOMAIN)
+"""Inverse of ``tell_key``, for whoever has one of the secrets; else ``None``."""

@@ -1,0 +1,114 @@
+"""Prescriptions as other people's software knows them: MedicationRequest and MedicationDispense.
+
+Rule: made from what the ledger says when somebody asks, so that a status is never an old one.
+"""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from fractions import Fraction
+from typing import Any, Final
+
+from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
+from p2pmed.medical.care.prescriptions.finding import Found
+from p2pmed.medical.care.prescriptions.quantities import exact
+from p2pmed.medical.care.prescriptions.rows import GivenRow, State
+from p2pmed.medical.care.prescriptions.sentences import how_taken
+from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
+
+__all__ = ["DISPENSE", "REQUEST", "dispense_json", "request_json"]
+
+REQUEST: Final = "MedicationRequest"
+DISPENSE: Final = "MedicationDispense"
+SYSTEM: Final = "urn:p2pmed:prescription"
+ENDED: Final = {
+    State.FILLED: "completed",
+    State.CLOSED: "stopped",
+    State.CANCELLED: "cancelled",
+}
+"""All others are active: that one is too old follows from its period."""
+
+
+def request_json(found: Found, patient: bytes, *, day: int, wall: int) -> bytes:
+    """A prescription of ``patient``, as it stands on ``day``; what is prescribed must be open."""
+    said, terms, facts = found.prescribed, found.terms, found.facts
+    assert said is not None
+    status = ENDED.get(facts.state(day), "active")
+    if status == "cancelled" and facts.given:
+        status = "stopped"
+    return fhir_json(
+        resourceType=REQUEST,
+        identifier=[_identifier(found.id)],
+        status=status,
+        intent="order",
+        medicationCodeableConcept={"text": said.medicine},
+        subject=reference(patient),
+        authoredOn=instant_of(wall),
+        requester=filled(display=said.prescriber or said.clinic),
+        dosageInstruction=[_dosage(said)],
+        dispenseRequest=filled(
+            validityPeriod={"start": day_text(terms.written), "end": day_text(terms.until)},
+            numberOfRepeatsAllowed=terms.supplies - 1 or None,
+            quantity=_counted(terms.quantity, said),
+            expectedSupplyDuration=_days(terms.days) if terms.days else None,
+            performer=filled(display=terms.pharmacy),
+        ),
+        substitution={"allowedBoolean": not said.fixed},
+    )
+
+
+def dispense_json(
+    found: Found, patient: bytes, row: GivenRow, handed: Handed, *, wall: int
+) -> bytes:
+    """What was handed over of it."""
+    said, terms = found.prescribed, found.terms
+    assert said is not None
+    other = {"wasSubstituted": True, "reason": [{"text": handed.reason}]}
+    return fhir_json(
+        resourceType=DISPENSE,
+        status="entered-in-error" if row.undone else "completed",
+        medicationCodeableConcept={
+            "text": ", ".join((handed.medicine or said.medicine, *handed.packs))
+        },
+        subject=reference(patient),
+        performer=[{"actor": {"display": handed.pharmacy or row.place}}],
+        authorizingPrescription=[{"identifier": _identifier(found.id)}],
+        quantity=_counted(row.quantity, said),
+        daysSupply=_days(terms.days * row.quantity // terms.quantity) if terms.days else None,
+        whenHandedOver=instant_of(wall),
+        dosageInstruction=[_dosage(said)],
+        substitution=other if handed.medicine else None,
+    )
+
+
+def _identifier(prescription: bytes) -> dict[str, str]:
+    return {"system": SYSTEM, "value": prescription.hex()}
+
+
+def _dosage(said: Prescribed) -> dict[str, Any]:
+    text = ", ".join(filter(None, (how_taken(said), said.directions)))
+    if not said.dose:
+        return {"text": text}
+    dose = exact(said.dose, "dose")
+    repeat = {"frequency": said.times, "period": said.every, "periodUnit": "d"}
+    return {
+        "text": text.replace("\u00a0", " "),
+        "timing": {"repeat": repeat},
+        "doseAndRate": [{"doseQuantity": _counted(dose, said)}],
+    }
+
+
+def _counted(count: int | Fraction, said: Prescribed) -> dict[str, Any]:
+    """Exact: a dose has halves, quarters or tenths, and nothing else."""
+    number = Fraction(count)
+    value = Decimal(number.numerator) / Decimal(number.denominator)
+    return {
+        "value": int(value) if number.denominator == 1 else value,
+        "unit": said.unit.word(number),
+    }
+
+
+def _days(days: int) -> dict[str, Any]:
+    return {"value": days, "unit": "d", "system": "http://unitsofmeasure.org", "code": "d"}

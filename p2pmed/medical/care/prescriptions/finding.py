@@ -1,0 +1,144 @@
+"""Which prescription is meant: its code from the sheet, or its number; and what may be read of it.
+
+Rule: the code is enough where the ledger has not heard of the prescription yet. A code that a
+device signed which may not prescribe is no prescription.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.kinds.roles import Role, roles
+from p2pmed.medical.care.prescriptions.bodies import PrescriptionIssue
+from p2pmed.medical.care.prescriptions.contents import Prescribed, open_prescribed, told_key
+from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, Facts, Terms, TermsRow, facts_of
+from p2pmed.medical.care.prescriptions.sheet import PREFIX, parse_sheet, typed_number
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.record.sealed import Place
+from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet, replace
+
+__all__ = [
+    "PRESCRIBERS",
+    "Found",
+    "find_prescription",
+    "opened",
+    "place_of",
+    "renewed",
+    "written_at",
+]
+
+PRESCRIBERS: Final = roles(Role.CLINIC, Role.HOSPITAL)
+SCAN_IT: Final = "scan the code on the sheet: it holds the whole prescription"
+
+
+class Found(Discreet, kw_only=True):
+    """A prescription as far as this device may read it."""
+
+    id: bytes
+    name: bytes
+    """The subject of all that is written about it (16 bytes)."""
+    by: bytes
+    """The device that issued it."""
+    terms: Terms
+    key: bytes | None
+    """``None``: neither was the sheet scanned, nor is it addressed to this place."""
+    prescribed: Prescribed | None
+    facts: Facts
+    """With the terms of the sheet where the ledger has none."""
+    known: bool
+    """Whether the ledger here has it."""
+
+
+def place_of(desk: Desk) -> str:
+    """Where this device stands."""
+    return desk.describe(desk.key).place or ""
+
+
+def find_prescription(desk: Desk, text: str) -> Found:
+    """The one that ``text`` names: the code on its sheet, its number, or that of its transaction.
+
+    Raises ``ConfigError``.
+    """
+    if text.strip().upper().startswith(PREFIX):
+        return _scanned(desk, text)
+    known = (key for key, _ in PRESCRIPTIONS.scan(desk.state()))
+    return opened(desk, find_one(known, typed_number(text), "prescription", SCAN_IT))
+
+
+def _scanned(desk: Desk, text: str) -> Found:
+    try:
+        scanned = parse_sheet(text, network=desk.network)
+    except DecodeError as error:
+        raise ConfigError(
+            f"prescription: {error}", hint="scan it again, or type the number beside the code"
+        ) from None
+    sheet, signer = scanned.sheet, member(desk.state(), scanned.signer)
+    facts = facts_of(desk.state(), sheet.prescription)
+    may = signer is not None and not signer.revoked and not PRESCRIBERS.isdisjoint(signer.roles)
+    right = facts.row is None or facts.row.terms == sheet.terms
+    if signer is None or not (may and right):
+        raise ConfigError(
+            "prescription: nobody known here who may prescribe has signed this code",
+            hint=f"do not give anything for it; ask {sheet.prescribed.clinic or 'the clinic'}",
+        )
+    if facts.row is not None and desk.find(sheet.prescription) is not None:
+        return opened(desk, sheet.prescription, sheet.key)
+    row = facts.row or TermsRow(terms=sheet.terms, by=scanned.signer, place=signer.place)
+    return Found(
+        id=sheet.prescription,
+        name=sheet.name,
+        by=row.by,
+        terms=sheet.terms,
+        key=sheet.key,
+        prescribed=sheet.prescribed,
+        facts=replace(facts, row=row),
+        known=facts.row is not None,
+    )
+
+
+def opened(desk: Desk, prescription: bytes, key: bytes | None = None) -> Found:
+    """A prescription that the ledger has, opened with ``key`` or by what was told to this place.
+
+    Raises ``ConfigError`` if its transaction is not here.
+    """
+    facts, entry = facts_of(desk.state(), prescription), desk.find(prescription)
+    body = desk.body(entry) if entry is not None else None
+    if facts.row is None or entry is None or not isinstance(body, PrescriptionIssue):
+        raise ConfigError("prescription: it is not known here yet", hint=SCAN_IT)
+    name, written = entry.envelope.subject, [entry_id for entry_id, _ in facts.given]
+    written += [facts.held.id] if facts.held else []
+    bodies = [body, *(desk.body(each) for each in map(desk.find, written) if each is not None)]
+    told = [wrap for each in bodies for wrap in getattr(each, "told", ())]
+    key = key or told_key(told, desk.secrets(), network=desk.network, name=name)
+    prescribed = None
+    if key is not None:
+        place = Place(network=desk.network, patient=name, author=entry.author)
+        try:
+            prescribed = open_prescribed(body.sealed, key=key, place=place)
+        except DecodeError:
+            key = None
+    return Found(
+        id=prescription,
+        name=name,
+        by=entry.author,
+        terms=facts.row.terms,
+        key=key,
+        prescribed=prescribed,
+        facts=facts,
+        known=True,
+    )
+
+
+def renewed(desk: Desk, found: Found) -> Found:
+    """With what has become known since."""
+    facts = facts_of(desk.state(), found.id)
+    return replace(found, facts=replace(facts, row=facts.row or found.facts.row))
+
+
+def written_at(desk: Desk, entry_id: bytes) -> int:
+    """Where a transaction stands in the order of writing; 0 if it is not here any more."""
+    entry = desk.find(entry_id)
+    return entry.envelope.hlc if entry is not None else 0

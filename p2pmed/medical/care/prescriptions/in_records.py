@@ -1,0 +1,86 @@
+"""Prescriptions in a patient's record: found by the patient's own keys, told as FHIR.
+
+Rule of this file: what a pharmacy gave stands in the record of whoever has the keys, though the
+pharmacy has none of them. Each reading is announced as any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.prescriptions.contents import key_of, names_of
+from p2pmed.medical.care.prescriptions.fhir import DISPENSE, REQUEST, dispense_json, request_json
+from p2pmed.medical.care.prescriptions.finding import Found, opened
+from p2pmed.medical.care.prescriptions.rows import GIVEN
+from p2pmed.medical.care.prescriptions.showing import handed_of
+from p2pmed.medical.record.access.case_texts import Islands
+from p2pmed.medical.record.access.medicine_names import medicine_keys, named
+from p2pmed.medical.record.access.referred import Result
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic, Ledger, Records
+
+__all__ = ["GAVE", "PRESCRIBED", "prescribed_entries", "prescribed_notes", "prescriptions_of"]
+
+PRESCRIBED: Final = "prescription.issue"
+GAVE: Final = "prescription.give"
+
+
+def _entries(node: Records, patient: bytes) -> Iterator[tuple[bytes, Entry]]:
+    """All that was written about the patient's prescriptions, each with the prescription's key."""
+    for medicines in medicine_keys(node, patient):
+        for name, entries in named(node, medicines, patient, names_of):
+            if entries:
+                key = key_of(medicines, name)
+                yield from ((key, entry) for entry in entries)
+
+
+def prescriptions_of(node: Records, patient: bytes) -> list[Found]:
+    """The patient's prescriptions that the ledger here has, as far as keys here open them."""
+    found = []
+    for key, entry in _entries(node, patient):
+        if entry.kind == PRESCRIBED and (one := _opened(node, entry.id, key)) is not None:
+            found.append(one)
+    return found
+
+
+def _opened(node: Ledger, prescription: bytes, key: bytes) -> Found | None:
+    """``None`` if it was refused, or is not here yet."""
+    try:
+        return opened(node.desk, prescription, key)
+    except ConfigError:
+        return None
+
+
+def prescribed_entries(node: Records, patient: bytes) -> list[Entry]:
+    """What was prescribed for a patient, and what was given of it."""
+    return [entry for _, entry in _entries(node, patient) if entry.kind in (PRESCRIBED, GAVE)]
+
+
+async def prescribed_notes(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+    """What the record says of ``entries``, told to the patient before it is read."""
+    island = Islands(node, PRESCRIBED)
+    await island.announce(patient, entries, under=node.opener.leave(patient)[0])
+    keys = {entry.id: key for key, entry in _entries(node, patient)}
+    notes = (_note(node, patient, entry, keys.get(entry.id, b"")) for entry in entries)
+    return [note for note in notes if note is not None]
+
+
+def _note(node: Ledger, patient: bytes, entry: Entry, key: bytes) -> Result | None:
+    body, wall = node.body(entry), entry.envelope.wall
+    found = _opened(node, getattr(body, "prescription", entry.id), key)
+    if found is None or found.prescribed is None:
+        return None
+    kind, day = REQUEST, node.desk.days.this_day()
+    if entry.kind == PRESCRIBED:
+        resource = request_json(found, patient, day=day, wall=wall)
+    else:
+        kind, row = DISPENSE, GIVEN.get(node.state(), found.id, entry.id)
+        handed = handed_of(node.desk, entry.id, found.key)
+        if row is None or handed is None:
+            return None
+        resource = dispense_json(found, patient, row, handed, wall=wall)
+    return Result(id=entry.id, author=entry.author, resource=resource, kind=kind, occurred_ms=wall)

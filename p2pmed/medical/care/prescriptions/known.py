@@ -1,0 +1,253 @@
+"""What a prescriber must know of a record: allergies, medicines, weight, age, pregnancy.
+
+Rule: what is not there is not known, and never "none". Words that carry no code are kept as they
+were written. Pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import date, timedelta
+from fractions import Fraction
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.values import Discreet
+
+__all__ = ["Allergy", "Known", "Measured", "Taken", "known_of", "months_between"]
+
+GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", "collaps", "shock")
+WEIGHT: Final = frozenset({"29463-7", "3141-9", "8335-2"})
+FILTRATION: Final = frozenset(
+    {
+        *("33914-3", "48642-3", "48643-1", "50044-7", "62238-1"),
+        *("69405-9", "70969-1", "77147-7", "88293-6", "88294-4", "98979-8"),
+    }
+)
+PREGNANCY: Final = "82810-3"
+"""LOINC: body weight; glomerular filtration rate; pregnancy status."""
+PREGNANT: Final = {"77386006": True, "LA15173-0": True, "60001007": False, "LA26683-5": False}
+HOLDS_DAYS: Final = {True: 300, False: 28, None: 0}
+"""For how long an answer about a pregnancy holds: who was not pregnant may be a month later."""
+UNSAID_DAYS: Final = 90
+"""For how long something counts as taken that was handed out, if nobody said how long it lasts."""
+GRAMS: Final = {
+    **dict.fromkeys(("kg", "kgs", "kilogram", "kilograms"), Fraction(1_000)),
+    **dict.fromkeys(("g", "gram", "grams"), Fraction(1)),
+    **dict.fromkeys(("[lb_av]", "lb", "lbs", "pound", "pounds"), Fraction("453.59237")),
+    **dict.fromkeys(("[oz_av]", "oz", "ounces"), Fraction("28.349523125")),
+}
+"""By UCUM's codes and the words of those who send none."""
+BELOW: Final = Fraction(999, 1_000)
+"""What is less than a limit is not the limit."""
+MEDICINES: Final = frozenset({"MedicationRequest", "MedicationStatement", "MedicationDispense"})
+
+
+class Allergy(Discreet, kw_only=True):
+    """Something that must not be given."""
+
+    words: tuple[str, ...]
+    """Its name as it was written, and its codes."""
+    reaction: str
+    grave: bool
+    """Breath, swelling or collapse."""
+    mild: bool
+    year: str
+    to_medicine: bool
+    """Unless the record says that it is to food or surroundings only."""
+
+
+class Taken(Discreet, kw_only=True):
+    """A medicine that the patient has, or was prescribed."""
+
+    words: tuple[str, ...]
+    days: int | None
+    """How long what is in the house still lasts; ``None`` if nobody knows."""
+    never: bool = False
+    """It is an order *not* to give it."""
+
+
+class Measured(Discreet, kw_only=True):
+    """A number, and when it was measured."""
+
+    value: Fraction
+    day: str
+
+
+class Known(Discreet, kw_only=True):
+    """All of it."""
+
+    allergies: tuple[Allergy, ...] = ()
+    asked: bool = False
+    """Whether anybody has recorded an answer about allergies."""
+    taken: tuple[Taken, ...] = ()
+    months: int | None = None
+    """Age."""
+    weight: Measured | None = None
+    """In grams."""
+    filtration: Measured | None = None
+    bears: bool = True
+    """Whether the patient could be pregnant, for all that is known."""
+    pregnant: bool | None = None
+    closed: int = 0
+    """Records that this device may not read."""
+
+
+def known_of(
+    person: Mapping[str, Any],
+    records: Iterable[tuple[str, Mapping[str, Any]]],
+    *,
+    today: str,
+    closed: int,
+) -> Known:
+    """What ``records`` say (words for each, and its members) of ``person``, a FHIR Patient."""
+    allergies: list[Allergy] = []
+    taken: list[Taken] = []
+    measured: dict[str, Measured] = {}
+    asked, pregnant, said_on = False, None, ""
+    for words, members in records:
+        kind = plain(members.get("resourceType"))
+        if not stands_in_summary(members):
+            continue
+        if kind == "AllergyIntolerance":
+            none = none_of(members)
+            asked = asked or none in ("", ALL, TO_MEDICINES)
+            if not none and not is_over(members):
+                allergies.append(_allergy(words, members))
+        elif kind in MEDICINES:
+            taken += _taken(words, members, today)
+        elif kind == "Observation" and not is_of_another(members):
+            codes, day = set(codes_in(members.get("code"))), occurred_day(members)
+            for name, wanted in (("weight", WEIGHT), ("filtration", FILTRATION)):
+                value = _number(members, name) if codes & wanted else None
+                if value is not None and (name not in measured or measured[name].day <= day):
+                    measured[name] = Measured(value=value, day=day)
+            if PREGNANCY in codes and day >= said_on:
+                said = set(codes_in(members.get("valueCodeableConcept"))) & set(PREGNANT)
+                pregnant, said_on = (PREGNANT[min(said)] if said else None), day
+    months = _months(plain(person.get("birthDate")), today)
+    bears = plain(person.get("gender")) != "male" and (months is None or 132 <= months <= 660)
+    return Known(
+        allergies=tuple(allergies),
+        asked=asked,
+        taken=_each_once(taken),
+        months=months,
+        weight=measured.get("weight"),
+        filtration=measured.get("filtration"),
+        bears=bears,
+        pregnant=pregnant if _days_since(said_on, today, HOLDS_DAYS[pregnant]) else None,
+        closed=closed,
+    )
+
+
+def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
+    reactions = objects(members.get("reaction"))
+    seen = ", ".join(filter(None, (concept_text(each.get("manifestation")) for each in reactions)))
+    substances = [each.get("substance") for each in reactions]  # such as one of a group
+    exactly = [
+        word for each in substances for word in (concept_text(each), *codes_in(each)) if word
+    ]
+    severities = {plain(each.get("severity")) for each in reactions}
+    category = members.get("category")
+    kinds = set(map(plain, category)) if isinstance(category, list) else set()
+    grave = "severe" in severities or any(word in seen.casefold() for word in GRAVE)
+    return Allergy(
+        words=(
+            concept_text(members.get("code")) or words,
+            *codes_in(members.get("code")),
+            *exactly,
+        ),
+        reaction=seen,
+        grave=grave or plain(members.get("criticality")) == "high",
+        mild=severities == {"mild"} and not grave,
+        year=occurred_day(members)[:4],
+        to_medicine=not kinds or not kinds <= {"food", "environment"},
+    )
+
+
+def _taken(words: str, members: Mapping[str, Any], today: str) -> Iterable[Taken]:
+    concept = members.get("medicationCodeableConcept")
+    names = tuple(filter(None, (concept_text(concept) or words, *codes_in(concept))))
+    if members.get("doNotPerform") is True:
+        return [Taken(words=names, days=None, never=True)]
+    if members.get("resourceType") == "MedicationDispense":
+        supply = _quantity(members.get("daysSupply"))
+        given = plain(members.get("whenHandedOver")).partition("T")[0]
+        left = _days_until(given, today, UNSAID_DAYS if supply is None else int(supply))
+        there = left is not None and left > 0
+        return [Taken(words=names, days=None if supply is None else left)] if there else []
+    order = members.get("dispenseRequest")
+    period = order.get("validityPeriod") if isinstance(order, dict) else None
+    ends = plain(period.get("end")) if isinstance(period, dict) else ""
+    if is_over(members) or (ends and ends[:10] < today):
+        return []
+    return [Taken(words=names, days=None)]
+
+
+def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:
+    """What was prescribed and then given is one medicine: how long it lasts is the better word."""
+    found: dict[tuple[str, bool], Taken] = {}
+    for each in taken:
+        name = (each.words[0].casefold(), each.never)
+        if name not in found or (each.days or 0) > (found[name].days or 0):
+            found[name] = each
+    return tuple(found.values())
+
+
+def _quantity(value: Any) -> Fraction | None:
+    """The number of a FHIR Quantity, with all its digits."""
+    number = value.get("value") if isinstance(value, dict) else None
+    try:
+        return Fraction(str(number)) if number is not None else None
+    except ValueError:
+        return None
+
+
+def _number(members: Mapping[str, Any], name: str) -> Fraction | None:
+    quantity = members.get("valueQuantity")
+    value = _quantity(quantity)
+    if value is None or not isinstance(quantity, dict):
+        return None
+    if name != "weight":
+        return value * BELOW if quantity.get("comparator") == "<" else value
+    units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
+    found = next((GRAMS[each] for each in units if each in GRAMS), None)
+    return value * found if found else None
+
+
+def _months(birth: str, today: str) -> int | None:
+    """Age in whole months; of a year alone, the youngest that somebody can be."""
+    born = birth + "-12-31"[len(birth) - 4 :] if 4 <= len(birth) < 10 else birth
+    return months_between(born, today)
+
+
+def months_between(day: str, today: str) -> int | None:
+    """Whole months from one date to another; ``None`` if the first is not a whole date."""
+    if len(day) != len("2027-03-31"):
+        return None
+    months = (int(today[:4]) - int(day[:4])) * 12 + int(today[5:7]) - int(day[5:7])
+    return max(0, months - (today[8:10] < day[8:10]))
+
+
+def _date(text: str) -> date | None:
+    try:
+        return date.fromisoformat((text + "-01-01")[:10])
+    except ValueError:
+        return None
+
+
+def _days_until(given: str, today: str, supply: int) -> int | None:
+    begun, now = _date(given), _date(today)
+    if begun is None or now is None or not 0 <= supply <= 3_660:
+        return None
+    return (begun + timedelta(days=supply) - now).days
+
+
+def _days_since(day: str, today: str, most: int) -> bool:
+    """Whether ``day`` is known, and at most so many days ago."""
+    left = _days_until(day, today, most) if day else None
+    return left is not None and left >= 0

@@ -1,0 +1,144 @@
+"""Packs that fill a prescription: they leave the shelf with it, and come back if it is undone.
+
+Rule of this file: a recall finds the patient by the sheet, so packs are written under the name that
+the prescription has. Everything is checked before the first pack leaves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.prescriptions.finding import Found, written_at
+from p2pmed.medical.care.prescriptions.questions import is_same
+from p2pmed.medical.care.prescriptions.showing import handed_of
+from p2pmed.medical.supply.drugs.codes import PackCode
+from p2pmed.medical.supply.drugs.ending import ReturnPack
+from p2pmed.medical.supply.drugs.queries import UnitStatus, left_in, shelf_of, unit_status
+from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack, read_code
+from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.products import product_of
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic, Ledger
+
+__all__ = ["hand_out", "take_back"]
+
+GTIN_DIGITS = 14
+
+
+async def hand_out(
+    node: Clinic, found: Found, scans: Sequence[str], quantity: int
+) -> tuple[str, ...]:
+    """Packs leave the shelf for a prescription: of the last one only what is wanted, if it is known
+    how much is in it. ``quantity`` 0: whole packs. Raises ``ConfigError``.
+    """
+    codes = [read_code(node.desk, scan, needed=("serial",)) for scan in scans]
+    if len({(code.gtin, code.serial) for code in codes}) < len(codes):
+        raise ConfigError("packs: one was scanned twice", hint="scan each pack once")
+    since = max((written_at(node.desk, each) for each, _ in found.facts.written), default=0)
+    had = {}
+    for code in codes:
+        # Before a power cut, say, and the prescription has not heard of it.
+        if left := _handed(node, found, code.gtin, code.serial, since):
+            had[code] = sum(_quantity(node, code, each) for each in left)
+        if not left or _is_here(node, code):
+            _check(node, found, code)
+    shares = list(_shares(node, codes, quantity, had))
+    for scan, share in zip(scans, shares, strict=True):
+        if share is None:
+            continue
+        given = await node.drugs.dispense(
+            scan, None, found.name, prescription=found.id, quantity=share
+        )
+        if not given.receipt.verdict.applied:
+            raise ConfigError(f"a pack cannot be handed out: {given.receipt.meaning}")
+    return tuple(f"pack {code.serial}" for code in codes)
+
+
+def _check(node: Ledger, found: Found, code: PackCode) -> None:
+    """Raises ``ConfigError`` for a pack that is not here, not to be given, or another medicine."""
+    state = node.state()
+    row = ask_which_pack(state, code)
+    status = unit_status(state, code.gtin, code.serial, node.desk.now_ms())
+    here = row is not None and row.holder in shelf_of(state, node.key)
+    if row is None or not here or status is not UnitStatus.HELD:
+        raise ConfigError(
+            f"pack {code.serial}: {status.value.replace('_', ' ')}, so it is not given",
+            hint="see `p2pmed trace`",
+        )
+    ask_which_lot(state, code, row, compared=False)
+    product, said = product_of(state, code.gtin), found.prescribed
+    if product and said and is_same(node.desk, said.medicine, product.name) is False:
+        raise ConfigError(f"Prescribed is {said.medicine}; pack {code.serial} is {product.name}.")
+
+
+def _handed(
+    node: Clinic, found: Found, gtin: str, serial: str, since: int, until: int = 2**64
+) -> list[bytes]:
+    """By which transactions a pack, or parts of it, left for this prescription in that time."""
+    state, key = node.state(), unit_key(gtin, serial)
+    row = UNITS.get(state, key)
+    parts = [part for part, _ in PARTS.scan(state, key, b"\x00")]
+    return [
+        entry_id
+        for entry_id in parts or ([row.last] if row else [])
+        if since < written_at(node.desk, entry_id) < until
+        and node.drugs.patient_of(entry_id) == found.name
+    ]
+
+
+def _quantity(node: Ledger, code: PackCode, handed: bytes) -> int:
+    """How much that was; 0 if nobody has said what a pack holds."""
+    part = PARTS.get(node.state(), unit_key(code.gtin, code.serial), b"\x00", handed)
+    pack = Pack(gtin=code.gtin, serial=code.serial)
+    return part.quantity if part else left_in(node.state(), pack)
+
+
+def _is_here(node: Ledger, code: PackCode) -> bool:
+    """Whether something of a pack is on a shelf still."""
+    row = UNITS.get(node.state(), unit_key(code.gtin, code.serial))
+    return row is not None and row.state is UnitState.HELD
+
+
+def _shares(
+    node: Ledger, codes: Sequence[PackCode], quantity: int, had: Mapping[PackCode, int]
+) -> Iterator[int | None]:
+    """How much of each pack is given; 0: all of a pack that was not opened, ``None``: nothing more,
+    for the patient ``had`` it already.
+    """
+    rest = quantity - sum(had.values())
+    for code in codes:
+        left = left_in(node.state(), Pack(gtin=code.gtin, serial=code.serial))
+        opened = OPENED.get(node.state(), unit_key(code.gtin, code.serial)) is not None
+        if code in had and (not _is_here(node, code) or (quantity and rest <= 0)):
+            yield None
+            continue
+        if quantity and left and rest <= 0:
+            raise ConfigError(f"pack {code.serial} is not needed: the others are enough")
+        is_part = bool(quantity) and rest < left
+        yield rest if is_part else left if opened else 0
+        rest -= left
+
+
+async def take_back(node: Clinic, found: Found, given: bytes) -> None:
+    """What never left the counter is on the shelf again: not what was given of the same pack
+    before.
+    """
+    handed, until = handed_of(node.desk, given), written_at(node.desk, given)
+    others = [written_at(node.desk, each) for each, _ in found.facts.written]
+    since = max((each for each in others if each < until), default=0)
+    serials = {pack.removeprefix("pack ") for pack in handed.packs} if handed else set()
+    state, shelf = node.state(), shelf_of(node.state(), node.key)
+    back = []
+    for key, row in UNITS.scan(state) if serials else ():
+        gtin, serial = key[:GTIN_DIGITS].decode("ascii"), key[GTIN_DIGITS:].decode("ascii")
+        if serial not in serials or row.holder not in shelf:
+            continue
+        has_parts = next(PARTS.scan(state, key, b"\x00"), None) is not None
+        left = _handed(node, found, gtin, serial, since, until)
+        back += [(gtin, serial, entry_id if has_parts else b"") for entry_id in left]
+    for gtin, serial, part in back:
+        body = ReturnPack(gtin=gtin, serial=serial, reason="undone", on_counter=True, part=part)
+        await node.desk.submit(body)

@@ -1,0 +1,115 @@
+"""What is asked before anything is handed over, and why it is not.
+
+Rule: a question names what to do, and nothing is written before it is answered.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal
+from p2pmed.medical.care.prescriptions.checks import ASK, named_in
+from p2pmed.medical.care.prescriptions.finding import Found, place_of
+from p2pmed.medical.care.prescriptions.rules import refused
+from p2pmed.medical.care.prescriptions.sentences import counted
+from p2pmed.medical.care.prescriptions.tables import substances
+from p2pmed.medical.desk import Desk
+
+__all__ = ["BoxUnseen", "ask_about", "left_of", "refusal", "refuse_alone"]
+
+ALONE_DAYS: Final = 7
+"""For how long a pharmacy that is cut off may give, where another one could be giving it too."""
+
+
+class BoxUnseen(ConfigError):
+    """Nobody has looked yet whether another pharmacy has signed the sheet."""
+
+
+def left_of(desk: Desk, found: Found) -> int:
+    """How much may be given today, as far as is known here."""
+    return found.facts.standing(desk.days.this_day()).left
+
+
+def refusal(desk: Desk, found: Found, quantity: int = 0) -> PrescriptionRefusal | None:
+    """Why so much (0: nothing yet) cannot be given here today, as far as is known here."""
+    return refused(found.facts, place_of(desk), desk.days.this_day(), quantity)
+
+
+def ask_about(desk: Desk, found: Found, medicine: str, reason: str) -> tuple[str, ...]:
+    """What nobody has compared with ``medicine``, where it is given for what is prescribed.
+
+    Raises ``ConfigError`` unless somebody here has read what is prescribed, and says why another
+    medicine is given; and for another substance, which only the prescriber decides.
+    """
+    if found.prescribed is None:
+        raise ConfigError(
+            "prescription: what is prescribed is closed to this place",
+            hint="scan the code on the sheet: it opens this prescription",
+        )
+    if medicine and found.prescribed.fixed:
+        raise ConfigError(
+            f"Prescribed is {found.prescribed.medicine}, and no other may be given for it.",
+            hint=f"call {found.prescribed.prescriber or 'the prescriber'}",
+        )
+    if medicine and not reason:
+        raise ConfigError(
+            f"reason: prescribed is {found.prescribed.medicine}. Why is it {medicine}?",
+            hint="the same medicine of another maker or in another strength; another medicine "
+            "needs a new prescription",
+        )
+    same = is_same(desk, found.prescribed.medicine, medicine) if medicine else True
+    if same is False:
+        raise ConfigError(
+            f"Prescribed is {found.prescribed.medicine}, and {medicine} is another substance.",
+            hint=f"only {found.prescribed.prescriber or 'the prescriber'} can change that, with a "
+            "new prescription",
+        )
+    # The clinic has compared allergies with what it prescribed, and the record is closed here.
+    return () if same else (f"allergies, and what {medicine} does not go with. {ASK}",)
+
+
+def is_same(desk: Desk, prescribed: str, given: str) -> bool | None:
+    """Whether two names are of one substance; ``None`` if no published table knows them both."""
+    tables = substances(desk.state())
+    one, other = ({each.code for each in named_in(name, tables)} for name in (prescribed, given))
+    return one == other if one and other else None
+
+
+NAME_IT: Final = (
+    "all of it is given once there is a connection, or by a pharmacy that the prescription names"
+)
+
+
+def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empty: bool) -> None:
+    """Raises ``ConfigError`` if a pharmacy that is cut off may not give so much in one week."""
+    terms, who = found.terms, found.terms.pharmacy
+    if terms.controlled and who:
+        raise ConfigError(f"Only {who} may give this while there is no connection.")
+    if terms.controlled:
+        raise ConfigError("This is given only with a connection.", hint=NAME_IT)
+    most = -(-terms.quantity * ALONE_DAYS // terms.days) if terms.days else 0
+    most = max(min(most, terms.quantity), pack)
+    if not most:
+        raise ConfigError(
+            "There is no connection, and nobody can say for how long this is enough.",
+            hint="of packs that cannot be split, say how many are in one (--pack)",
+        )
+    here, week = place_of(desk), desk.days.this_day() - ALONE_DAYS
+    gifts = [row for _, row in found.facts.given if row.place == here and row.day > week]
+    given = sum(row.quantity for row in gifts)
+    if given + quantity > most:
+        before = f", {given} of which you gave this week" if given else ""
+        raise ConfigError(
+            f"There is no connection: {counted(found.prescribed, most)} may be given now, "
+            f"{ALONE_DAYS} days' supply{before}.",
+            hint=f"all of it may be given by {who}, or here once there is a connection"
+            if who
+            else NAME_IT,
+        )
+    if not box_empty:
+        raise BoxUnseen(
+            "There is no connection: is the box on the sheet empty, but for your own stamps?",
+            hint="if it is, write the date and the quantity into it, stamp it, and say so "
+            "(--box-empty); if it is not, this was given already",
+        )

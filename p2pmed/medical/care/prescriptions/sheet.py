@@ -1,0 +1,143 @@
+"""A prescription on paper: a signed code that holds all of it, and a number for the telephone.
+
+Rule: the sheet works alone. Whoever scans it reads the prescription without a network, and knows
+which device signed it. The code also has the prescription's key, and so opens what the ledger has
+of this prescription, and of no other. It is as secret as the words beside it. Pure. Implements
+``spec/prescriptions.md``, clauses 15 to 17.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, counted
+from p2pmed.medical.care.prescriptions.contents import Prescribed
+from p2pmed.medical.care.prescriptions.rows import Terms
+from p2pmed.values import Discreet
+from p2pmed.wire import base45, codec, cose
+from p2pmed.wire.codec import Bytes16, Bytes32, Wire
+from p2pmed.wire.typed_codes import read_hex
+
+__all__ = [
+    "PREFIX",
+    "Scanned",
+    "Sheet",
+    "fitted",
+    "number_of",
+    "parse_sheet",
+    "print_sheet",
+    "typed_number",
+]
+
+PREFIX: Final = "P2PRX:"
+CHARS_MAX: Final = 2_000
+"""As of a summary's code: what a telephone still reads from paper."""
+PAYLOAD_BYTES_MAX: Final = 1_150
+CODE_DOMAIN: Final = "prescription"
+DIGITS: Final = 8
+LETTERS: Final = "GHJKMNPQRSTUVWXYZ"
+"""Those that are no digits and look like none; as many as the remainder that they stand for."""
+
+
+class Sheet(Wire):
+    """What is signed."""
+
+    version: Annotated[int, msgspec.Meta(ge=1, le=1)]
+    network: Bytes32
+    prescription: Bytes32
+    name: Bytes16
+    key: Bytes32
+    terms: Terms
+    prescribed: Prescribed
+
+
+class Scanned(Discreet, kw_only=True):
+    """A sheet whose signature holds."""
+
+    sheet: Sheet
+    signer: bytes
+    """Device key (32 bytes); who that is, is up to the reader."""
+
+
+def print_sheet(sheet: Sheet, *, seed: bytes, signer: bytes) -> str:
+    """The text of the QR code, signed by the device ``signer`` with its ``seed``."""
+    external = cose.external_data(CODE_DOMAIN, sheet.network)
+    signed = cose.sign(codec.encode(sheet), seed=seed, signer=signer, external=external)
+    return PREFIX + base45.encode(signed)
+
+
+def fitted(sheet: Sheet) -> Sheet:
+    """The sheet with as much as a code holds that can be scanned.
+
+    What was looked for makes room first; then the last lines of what was found and of what could
+    not be checked, of which it says how many there are. Raises ``InvalidTransaction`` if the
+    prescriber's own words do not fit.
+    """
+    said = sheet.prescribed
+    lines = len(said.accepted) + len(said.unchecked)
+    for each in (said, *(_with_lines(said, kept) for kept in range(lines, -1, -1))):
+        shorter = msgspec.structs.replace(sheet, prescribed=each)
+        over = len(codec.encode(shorter)) - PAYLOAD_BYTES_MAX
+        if over <= 0:
+            return shorter
+    raise InvalidTransaction(
+        f"directions: {over} bytes too long for the code on the sheet",
+        hint="shorten them; a letter outside of Latin script takes two or three bytes",
+    )
+
+
+def _with_lines(said: Prescribed, kept: int) -> Prescribed:
+    """The first lines of what to look at, and how many more there are."""
+    accepted, unchecked = said.accepted[:kept], said.unchecked[: max(0, kept - len(said.accepted))]
+    if left := len(said.accepted) + len(said.unchecked) - kept:
+        things = counted(left, "more thing" if kept else "thing")
+        told = f"{things} to look at: call the clinic, or read it with a connection"
+        unchecked = (*unchecked, told)
+    return msgspec.structs.replace(
+        said, checked=(), agreed=(), accepted=accepted, unchecked=unchecked
+    )
+
+
+def parse_sheet(text: str, *, network: bytes) -> Scanned:
+    """A scanned code. Raises ``DecodeError`` if it is none, or altered, or another network's."""
+    spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
+    if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
+        raise DecodeError(f"not the code of a prescription, which begins with {PREFIX}")
+    raw = base45.decode(spelled.removeprefix(PREFIX))
+    signed = cose.open_signed(raw, external=cose.external_data(CODE_DOMAIN, network))
+    sheet = codec.decode(signed.payload, Sheet)
+    if sheet.network != network:
+        raise DecodeError("a prescription of another network")
+    if not cose.verify(signed.signer, signed.signature, signed.to_be_signed):
+        raise DecodeError("a prescription that was altered, or that nobody signed")
+    return Scanned(sheet=sheet, signer=signed.signer)
+
+
+def number_of(prescription: bytes) -> str:
+    """Its number for the telephone: ``3f2a 91c7 K``; the letter finds a slip."""
+    digits = prescription.hex()[:DIGITS]
+    return f"{digits[:4]} {digits[4:]} {_letter(digits)}"
+
+
+def _letter(digits: str) -> str:
+    return LETTERS[int(digits, 16) % len(LETTERS)]
+
+
+def typed_number(text: str) -> str:
+    """The digits of a number as it was typed, with or without its letter.
+
+    Raises ``ConfigError`` if the letter belongs to another number.
+    """
+    found = re.fullmatch(rf"(.*)([{LETTERS}])\W*", text.strip(), re.IGNORECASE | re.DOTALL)
+    if found is None:
+        return read_hex(text)
+    digits = read_hex(found[1])
+    if not re.fullmatch(f"[0-9a-f]{{{DIGITS}}}", digits) or _letter(digits) != found[2].upper():
+        raise ConfigError(
+            "prescription: one of these signs is wrong",
+            hint=f"{DIGITS} digits and a letter stand on the sheet: compare them one by one",
+        )
+    return digits

@@ -1,0 +1,153 @@
+"""A prescription as an answer: what it says, what is left, and why nothing can be given."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final
+
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.medical.care.prescriptions.answers import Given, Line, Shown, Waiting
+from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionRefusal
+from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed, open_handed, told_key
+from p2pmed.medical.care.prescriptions.finding import Found, opened, place_of
+from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.questions import refusal
+from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, GivenRow, State, facts_of
+from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
+from p2pmed.medical.care.prescriptions.sheet import number_of
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.record.sealed import Place
+
+__all__ = ["handed_of", "line", "shown", "unfinished"]
+
+OVER: Final = frozenset({State.FILLED, State.CLOSED, State.CANCELLED, State.EXPIRED})
+LISTED_MAX: Final = 200
+"""Opened for one list: a fifth of a second."""
+CLOSED: Final = Prescribed(
+    patient="",
+    birth="",
+    reach="",
+    medicine="(closed to this place: scan the sheet)",
+    unit=Unit.PIECE,
+    dose="",
+    times=0,
+    every=1,
+    directions="",
+    fixed=False,
+    prescriber="",
+    clinic="",
+    phone="",
+    checked=(),
+    unchecked=(),
+    accepted=(),
+    agreed=(),
+)
+"""What is shown to whoever may not read it."""
+
+
+def shown(desk: Desk, found: Found, *, at: str = "") -> Shown:
+    """A prescription for whoever fills it, here or ``at`` another place."""
+    day, facts, terms = desk.days.this_day(), found.facts, found.terms
+    said, standing, holder = found.prescribed or CLOSED, facts.standing(day), facts.holder(day)
+    no = refusal(desk, found, 1)
+    if no is None and terms.pharmacy not in ("", at or place_of(desk)):
+        no = PrescriptionRefusal.ELSEWHERE
+    return Shown(
+        prescription=found.id,
+        number=number_of(found.id),
+        state=facts.state(day),
+        known=found.known,
+        patient=said.patient,
+        birth_date=said.birth,
+        medicine=said.medicine,
+        unit=said.unit if found.prescribed else None,
+        dose=how_taken(said),
+        directions=said.directions,
+        fixed=said.fixed,
+        controlled=terms.controlled,
+        quantity=terms.quantity,
+        supplies=terms.supplies,
+        given=standing.given,
+        left=standing.left,
+        due=day_text(standing.due) if standing.due is not None else None,
+        written=day_text(terms.written),
+        until=day_text(terms.until),
+        pharmacy=terms.pharmacy,
+        holder=holder.place if holder else "",
+        prescriber=said.prescriber,
+        clinic=said.clinic,
+        phone=said.phone,
+        checked=said.checked,
+        unchecked=said.unchecked,
+        accepted=said.accepted,
+        gifts=tuple(_gift(desk, found, each, row) for each, row in facts.given),
+        why_not=why_not(found, no, day) if no else "",
+    )
+
+
+def _gift(desk: Desk, found: Found, entry_id: bytes, row: GivenRow) -> Given:
+    handed = handed_of(desk, entry_id, found.key)
+    return Given(
+        id=entry_id,
+        day=day_text(row.day),
+        place=row.place,
+        quantity=row.quantity,
+        medicine=handed.medicine if handed else "",
+        reason=handed.reason if handed else "",
+    )
+
+
+def handed_of(desk: Desk, given: bytes, key: bytes | None = None) -> Handed | None:
+    """What was handed over by the transaction ``given``: opened with the prescription's ``key``, or
+    by the place that gave it. ``None`` if it is not here, or closed.
+    """
+    entry = desk.find(given)
+    body = desk.body(entry) if entry is not None else None
+    if entry is None or not isinstance(body, PrescriptionGive):
+        return None
+    name = entry.envelope.subject
+    key = key or told_key(body.told, desk.secrets(), network=desk.network, name=name)
+    if key is None:
+        return None
+    place = Place(network=desk.network, patient=name, author=entry.author)
+    try:
+        return open_handed(body.sealed, key=key, place=place)
+    except DecodeError:
+        return None
+
+
+def unfinished(desk: Desk) -> Waiting:
+    """Prescriptions that this place issued, prepares, or alone may fill, and that are not over: the
+    newest ones, and how many more there are.
+    """
+    here, day, state = place_of(desk), desk.days.this_day(), desk.state()
+    waiting = []
+    for each, row in PRESCRIPTIONS.scan(state):
+        if day > row.terms.until:
+            continue
+        facts = facts_of(state, each)
+        holder = facts.holder(day)
+        ours = here in (row.place, row.terms.pharmacy, holder.place if holder else None)
+        if ours and facts.state(day) not in OVER:
+            waiting.append((row.terms.written, each))
+    waiting.sort(reverse=True)
+    lines = []
+    for _, each in waiting[:LISTED_MAX]:
+        with suppress(ConfigError):  # its entry may have been deleted here
+            lines.append(line(desk, opened(desk, each)))
+    return Waiting(prescriptions=tuple(lines), more=max(0, len(waiting) - LISTED_MAX))
+
+
+def line(desk: Desk, found: Found) -> Line:
+    """A prescription of the ledger in a list."""
+    said, day = found.prescribed or CLOSED, desk.days.this_day()
+    return Line(
+        prescription=found.id,
+        number=number_of(found.id),
+        state=found.facts.state(day),
+        patient=said.patient,
+        medicine=said.medicine,
+        left=counted(found.prescribed, found.facts.standing(day).left),
+        until=day_text(found.terms.until),
+    )

@@ -1,0 +1,125 @@
+"""Answers about prescriptions as lines for people, for a terminal and for a page."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.columns import columns, verdict_lines
+from p2pmed.sentences import joined, say
+
+__all__ = ["ended", "gave", "held", "issued", "listed", "printed", "published", "shown"]
+
+
+def shown(answer: Mapping[str, Any]) -> list[str]:
+    """A prescription, first of all whether it may be given."""
+    lines = [say("DO NOT GIVE IT: {0}", say(answer["why_not"]))] if answer["why_not"] else []
+    lines += [
+        _joined(answer["patient"], answer["birth_date"]),
+        answer["medicine"],
+        _joined(answer["dose"], answer["directions"]),
+        _amount(answer),
+        say("only at {0}", answer["pharmacy"]) if answer["pharmacy"] else "",
+        *(say("CHECK: {0}", say(each)) for each in answer["accepted"]),
+        *(say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
+        say("no other medicine may be given for it") if answer["fixed"] else "",
+        ""
+        if answer["known"]
+        else say("read from the sheet: the ledger here has not heard of it yet"),
+        _joined(answer["prescriber"], answer["clinic"], answer["phone"]),
+        say("number {0}, from {1} to {2}", answer["number"], answer["written"], answer["until"]),
+    ]
+    gifts = [
+        say("given {0} at {1}: {2}", each["day"], each["place"], each["quantity"])
+        + (say(" of {0} ({1})", each["medicine"], each["reason"]) if each["medicine"] else "")
+        for each in answer["gifts"]
+    ]
+    return [line for line in (*lines, *gifts) if line]
+
+
+def _joined(*parts: str) -> str:
+    return joined(", ", filter(None, parts))
+
+
+def _amount(answer: Mapping[str, Any]) -> str:
+    amount = Unit(answer["unit"]).many(answer["quantity"]) if answer["unit"] else "?"
+    supplies = say(", {0} supplies in all", answer["supplies"]) if answer["supplies"] > 1 else ""
+    due = say(", the next supply from {0}", answer["due"]) if answer["due"] else ""
+    return say("{0}{1}; {2} may be given now{3}", amount, supplies, answer["left"], due)
+
+
+def listed(answer: Mapping[str, Any]) -> list[str]:
+    """Those that are not finished."""
+    rows = [
+        (
+            row["number"],
+            say(row["state"]),
+            row["patient"],
+            row["medicine"],
+            row["left"],
+            row["until"],
+        )
+        for row in answer["prescriptions"]
+    ]
+    more = [say("and {0} older ones", answer["more"])] if answer["more"] else []
+    return [*columns(rows, empty=say("no prescription waits here")), *more]
+
+
+def issued(answer: Mapping[str, Any]) -> list[str]:
+    """What was written, and what the patient takes along."""
+    supplies = say(", {0} supplies in all", answer["supplies"]) if answer["supplies"] > 1 else ""
+    return [
+        say(
+            "{0}: {1}{2}, until {3}",
+            answer["medicine"],
+            answer["quantity"],
+            supplies,
+            answer["until"],
+        ),
+        *(say("CHECK: {0}", say(each)) for each in answer["accepted"]),
+        *(say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
+        say("number {0}; print its sheet: `p2pmed prescription sheet`", answer["number"]),
+        *verdict_lines(answer),
+    ]
+
+
+def printed(answer: Mapping[str, Any]) -> list[str]:
+    """The sheet, for whoever has no printer: the words, and the text of the code."""
+    return [*shown(answer["shown"]), "", answer["code"]]
+
+
+def held(answer: Mapping[str, Any]) -> list[str]:
+    """Who prepares it, and how much."""
+    return [say("{0} to prepare; nobody else gives it for two days", answer["left"])]
+
+
+def gave(answer: Mapping[str, Any]) -> list[str]:
+    """What was handed over, and what is still to come."""
+    lines = [say("given: {0}", answer["gave"])]
+    lines += [say("owed: {0}", answer["owed"])] if answer["owed"] else []
+    lines += [say("the next supply is due from {0}", answer["due"])] if answer["due"] else []
+    lines += [say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]]
+    if answer["alone"]:
+        lines.append(say("without a connection: write it into the box on the sheet, and stamp it"))
+    return [*lines, *verdict_lines(answer)]
+
+
+def ended(answer: Mapping[str, Any]) -> list[str]:
+    """Whom to call, if anybody."""
+    lines = [say("nothing more of it is given")]
+    if answer["holder"]:
+        lines = [say("{0} is preparing it: call there, and ask them to stop", answer["holder"])]
+    if answer["given"]:
+        lines.append(say("the patient has {0} of it", answer["given"]))
+    return [*lines, *verdict_lines(answer)]
+
+
+def published(answer: Mapping[str, Any]) -> list[str]:
+    """How much, and whether anybody answers for it."""
+    lines = [say("{0} medicines and groups", answer["substances"])]
+    if answer["unconfirmed"]:
+        lines.append(
+            say("{0} are confirmed by nobody: each check will say so", answer["unconfirmed"])
+        )
+    return [*lines, *verdict_lines(answer)]

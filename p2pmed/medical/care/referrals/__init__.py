@@ -1,0 +1,18 @@
+"""Sending a patient to another facility, and having the results back."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.identity.roles import Role
+from p2pmed.medical.function import CLINICS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="refer",
+    help="send patients to another facility, and back",
+    service="p2pmed.medical.care.referrals.service:Referrals",
+    attribute="referrals",
+    places=(*CLINICS, Role.COUNTY),
+)

@@ -1,0 +1,95 @@
+"""What the acts of referrals answer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import ClassVar
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.care.referrals.exams import Warned
+from p2pmed.medical.care.referrals.rules import Urgency
+from p2pmed.medical.desk import Device
+from p2pmed.medical.record.keyring import Category
+from p2pmed.values import Discreet, Value, field
+
+__all__ = [
+    "AgreedWindows",
+    "AllReferrals",
+    "ChangedWindows",
+    "ReferralCase",
+    "ReferralOverview",
+    "Sent",
+    "Skimmed",
+]
+
+
+class Sent(Written, Discreet, kw_only=True):
+    """A referral that was written, and what its sender should know."""
+
+    named: ClassVar[str] = "referral"
+    warnings: tuple[Warned, ...]
+    """Examinations asked for whose result exists: ``exam.duplicate``."""
+    says_who: bool = True
+    """Whether the receiver can read who the patient is."""
+    died: str = ""
+    """When the patient died, as far as this device may read it: a date, or ``yes``."""
+
+
+class ReferralOverview(Discreet, kw_only=True):
+    """One referral, with who comes as far as this device may read it."""
+
+    referral: bytes
+    patient: bytes
+    by: Device = field(name="from")
+    to: str
+    urgency: Urgency
+    accepted: bool
+    closed: bool
+    results: int
+    name: str
+    birth_date: str
+    gender: str
+    died: str
+
+
+class AllReferrals(Discreet):
+    """Referrals known here, open and urgent ones first."""
+
+    referrals: tuple[ReferralOverview, ...]
+
+
+class Skimmed(Discreet, kw_only=True):
+    """The same records as a doctor skims them: of each the day, and what it says."""
+
+    records: tuple[str, ...]
+    returned: tuple[str, ...]
+
+
+class ReferralCase(ReferralOverview, kw_only=True):
+    """A referral with its letter, what came along, and what came back, as FHIR in JSON."""
+
+    refusal: str
+    """Why the letter is closed here."""
+    reason: str | None
+    text: str | None
+    categories: tuple[Category, ...]
+    orders: tuple[str, ...]
+    records: tuple[str, ...]
+    returned: tuple[str, ...]
+    described: Skimmed
+
+
+class AgreedWindows(Value, kw_only=True):
+    """For how many days a result makes another examination superfluous."""
+
+    days: Mapping[str, int]
+    """By LOINC code."""
+    others: int
+    """For every other code."""
+
+
+class ChangedWindows(Written, kw_only=True):
+    """The same, published for this device's place."""
+
+    days: Mapping[str, int]
+    others: int

@@ -1,0 +1,400 @@
+"""Sending a patient to another facility, and having the results back. ``node.referrals``.
+
+Rule of this file: the receiver reads what was referred, and nothing else: single records by their
+own keys, categories by a grant that ends with the referral. Results come back under the
+referral's key, which the village holds too. Implements
+``spec/care.md``, sections 3 and 4.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Annotated, Any, TypeAlias, Unpack
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.kinds.fields import check_body
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.asked import (
+    Categories,
+    Facility,
+    Hidden,
+    LeaveEnd,
+    Patient,
+    ReasonCode,
+    Record,
+    Resource,
+)
+from p2pmed.medical.care.referrals.answers import (
+    AgreedWindows,
+    AllReferrals,
+    ChangedWindows,
+    ReferralCase,
+    ReferralOverview,
+    Sent,
+    Skimmed,
+)
+from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
+from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
+from p2pmed.medical.care.referrals.exams import Warned
+from p2pmed.medical.care.referrals.lending import lend
+from p2pmed.medical.care.referrals.rules import (
+    LETTER_TYPE,
+    REFERRAL_PURPOSE,
+    REFERRALS,
+    Letter,
+    ReferralAccept,
+    ReferralClose,
+    ReferralSend,
+    ResultReturn,
+    Urgency,
+)
+from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.resources import occurred_day, read_resource
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.importing.subjects import Sure, check_record
+from p2pmed.medical.patient.timelines.wording import describe_together
+from p2pmed.medical.record.access.case_texts import facility_parties, sealed_drafts
+from p2pmed.medical.record.access.deaths import died
+from p2pmed.medical.record.access.lent_records import person_keys
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.referred import Referral, Referred, Result
+from p2pmed.medical.record.case_keys import (
+    RECORDS_MAX,
+    CaseKeys,
+    RecordKey,
+    new_case_key,
+    wrap_case,
+)
+from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.wire import codec
+
+__all__ = ["Referral", "Referrals", "Result", "Sent"]
+
+
+def _referral(desk: Desk, text: str) -> bytes:
+    known = (key[16:] for key, _ in REFERRALS.scan(desk.state()))
+    return find_one(known, text, "referral", "see `p2pmed refer list`")
+
+
+def _window(desk: Desk, text: str) -> tuple[str, int]:
+    code, _, days = text.partition("=")
+    if not days.isdecimal() or int(days) > DAYS_MAX:
+        raise ConfigError("a window is CODE=DAYS", hint="such as 4548-4=60")
+    return code, int(days)
+
+
+ReferralId: TypeAlias = Annotated[
+    bytes, Says(name="referral", help="the first digits of its number", find=_referral)
+]
+Orders: TypeAlias = Annotated[
+    Iterable[str], Says(option="order", help="an examination, by LOINC code", items=64)
+]
+Window: TypeAlias = Annotated[tuple[str, int], Says(find=_window)]
+
+
+class Referrals(Referred):
+    """``node.referrals``."""
+
+    # --- sending ----------------------------------------------------------------------------
+
+    @act(example="3f2a shan/county --reason E11 --order 4548-4", words=sent, does="Send")
+    async def send(
+        self,
+        patient: Patient,
+        to: Facility,
+        *,
+        reason: Annotated[str, Says(help="a code or words; it is sealed", limit=256)],
+        text: Annotated[str, Says(help="words to the receiver; sealed", limit=65_536)] = "",
+        records: Annotated[Iterable[Record], Says(help="a record that goes along", items=128)] = (),
+        categories: Annotated[Categories, Says(help="a category, whole")] = (),
+        orders: Orders = (),
+        urgency: Urgency = Urgency.ROUTINE,
+        until_ms: LeaveEnd = 0,
+        actor: Hidden = b"",
+    ) -> Sent:
+        """Refer a patient to another facility.
+
+        ``records`` (transaction ids) go along one by one, those without a key of their own as lines
+        of the letter (a prescription, for one); ``categories`` whole, by a grant until
+        ``until_ms`` (0: until the referral is closed). ``orders`` are LOINC codes asked for.
+        Raises ``LocalProtocolError`` (nobody of that place, or no such record, is known here),
+        ``Denied`` (this device cannot open what it would hand over), ``InvalidTransaction``.
+        """
+        self._island.must_treat()
+        node = self._node
+        chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
+        found = await self.duplicates(patient, asked) if asked else []
+        parties, (lent, told) = facility_parties(node.desk, to), await lend(node, patient, records)
+        names, text = tuple(key.record for key in lent), "\n".join(filter(None, (text, *told)))
+        letter = Letter(reason=reason, text=text, records=names, categories=chosen, orders=asked)
+        check_body(letter)
+        person = person_keys(node, patient, room=RECORDS_MAX - len(lent))
+        case = self._new_case(lent, person)
+        wraps = self._wrapped(case, parties, patient)
+        given = [
+            node.consent.grant_draft(patient, key, categories=chosen, period=(0, until_ms))
+            for key in (parties if chosen else ())
+        ]
+        drafts = sealed_drafts(
+            self._island.seal(
+                codec.encode(letter), kind=LETTER_TYPE, key=case.key, patient=patient
+            ),
+            lambda sealed: ReferralSend(
+                to=to, urgency=urgency, until=until_ms, wraps=wraps, sealed=sealed
+            ),
+            patient=patient,
+            refs=node.patients.refs(patient),
+            before=len(given),
+            actor=actor,
+        )
+        receipt = (await node.submit_drafts([*given, *drafts]))[-1]
+        return Sent(
+            receipt=receipt,
+            warnings=tuple(found),
+            says_who=bool(person),
+            died=await died(node, patient),
+        )
+
+    def _wrapped(
+        self, case: CaseKeys, parties: Iterable[bytes], patient: bytes
+    ) -> tuple[Wrapped, ...]:
+        return wrap_case(
+            case,
+            [*parties, *self._island.own_parties(patient)],
+            network=self._node.network,
+            patient=patient,
+            purpose=REFERRAL_PURPOSE,
+        )
+
+    def _new_case(self, *lent: Sequence[RecordKey]) -> CaseKeys:
+        records = {key.record: key for keys in lent for key in keys}  # each once
+        key = new_case_key(self._node.desk.entropy)
+        return CaseKeys(key=key, records=tuple(records.values()))
+
+    def windows(self) -> tuple[Mapping[str, int], int]:
+        """Days in which an examination (LOINC) needs no other one here, and those of other codes.
+
+        By the nearest ``exam.windows`` of this device's place or one around it.
+        """
+        return windows_here(self._node.desk)
+
+    async def set_windows(self, days: Mapping[str, int], others: int) -> Receipt:
+        """Publish the whole table for this device's place and all that lies in it."""
+        body = ExamWindows(rows=tuple(sorted(days.items())), others=others)
+        return await self._node.submit(body)
+
+    @act(name="windows", example="--days 4548-4=60", words=agreed)
+    async def change_windows(
+        self,
+        *,
+        days: Annotated[
+            tuple[Window, ...],
+            Says(
+                option="days",
+                metavar="CODE=DAYS",
+                help="change one, for this place: 4548-4=60",
+                items=CODES_MAX,
+            ),
+        ] = (),
+        others: Annotated[
+            int | None, Says(metavar="DAYS", help="change that of all other codes", limit=DAYS_MAX)
+        ] = None,
+    ) -> AgreedWindows | ChangedWindows:
+        """For how many days a result makes another examination superfluous.
+
+        What is given changes the table of this device's place, and the rest of it stays.
+        """
+        table, rest = self.windows()
+        if not days and others is None:
+            return AgreedWindows(days=table, others=rest)
+        table, rest = {**table, **dict(days)}, rest if others is None else others
+        return ChangedWindows(receipt=await self.set_windows(table, rest), days=table, others=rest)
+
+    async def duplicates(
+        self, patient: bytes, orders: Iterable[str], *, within: int | None = None
+    ) -> list[Warned]:
+        """Of the examinations ``orders`` (LOINC), those with a result that this device may open.
+
+        ``within`` days instead of the agreed windows. Records that came with a referral and
+        results that came back by one count like others. Reading is announced as any. None found
+        does not say that there is none: ``examinations`` tells what is closed here.
+        """
+        found = await self.examinations(patient, orders, within=within)
+        return list(found.warnings)
+
+    @act(name="check", example="3f2a --order 4548-4", reads=True, words=examined)
+    async def examinations(
+        self,
+        patient: Patient,
+        orders: Orders = (),
+        *,
+        within: Annotated[
+            int | None, Says(metavar="DAYS", help="instead of the agreed windows", limit=DAYS_MAX)
+        ] = None,
+    ) -> Examinations:
+        """Tell whether an examination exists already.
+
+        What is known here of the examinations ``orders`` (LOINC), and what cannot be known.
+        """
+        return await examinations(self._node, patient, orders, within=within)
+
+    # --- answering ----------------------------------------------------------------------------
+
+    @act(example="77c0")
+    async def accept(self, referral: ReferralId, *, actor: Hidden = b"") -> Receipt:
+        """Accept a referred patient.
+
+        Raises ``LocalProtocolError`` if no such referral is here, ``Denied`` where nobody treats.
+        """
+        return await self._about(referral, ReferralAccept(referral=referral), actor)
+
+    @act(example="77c0", does="Close")
+    async def close(
+        self, referral: ReferralId, *, reason: ReasonCode = "done", actor: Hidden = b""
+    ) -> Receipt:
+        """Close a referral: nothing is read by it any more.
+
+        That holds here and on every honest node that hears of it. The grants that came along end
+        first: what is cut short here can be closed again. Where this device does not manage the
+        patient's consent, it ends its own leave only.
+        """
+        self._island.must_treat()
+        entry, body = self._sent(referral)
+        patient = entry.envelope.subject
+        for grant in await self._came_along(referral, entry, body):
+            with contextlib.suppress(Denied):
+                await self._node.consent.revoke(patient, grant)
+        return await self._about(referral, ReferralClose(referral=referral, reason=reason), actor)
+
+    async def _came_along(self, referral: bytes, entry: Entry, body: ReferralSend) -> list[bytes]:
+        """Grants in force that the referral itself gave: one to each receiver, just before it.
+
+        Only the letter tells that there are any; others written shortly before are the patient's.
+        """
+        try:
+            if not (await self.letter(referral)).categories:
+                return []
+        except Denied:  # not addressed to this device, or closed
+            return []
+        patient, end = entry.envelope.subject, entry.seq - len(body.sealed.parts)
+        given = {grant.row.entry: grant for grant in grants(self._node.state(), patient)}
+        for count in range(1, len(body.wraps)):  # the receivers are named first
+            before = self._node.desk.logs.entries(entry.lane, end - count, end)
+            found = [given.get(each.id) for each in before]
+            named = [wrapped.grantee for wrapped in body.wraps[:count]]
+            if [grant and grant.row.grantee for grant in found] == named:
+                return [grant.id for grant in found if grant and not grant.row.revoked]
+        return []
+
+    @act(name="result", example="77c0 report.json", does="Send")
+    async def return_result(
+        self,
+        referral: ReferralId,
+        result: Annotated[Any, Resource, Says(help="one FHIR resource")],
+        *,
+        actor: Hidden = b"",
+        **sure: Unpack[Sure],
+    ) -> Receipt:
+        """Send a result back to the referring place.
+
+        It is a typed record or FHIR bytes; ``sure`` as for ``node.patients.add``.
+        Raises ``Denied`` if this is not the receiver, ``InvalidTransaction``.
+        """
+        self._island.must_treat()
+        entry, body = self._sent(referral)
+        raw = result if isinstance(result, bytes) else result.to_fhir()
+        resource = read_resource(raw)
+        patient = entry.envelope.subject
+        await check_record(self._node, patient, resource, sure)
+        case = self._island.keys(patient, body.wraps)
+        drafts = sealed_drafts(
+            self._island.seal(raw, kind=resource.type, key=case.key, patient=patient),
+            lambda sealed: ResultReturn(referral=referral, sealed=sealed),
+            patient=patient,
+            refs=self._node.consent.refs(patient, referral),
+            actor=actor,
+        )
+        return (await self._node.submit_drafts(drafts))[-1]
+
+    async def _about(self, referral: bytes, body: Any, actor: bytes) -> Receipt:
+        self._island.must_treat()
+        patient = self._island.entry(referral, ReferralSend)[0].envelope.subject
+        draft = Draft(
+            body=body, subject=patient, refs=self._node.consent.refs(patient, referral), actor=actor
+        )
+        return (await self._node.submit_drafts([draft]))[-1]
+
+    # --- reading ------------------------------------------------------------------------------
+
+    @act(name="list", words=listed)
+    async def overview(
+        self,
+        *,
+        place: Annotated[
+            str | None, Says(help="only those to this place, such as shan/county", limit=256)
+        ] = None,
+    ) -> AllReferrals:
+        """Referrals known here, urgent ones first."""
+        rows = await self._described(self.all(place=place))
+        return AllReferrals(tuple(ReferralOverview(**row) for row in rows))
+
+    @act(example="77c0", words=shown)
+    async def show(self, referral: ReferralId) -> ReferralCase:
+        """Show a referral: the letter, the records that came along, results."""
+        (found,) = (each for each in self.all() if each.id == referral)
+        letter, records, refusal = None, list[Result](), ""
+        try:
+            letter = await self.letter(referral)
+            records = await self.records(referral)
+        except Denied as denied:
+            refusal = str(denied)
+        results = await self.results(found.patient, referral)
+        (row,) = await self._described([found])
+        return ReferralCase(
+            **row,
+            refusal=refusal,
+            reason=letter.reason if letter else None,
+            text=letter.text if letter else None,
+            categories=letter.categories if letter else (),
+            orders=letter.orders if letter else (),
+            records=tuple(each.resource.decode("utf-8", "replace") for each in records),
+            returned=tuple(each.resource.decode("utf-8", "replace") for each in results),
+            described=Skimmed(records=_skimmed(records), returned=_skimmed(results)),
+        )
+
+    async def _described(self, several: Sequence[Referral]) -> list[dict[str, Any]]:
+        """Referrals, each with who comes as far as this device may read it."""
+        node = self._node
+        lives = node.people.lives(each.patient for each in several)
+        async with node.reads.announced(entries_in(lives)):
+            known = {patient: node.people.read(life) or b"{}" for patient, life in lives.items()}
+        day = today(node).isoformat()
+        people = {patient: describe_person(raw, day) for patient, raw in known.items()}
+        return [
+            {
+                "referral": each.id,
+                "patient": each.patient,
+                "by": node.desk.describe(each.row.author),
+                "to": each.row.to,
+                "urgency": each.row.urgency,
+                "accepted": bool(each.row.accepted),
+                "closed": bool(each.row.closed),
+                "results": len(each.results),
+                **people[each.patient],
+            }
+            for each in several
+        ]
+
+
+def _skimmed(records: Sequence[Result]) -> tuple[str, ...]:
+    """Each record as a doctor skims it: the day and what it says."""
+    found = describe_together([each.resource for each in records])
+    return tuple(told.line(before=occurred_day(members)) or "no words" for told, members in found)

@@ -1,0 +1,17 @@
+"""An operation, recorded while it happens: plan, WHO checklist, steps, notes, close."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import CLINICS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="surgery",
+    help="record an operation while it happens",
+    service="p2pmed.medical.care.surgery.service:Surgery",
+    attribute="surgery",
+    places=CLINICS,
+)

@@ -1,0 +1,349 @@
+"""Recording an operation while it happens. ``node.surgery``.
+
+Rule of this file: numbers without gaps. Entries of one operation are written one after another,
+each with the next number of this device; nothing waits for a quorum, and what a rule refuses
+later keeps its number in the log. What people sign is made by ``words`` and ``closing``, so that
+each can sign on a device of his own. Implements ``spec/care.md``, sections 7 to 9.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, InvalidTransaction, counted
+from p2pmed.identity.persons import Signer
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.asked import Hidden, Patient, Resource, When
+from p2pmed.medical.care.surgery.answers import SignedEntry
+from p2pmed.medical.care.surgery.checklist import ITEMS, ROLES, STEPS, Answer, Phase, TeamRole
+from p2pmed.medical.care.surgery.operations import Operation, OperationId, Operations
+from p2pmed.medical.care.surgery.rules import (
+    CHECKLIST_PURPOSE,
+    CLOSE_PURPOSE,
+    Signed,
+    SurgeryChecklist,
+    SurgeryClose,
+    SurgeryEvent,
+    SurgeryNote,
+    SurgeryPlan,
+    checklist_digest,
+    close_digest,
+    counts_of,
+)
+from p2pmed.medical.care.surgery.signers import Signers, refuse_slips, unfit
+from p2pmed.medical.care.surgery.theatre import number_of
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.access.case_texts import sealed_drafts
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.sealed import Sealed, commitment, seal_body
+from p2pmed.values import Discreet
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Closing", "Operation", "Surgery"]
+
+NOTE_TYPE: Final = "p2pmed/surgery-note"
+PLANS: Final = ("Procedure", "ServiceRequest")
+"""FHIR resource types that can say what is going to be done."""
+
+
+def _content(desk: Desk, path: str) -> Awaitable[bytes]:
+    return asyncio.to_thread(Path(path).read_bytes)
+
+
+class Closing(Discreet, kw_only=True):
+    """What is signed at the end: it must be the same for everybody who signs."""
+
+    surgery: bytes
+    occurred_ms: int
+    outcome: str
+    counts: tuple[tuple[bytes, int], ...]
+
+
+class Surgery(Operations):
+    """``node.surgery``."""
+
+    def __init__(self, node: Clinic) -> None:
+        super().__init__(node)
+        self._writing = asyncio.Lock()
+
+    # --- writing ------------------------------------------------------------------------------
+
+    @act(example="3f2a procedure.json", wrote="surgery")
+    async def plan(
+        self,
+        patient: Patient,
+        procedure: Annotated[Any, Says(help="what is planned: one FHIR resource"), Resource],
+        *,
+        planned_ms: When = None,
+        team: Annotated[Iterable[tuple[TeamRole, bytes]], Says(hidden=True)] = (),
+        actor: Hidden = b"",
+    ) -> Receipt:
+        """Plan an operation.
+
+        The receipt's id names it. ``procedure`` is typed, or FHIR bytes. Raises
+        ``InvalidTransaction`` (also for another type than ``PLANS``) or ``Denied`` (no key of the
+        category *surgery*).
+        """
+        raw = procedure if isinstance(procedure, bytes) else procedure.to_fhir()
+        kind = read_resource(raw).type
+        if kind not in PLANS:
+            raise InvalidTransaction(
+                f"resourceType: {kind} is no plan of an operation", hint=f"use {' or '.join(PLANS)}"
+            )
+        people, at = tuple(team), self._at(planned_ms)
+        return await self._write_sealed(
+            patient,
+            raw,
+            kind,
+            lambda sealed: SurgeryPlan(planned=at, team=people, sealed=sealed),
+            self._node.patients.refs(patient),
+            actor,
+        )
+
+    def _at(self, moment_ms: int | None) -> int:
+        return self._node.desk.clock.wall_ms() if moment_ms is None else moment_ms
+
+    def sign(
+        self,
+        person: Signer,
+        role: TeamRole,
+        surgery: bytes,
+        phase: Phase,
+        answers: Sequence[Answer],
+        occurred_ms: int,
+    ) -> Signed:
+        """One person's word under a phase, for ``role``: to be given to ``checklist``."""
+        said = checklist_digest(surgery, phase, answers, occurred_ms, role)
+        word = person.countersign(self._node.network, CHECKLIST_PURPOSE, said)
+        return Signed(role=role, word=word)
+
+    async def checklist(
+        self,
+        surgery: bytes,
+        phase: Phase,
+        answers: Sequence[Answer],
+        signers: Iterable[Signed],
+        *,
+        occurred_ms: int,
+        actor: bytes = b"",
+    ) -> Receipt:
+        """One phase of the WHO checklist, answered whole and signed by those who did it.
+
+        Whether all who must have signed, and are qualified, is the ledger's verdict.
+        Raises ``InvalidTransaction`` for too few answers or the wrong role.
+        """
+        if len(answers) != len(ITEMS[phase]):
+            raise InvalidTransaction(
+                f"{counted(len(answers), 'answer')} where the phase asks "
+                f"{counted(len(ITEMS[phase]), 'question')}"
+            )
+        signed = tuple(signers)
+        return await self._write(
+            surgery,
+            lambda number: SurgeryChecklist(
+                surgery=surgery,
+                number=number,
+                phase=phase,
+                answers=tuple(answers),
+                occurred=occurred_ms,
+                signers=signed,
+            ),
+            actor,
+        )
+
+    @act(name="checklist", example="77c0 sign-in --sign anaesthetist=a.keys --sign nurse=n.keys")
+    async def record_phase(
+        self,
+        surgery: OperationId,
+        phase: Phase,
+        *,
+        no: Annotated[tuple[str, ...], Says(metavar="ITEM", help="answered no")] = (),
+        skip: Annotated[tuple[str, ...], Says(metavar="ITEM", help="not applicable")] = (),
+        occurred_ms: When = None,
+        people: Signers = (),
+    ) -> SignedEntry:
+        """Sign one phase of the WHO checklist, as those who did it.
+
+        Every item is answered with *yes*, but those in ``no`` and ``skip``. Raises ``ConfigError``,
+        before anything is written, if somebody forgot to sign, or signed for two.
+        """
+        unknown = sorted({*no, *skip} - set(ITEMS[phase]))
+        if unknown:
+            raise ConfigError(
+                f"{unknown[0][:64]!r} is no item of that phase", hint=", ".join(ITEMS[phase])
+            )
+        answers = [
+            Answer.NO if item in no else Answer.NOT_APPLICABLE if item in skip else Answer.YES
+            for item in ITEMS[phase]
+        ]
+        at = self._at(occurred_ms)
+        refuse_slips(people, ROLES[phase])
+        signed = [self.sign(person, role, surgery, phase, answers, at) for person, role in people]
+        receipt = await self.checklist(surgery, phase, answers, signed, occurred_ms=at)
+        return SignedEntry(receipt=receipt, unfit=unfit(self._node.desk, people))
+
+    @act(example="77c0 incision")
+    async def event(
+        self,
+        surgery: OperationId,
+        step: Annotated[str, Says(help="such as incision, closure, count", limit=32)],
+        *,
+        occurred_ms: When = None,
+        actor: Hidden = b"",
+    ) -> Receipt:
+        """Note a step of an operation.
+
+        It is one of ``checklist.STEPS``. Raises ``InvalidTransaction`` for a word that is no step:
+        words stand in clear.
+        """
+        if step not in STEPS:
+            raise InvalidTransaction(
+                "not a step of an operation", hint=f"one of {', '.join(STEPS)}"
+            )
+        at = self._at(occurred_ms)
+        return await self._write(
+            surgery,
+            lambda number: SurgeryEvent(surgery=surgery, number=number, step=step, occurred=at),
+            actor,
+        )
+
+    @act(example='77c0 "appendix inflamed"')
+    async def note(
+        self,
+        surgery: OperationId,
+        text: Annotated[str, Says(limit=65_536)],
+        *,
+        media: Annotated[
+            Sequence[bytes],
+            Says(option="media", help="committed to", form="path", items=64, find=_content),
+        ] = (),
+        occurred_ms: When = None,
+        actor: Hidden = b"",
+    ) -> Receipt:
+        """Write a sealed note about an operation.
+
+        Of ``media`` (whole files) salted commitments are written, their salts sealed too.
+        """
+        salts = [self._node.desk.entropy.token(32) for _ in media]
+        committed = tuple(commitment(salt, each) for salt, each in zip(salts, media, strict=True))
+        content = msgspec.json.encode({"text": text, "salts": [salt.hex() for salt in salts]})
+        at = self._at(occurred_ms)
+        patient = self._patient(surgery)
+
+        async with self._writing:
+            number = await self._next_number(surgery)
+            return await self._write_sealed(
+                patient,
+                content,
+                NOTE_TYPE,
+                lambda sealed: SurgeryNote(
+                    surgery=surgery, number=number, occurred=at, media=committed, sealed=sealed
+                ),
+                self._node.consent.refs(patient, surgery),
+                actor,
+            )
+
+    async def closing(
+        self, surgery: bytes, outcome: str, *, occurred_ms: int | None = None
+    ) -> Closing:
+        """What shall be signed now, with the number of entries that each device wrote."""
+        await self._node.catch_up()
+        counts = self._counts(surgery)
+        at = self._at(occurred_ms)
+        return Closing(surgery=surgery, occurred_ms=at, outcome=outcome, counts=counts)
+
+    def sign_close(self, person: Signer, role: TeamRole, closing: Closing) -> Signed:
+        """One person's word under the close."""
+        said = close_digest(
+            closing.surgery, closing.occurred_ms, closing.outcome, closing.counts, role
+        )
+        word = person.countersign(self._node.network, CLOSE_PURPOSE, said)
+        return Signed(role=role, word=word)
+
+    async def close(
+        self, closing: Closing, signers: Iterable[Signed], *, actor: bytes = b""
+    ) -> Receipt:
+        """The record is complete, say its signers, of whom one is a surgeon."""
+        signed = tuple(signers)
+        return await self._write(
+            closing.surgery,
+            lambda number: SurgeryClose(
+                surgery=closing.surgery,
+                number=number,
+                occurred=closing.occurred_ms,
+                outcome=closing.outcome,
+                counts=closing.counts,
+                signers=signed,
+            ),
+            actor,
+        )
+
+    @act(name="close", example="77c0 --sign surgeon=s.keys")
+    async def finish(
+        self,
+        surgery: OperationId,
+        *,
+        outcome: Annotated[str, Says(help="a code; names no patient", limit=32)] = "done",
+        occurred_ms: When = None,
+        people: Signers = (),
+    ) -> SignedEntry:
+        """Close the record of an operation.
+
+        Of those who sign, one is a surgeon. Raises ``ConfigError`` as ``record_phase``.
+        """
+        refuse_slips(people, (TeamRole.SURGEON,))
+        closing = await self.closing(surgery, outcome, occurred_ms=occurred_ms)
+        signed = [self.sign_close(person, role, closing) for person, role in people]
+        receipt = await self.close(closing, signed)
+        return SignedEntry(receipt=receipt, unfit=unfit(self._node.desk, people))
+
+    async def _write(self, surgery: bytes, make: Callable[[int], Wire], actor: bytes) -> Receipt:
+        patient = self._patient(surgery)
+        refs = self._node.consent.refs(patient, surgery)
+        async with self._writing:  # two at once would take one number
+            body = make(await self._next_number(surgery))
+            draft = Draft(body=body, subject=patient, refs=refs, actor=actor)
+            return (await self._node.submit_drafts([draft]))[-1]
+
+    async def _write_sealed(
+        self,
+        patient: bytes,
+        content: bytes,
+        kind: str,
+        make: Callable[[Sealed], Wire],
+        refs: tuple[bytes, ...],
+        actor: bytes,
+    ) -> Receipt:
+        node = self._node
+        sealed = seal_body(
+            content,
+            kind=kind,
+            key=node.opener.ring(patient).current(Category.SURGERY),
+            place=node.opener.place(patient),
+            entropy=node.desk.entropy,
+        )
+        drafts = sealed_drafts(sealed, make, patient=patient, refs=refs, actor=actor)
+        return (await node.submit_drafts(drafts))[-1]
+
+    async def _next_number(self, surgery: bytes) -> int:
+        """Above all that this device ever wrote of it, refused entries too."""
+        await self._node.catch_up()
+        return dict(self._counts(surgery)).get(self._node.key, 0) + 1
+
+    def _counts(self, surgery: bytes) -> tuple[tuple[bytes, int], ...]:
+        """By what is in the logs here: a refused entry has its number as well."""
+        counts = dict(counts_of(self._node.state(), surgery))
+        for entry, body in self.entries(surgery):
+            counts[entry.author] = max(counts.get(entry.author, 0), number_of(body))
+        return tuple(sorted(counts.items()))

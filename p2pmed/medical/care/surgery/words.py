@@ -1,0 +1,46 @@
+"""Answers about operations as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.medical.care.surgery.checklist import QUESTIONS
+from p2pmed.medical.columns import moment
+from p2pmed.sentences import joined, say, say_code, say_count
+
+__all__ = ["listed", "shown"]
+
+
+def listed(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each operation."""
+    return [
+        say(
+            "{0}  patient {1}  {2}  {3}  {4} odd",
+            each["surgery"][:16],
+            each["patient"][:8],
+            say_count(each["entries"], "entry", "entries"),
+            say("closed") if each["closed"] else say("open"),
+            each["odd"],
+        )
+        for each in answer["operations"]
+    ] or [say("no operation is known here")]
+
+
+def shown(answer: Mapping[str, Any]) -> list[str]:
+    """Every entry, and what is odd."""
+    lines = []
+    for each in answer["entries"]:
+        said = joined(" ", map(say_code, filter(None, (each["kind"], each["step"]))))
+        refused = "" if each["applied"] else say("  REFUSED")
+        lines.append(
+            say("{0}  {1}  {2}{3}", f"{each['number']:>4}", moment(each["occurred"]), said, refused)
+        )
+        words = say("closed to this device") if each["sealed"] else each["words"]
+        lines += [say("      {0}", line) for line in words.splitlines()]
+    lines += [say("CHECK, missing: {0}", say_code(each)) for each in answer["missing"]]
+    lines += [say("late: {0} {1}", each["id"][:16], say(each["why"])) for each in answer["late"]]
+    return lines + [
+        say("CHECK, answered no: {0}", say(QUESTIONS.get(each.rpartition(": ")[2], each)))
+        for each in answer["answered_no"]
+    ]

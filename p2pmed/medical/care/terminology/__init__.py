@@ -1,0 +1,42 @@
+"""Terminology without a network: code systems, value sets and maps that an administrator loads.
+
+``packages.py`` reads FHIR packages and single resources, ``loading.py`` puts them into the device's
+library (``rows.py``), which is public data and no part of the ledger. ``finding.py`` finds codes by
+words, by the spelling that ``spelling.py`` gives both; ``sets.py`` works out value sets, and
+``asking.py`` what a code means. ``service.py`` is ``node.codes``.
+
+Another function finds codes by ``await node.codes.find("fever", within="icd-10")``; a form or a
+record keeps the words that a person typed beside the code that they chose.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.care.terminology.loading import put, remove, works
+from p2pmed.medical.care.terminology.packages import FILE_BYTES_MAX, Package, open_package
+from p2pmed.medical.care.terminology.resources import Coding, Resource
+from p2pmed.medical.care.terminology.rows import Work
+from p2pmed.medical.care.terminology.sets import find_work
+from p2pmed.medical.function import Function
+
+__all__ = [
+    "FILE_BYTES_MAX",
+    "FUNCTION",
+    "Coding",
+    "Package",
+    "Resource",
+    "Work",
+    "find_work",
+    "open_package",
+    "put",
+    "remove",
+    "works",
+]
+
+FUNCTION: Final = Function(
+    name="codes",
+    help="code systems: find, look up, translate",
+    service="p2pmed.medical.care.terminology.service:Codes",
+    attribute="codes",
+)

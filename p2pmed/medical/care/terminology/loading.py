@@ -1,0 +1,282 @@
+"""Putting a work into the library, and taking it out.
+
+Rule: a work is named by its type, url and version. The same one again changes nothing; another
+content under the same name takes the old one's place; other versions stay beside it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from hashlib import sha256
+from typing import Final, Literal, TypeAlias
+
+from p2pmed.medical.care.terminology.resources import (
+    CodeSystem,
+    Concept,
+    ConceptMap,
+    Group,
+    Resource,
+    Target,
+    written,
+)
+from p2pmed.medical.care.terminology.rows import WORK, Work, name_id
+from p2pmed.medical.care.terminology.spelling import keys, searchable
+from p2pmed.medical.desk import Rows
+from p2pmed.values import replace
+
+__all__ = ["Outcome", "put", "remove", "works"]
+
+Outcome: TypeAlias = Literal["loaded", "replaced", "there already"]
+
+BATCH: Final = 5_000
+"""Concepts whose rows are in memory at once."""
+GONE: Final = frozenset({"retired", "inactive", "DEPRECATED"})
+"""Of a property ``status``. LOINC's DEPRECATED is not to be used; FHIR's ``deprecated`` may be."""
+ABSTRACT: Final = frozenset({"notSelectable", "abstract"})
+EQUIVALENCE: Final[Mapping[str, str]] = {
+    "related-to": "relatedto",
+    "source-is-narrower-than-target": "wider",
+    "source-is-broader-than-target": "narrower",
+    "not-related-to": "disjoint",
+}
+"""R5's words in R4's, which say what the target is."""
+
+
+def works(rows: Rows, where: str = "1", values: tuple[object, ...] = ()) -> Iterator[Work]:
+    """What is in the library; ``where`` is an SQL condition of ours."""
+    for row in rows.execute(f"{WORK} WHERE {where} ORDER BY type, url, id", values):
+        yield Work(**dict(zip(Work.__struct_fields__, row, strict=True)))
+
+
+def put(rows: Rows, resource: Resource, raw: bytes, *, package: str, now_ms: int) -> Outcome:
+    """Add a resource, which was read from ``raw``."""
+    digest = sha256(raw).digest()
+    name = (resource.resource_type, resource.url, resource.version)
+    held = rows.execute(
+        "SELECT id, digest FROM work WHERE type = ? AND url = ? AND version = ?", name
+    ).fetchone()
+    if held is not None and held[1] == digest:
+        return "there already"
+    if held is not None:
+        _drop(rows, held[0])
+    system = resource if isinstance(resource, CodeSystem) else None
+    work = rows.execute(
+        "INSERT INTO work (type, url, version, name, title, content, adds_to, package, digest,"
+        " loaded, concepts, newest, body) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, ?)",
+        (
+            *name,
+            resource.name,
+            resource.title,
+            system.content if system else "",
+            system.supplements.partition("|")[0] if system else "",
+            package,
+            digest,
+            now_ms,
+            _body(resource, raw),
+        ),
+    ).lastrowid
+    if system:
+        _put_concepts(rows, work, system)
+    if isinstance(resource, ConceptMap):
+        _put_map(rows, work, resource)
+    _mark_newest(rows, resource.resource_type, resource.url)
+    return "replaced" if held else "loaded"
+
+
+def _body(resource: Resource, raw: bytes) -> str:
+    """What is kept as JSON: all but what has rows of its own."""
+    match resource:
+        case CodeSystem():
+            return written(replace(resource, concept=()))
+        case ConceptMap():
+            groups = tuple(replace(each, element=()) for each in resource.group)
+            return written(replace(resource, group=groups))
+    return raw.decode()
+
+
+def remove(rows: Rows, work: Work) -> None:
+    """Take a work out, with all that was made of it."""
+    _drop(rows, work.id)
+    _mark_newest(rows, work.type, work.url)
+
+
+# --- concepts --------------------------------------------------------------------------------
+
+
+def _walk(system: CodeSystem) -> Iterator[tuple[Concept, int]]:
+    """Every concept, each before those below it, with its parent's place; 0 for none."""
+    waiting = [(concept, 0) for concept in reversed(system.concept)]
+    place = 0
+    while waiting:
+        concept, parent = waiting.pop()
+        place += 1
+        yield concept, parent
+        waiting += ((each, place) for each in reversed(concept.concept))
+
+
+def _put_concepts(rows: Rows, work: int, system: CodeSystem) -> None:
+    first = rows.execute("SELECT coalesce(max(id), 0) FROM concept").fetchone()[0]
+    roles, language, count = system.roles, system.language, 0
+    batch: list[tuple[int, Concept, int]] = []
+    for count, (concept, parent) in enumerate(_walk(system), 1):
+        batch.append((first + count, concept, first + parent if parent else 0))
+        if len(batch) == BATCH:
+            _put_batch(rows, work, batch, roles, language)
+            batch = []
+    _put_batch(rows, work, batch, roles, language)
+    rows.execute("UPDATE work SET concepts = ? WHERE id = ?", (count, work))
+    _put_hierarchy(rows, work, roles)
+    rows.execute(
+        "INSERT INTO words (rowid, folded) SELECT id, folded FROM name"
+        " WHERE concept BETWEEN ? AND ? ORDER BY id",
+        (first + 1, first + count),
+    )
+    fresh = rows.execute(
+        "SELECT term FROM vocabulary WHERE length(term) > 3 AND NOT EXISTS"
+        " (SELECT 1 FROM spelling WHERE key = term AND word = term)"
+    ).fetchall()
+    rows.executemany(
+        "INSERT OR IGNORE INTO spelling VALUES (?, ?)",
+        ((key, word) for (word,) in fresh for key in keys(word)),
+    )
+
+
+def _put_batch(
+    rows: Rows,
+    work: int,
+    batch: list[tuple[int, Concept, int]],
+    roles: Mapping[str, str],
+    language: str,
+) -> None:
+    rows.executemany(
+        "INSERT INTO concept VALUES (?, ?, ?, ?, ?, ?, ?)",
+        (
+            (
+                at,
+                work,
+                concept.code,
+                concept.display,
+                *_standing(concept, roles),
+                written(replace(concept, concept=())),
+            )
+            for at, concept, _ in batch
+        ),
+    )
+    rows.executemany(
+        "INSERT INTO below VALUES (?, ?)", ((parent, at) for at, _, parent in batch if parent)
+    )
+    rows.executemany(
+        "INSERT OR IGNORE INTO property VALUES (?, ?, ?, ?)",
+        ((work, each.code, each.text, at) for at, concept, _ in batch for each in concept.property),
+    )
+    rows.executemany(
+        "INSERT INTO name VALUES (?, ?, ?, ?, ?)",
+        (row for at, concept, _ in batch for row in _names(at, concept, language)),
+    )
+
+
+def _standing(concept: Concept, roles: Mapping[str, str]) -> tuple[bool, bool]:
+    """Whether a concept is inactive, and whether it only groups others."""
+    said = [(roles.get(each.code, each.code), each.text) for each in concept.property]
+    inactive = any(
+        (role == "inactive" and value == "true") or (role.lower() == "status" and value in GONE)
+        for role, value in said
+    )
+    return inactive, any(role in ABSTRACT and value == "true" for role, value in said)
+
+
+def _names(at: int, concept: Concept, language: str) -> Iterator[tuple[int, int, str, str, str]]:
+    """Rows of what a concept is called; the code itself is found beside its first name."""
+    code = searchable(concept.code)
+    also = f"{code} {code.replace(' ', '')}" if " " in code else code
+    names = dict.fromkeys(
+        [(language, concept.display)]
+        + [(each.language or language, each.value) for each in concept.designation]
+    )
+    for number, (spoken, text) in enumerate(names):
+        if text or not number:
+            folded = searchable(text)
+            with_code = folded if number else f"{folded} {also}".strip()
+            yield name_id(folded, at, number), at, spoken, text, with_code
+
+
+def _put_hierarchy(rows: Rows, work: int, roles: Mapping[str, str]) -> None:
+    """What lies below what, where properties say it by codes."""
+    for name, other in (("parent", "child"), ("child", "parent")):
+        called = [code for code, role in roles.items() if role == name] or [name]
+        called += ["subsumedBy"] if name == "parent" else []
+        for each in called:
+            rows.execute(
+                f"INSERT OR IGNORE INTO below ({other}, {name})"
+                " SELECT property.concept, other.id FROM property JOIN concept AS other"
+                " ON other.work = property.work AND other.code = property.value"
+                " WHERE property.work = ? AND property.name = ?",
+                (work, each),
+            )
+
+
+# --- maps ------------------------------------------------------------------------------------
+
+
+def _put_map(rows: Rows, work: int, found: ConceptMap) -> None:
+    rows.executemany(
+        "INSERT INTO mapping VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+        ((work, *row) for group in found.group for row in _mapped(group)),
+    )
+
+
+def _mapped(group: Group) -> Iterator[tuple[str, ...]]:
+    for element in group.element:
+        for target in element.target or (Target(equivalence="unmatched"),):
+            said = target.equivalence or target.relationship
+            row = (target.code, target.display, EQUIVALENCE.get(said, said), _remark(target))
+            yield group.source, element.code, group.target, *row
+
+
+def _remark(target: Target) -> str:
+    """What must hold for it to be true, and what was noted."""
+    needs = [
+        f"only if {each.property or each.attribute} is {each.value}" for each in target.depends_on
+    ]
+    gives = [f"with {each.property or each.attribute} {each.value}" for each in target.product]
+    return "; ".join(filter(None, [*needs, *gives, target.comment]))
+
+
+# --- keeping order ---------------------------------------------------------------------------
+
+
+def _drop(rows: Rows, work: int) -> None:
+    low, high = rows.execute(
+        "SELECT coalesce(min(id), 0), coalesce(max(id), -1) FROM concept WHERE work = ?", (work,)
+    ).fetchone()
+    rows.execute(
+        "INSERT INTO words (words, rowid, folded) SELECT 'delete', id, folded FROM name"
+        " WHERE concept BETWEEN ? AND ? ORDER BY id",  # any other order takes 50 times longer
+        (low, high),
+    )
+    rows.execute("DELETE FROM name WHERE concept BETWEEN ? AND ?", (low, high))
+    rows.execute("DELETE FROM below WHERE parent BETWEEN ? AND ?", (low, high))
+    for table in ("concept", "property", "mapping"):
+        rows.execute(f"DELETE FROM {table} WHERE work = ?", (work,))
+    rows.execute("DELETE FROM work WHERE id = ?", (work,))
+
+
+def _mark_newest(rows: Rows, type_: str, url: str) -> None:
+    """Which version is meant where none is named: the highest."""
+    held = rows.execute(
+        "SELECT version, id FROM work WHERE type = ? AND url = ?", (type_, url)
+    ).fetchall()
+    rows.execute("UPDATE work SET newest = 0 WHERE type = ? AND url = ?", (type_, url))
+    if held:
+        newest = max(held, key=lambda row: (_order(row[0]), row[1]))[1]
+        rows.execute("UPDATE work SET newest = 1 WHERE id = ?", (newest,))
+
+
+def _order(version: str) -> list[tuple[int, int, str]]:
+    """2.10 is after 2.9, 2026a after 2026, and 4.0.0 after its draft 4.0.0-ballot."""
+    found = [
+        (3, int(part), "") if part.isdecimal() else (0 if part[0] == "-" else 2, 0, part)
+        for part in re.findall(r"\d+|-?[^\W\d_]+", version)
+    ]
+    return [*found, (1, 0, "")]

@@ -1,0 +1,113 @@
+"""Files that bring works: a FHIR package (``.tgz``), a Bundle, or one resource as JSON.
+
+Rule: a package is read whole before anything of it is kept, and a fault names the file within it.
+Nothing is unpacked to the disk. Implements what https://registry.fhir.org gives: a gzipped tar
+whose ``package/`` holds ``package.json`` and a file for each resource; examples lie deeper.
+"""
+
+from __future__ import annotations
+
+import tarfile
+import zlib
+from collections.abc import Iterable, Iterator
+from io import BytesIO
+from typing import Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.medical.care.terminology.resources import kind_of
+from p2pmed.medical.fhir.json import typed
+from p2pmed.values import Value, replace
+
+__all__ = ["FILE_BYTES_MAX", "Package", "open_package"]
+
+FILE_BYTES_MAX: Final = 512 * 1024 * 1024
+KEPT: Final = frozenset({"CodeSystem", "ValueSet", "ConceptMap", "Questionnaire", "PlanDefinition"})
+"""Types that somebody here reads: a package of FHIR itself has thousands of others."""
+UNPACKED_BYTES_MAX: Final = 2 * 1024 * 1024 * 1024
+GZIP: Final = b"\x1f\x8b"
+
+
+class _Manifest(Value):
+    name: str = ""
+    version: str = ""
+
+
+class _Entry(Value):
+    resource: msgspec.Raw = msgspec.Raw(b"")
+
+
+class _Bundle(Value):
+    entry: tuple[_Entry, ...] = ()
+
+
+class Package(Value):
+    """What a file holds: resources as their bytes, each with its type and the name of its file."""
+
+    name: str
+    """``name#version`` of a package; empty for a single resource."""
+    resources: tuple[tuple[str, str, bytes], ...]
+    left: int
+    """Resources of types that nobody here reads."""
+
+
+def open_package(raw: bytes, file: str) -> Package:
+    """Read ``raw``, which came from ``file``. Raises ``ConfigError`` that names what is broken."""
+    try:
+        if raw.startswith(GZIP):
+            return _archive(raw, file)
+        if kind_of(raw, file) != "Bundle":
+            return _package("", [(file, raw)])
+        entries = (bytes(each.resource) for each in typed(raw, _Bundle, file).entry)
+        return _package(
+            "", [(f"{file}: entry[{at}]", each) for at, each in enumerate(entries) if each]
+        )
+    except InvalidTransaction as error:
+        raise ConfigError(str(error), hint=error.hint) from None
+
+
+def _package(name: str, files: Iterable[tuple[str, bytes]]) -> Package:
+    """What is kept of some resources, each with the name of its file."""
+    kept, left = [], 0
+    for file, content in files:
+        if (kind := kind_of(content, file)) in KEPT:
+            kept.append((kind, file, content))
+        else:
+            left += 1
+    return Package(name, tuple(kept), left)
+
+
+def _archive(raw: bytes, file: str) -> Package:
+    manifests: list[_Manifest] = []
+
+    def resources() -> Iterator[tuple[str, bytes]]:
+        room = UNPACKED_BYTES_MAX
+        for path, content in _members(raw, file):
+            room -= len(content)
+            if room < 0:
+                raise ConfigError(f"{file}: more than {UNPACKED_BYTES_MAX} bytes when unpacked")
+            if path == "package/package.json":
+                manifests.append(typed(content, _Manifest, f"{file}: {path}"))
+            elif path.count("/") == 1 and not path.startswith("package/."):
+                yield f"{file}: {path}", content
+
+    found = _package("", resources())
+    if not manifests:
+        raise ConfigError(f"{file}: no package/package.json: not a FHIR package")
+    return replace(found, name=f"{manifests[0].name}#{manifests[0].version}")
+
+
+def _members(raw: bytes, file: str) -> Iterator[tuple[str, bytes]]:
+    """JSON files of the archive, read in order."""
+    try:
+        with tarfile.open(fileobj=BytesIO(raw), mode="r|gz") as archive:
+            for member in archive:
+                path = member.name.removeprefix("./")
+                if member.isfile() and path.startswith("package/") and path.endswith(".json"):
+                    content = archive.extractfile(member)
+                    yield path, content.read() if content else b""
+    except (tarfile.TarError, EOFError, OSError, zlib.error) as error:
+        raise ConfigError(
+            f"{file}: damaged, or cut short", hint="copy or fetch it again"
+        ) from error

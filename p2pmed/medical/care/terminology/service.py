@@ -1,0 +1,244 @@
+"""``node.codes``: load code systems, and find, look up, check and translate codes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Annotated, Any, Final, TypeAlias
+
+import msgspec
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.medical.care.terminology import words
+from p2pmed.medical.care.terminology.answers import (
+    Expanded,
+    FoundCodes,
+    Loaded,
+    LoadedWork,
+    LookedUp,
+    Shelf,
+    Shelved,
+    Translated,
+    Validated,
+)
+from p2pmed.medical.care.terminology.asking import PAGE_MAX, expand, look_up, translate, validate
+from p2pmed.medical.care.terminology.finding import find_codes
+from p2pmed.medical.care.terminology.loading import put, remove, works
+from p2pmed.medical.care.terminology.naming import bare_codings, name_codings
+from p2pmed.medical.care.terminology.packages import FILE_BYTES_MAX, Package, open_package
+from p2pmed.medical.care.terminology.resources import KINDS, Resource, read
+from p2pmed.medical.care.terminology.rows import Work
+from p2pmed.medical.care.terminology.sets import find_work, given_set
+from p2pmed.medical.desk import Desk, Rows
+from p2pmed.medical.function import Says, act
+from p2pmed.values import Moment
+
+__all__ = ["Codes"]
+
+CODES: Final = "type NOT IN ('Questionnaire', 'PlanDefinition')"
+"""The library has forms and care pathways, too."""
+
+FOUND: Final = 10
+FOUND_MAX: Final = 50
+
+System: TypeAlias = Annotated[str, Says(help="the code system: its address or name")]
+Set: TypeAlias = Annotated[str, Says(help="a value set or code system: its address or name")]
+
+
+class Codes:
+    """``node.codes``."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(example="/media/stick/icd-10.tgz", words=words.loaded, does="Save")
+    async def load(
+        self, file: Annotated[str, Says(help="a FHIR package or resource", form="path")]
+    ) -> Loaded:
+        """Load code systems, value sets and maps from a file.
+
+        A FHIR package (.tgz), a Bundle or a single resource. The same file again changes nothing;
+        other versions stay beside the new one.
+        """
+        package = open_package(await self._desk.file(file, FILE_BYTES_MAX), file.rpartition("/")[2])
+        return await self.put(package)
+
+    async def put(self, package: Package) -> Loaded:
+        """Load what was read from a file. Raises ``ConfigError``; then nothing of it is kept."""
+        now, known = self._desk.now_ms(), [each for each in package.resources if each[0] in KINDS]
+        left = package.left + len(package.resources) - len(known)
+        if left and not known:
+            raise ConfigError("no code system, value set or map is in it")
+
+        def work(rows: Rows) -> tuple[LoadedWork, ...]:
+            return tuple(_put(rows, package.name, now, *each[1:]) for each in known)
+
+        return Loaded(package=package.name, works=await self._desk.library.write(work), left=left)
+
+    @act(words=words.shelf)
+    async def list(self) -> Shelf:
+        """Code systems, value sets and maps that are loaded."""
+        return Shelf(
+            await self._desk.library.read(
+                lambda rows: tuple(_shelved(rows, each) for each in works(rows, CODES))
+            )
+        )
+
+    @act(example="http://hl7.org/fhir/sid/icd-10", words=words.shelf, does="Delete")
+    async def remove(
+        self, work: Annotated[str, Says(help="its address; with |version, that one only")]
+    ) -> Shelf:
+        """Take a code system, value set or map out of the library.
+
+        Records keep their codes, and the names that their authors gave them.
+        """
+        url, _, version = work.partition("|")
+
+        def drop(rows: Rows) -> tuple[Shelved, ...]:
+            found = list(
+                works(
+                    rows,
+                    f"url = ? AND ? IN ('', version) AND {CODES}",
+                    (url, version),
+                )
+            )
+            if not found:
+                raise ConfigError(
+                    "nothing of that address is loaded", hint="see `p2pmed codes list`"
+                )
+            gone = tuple(_shelved(rows, each) for each in found)
+            for each in found:
+                remove(rows, each)
+            return gone
+
+        return Shelf(await self._desk.library.write(drop))
+
+    @act(example="'fever three days'", words=words.found)
+    async def find(
+        self,
+        text: Annotated[
+            str, Says(help="words in any order, or the beginning of a code", limit=256)
+        ],
+        *,
+        within: Set = "",
+        count: Annotated[int, Says(help="at most so many", limit=FOUND_MAX)] = FOUND,
+    ) -> FoundCodes:
+        """Find codes by words.
+
+        Beginnings of words are enough, typing errors are forgiven, and names in other languages
+        count where they are loaded.
+        """
+        return await self._desk.library.read(
+            lambda rows: find_codes(rows, text, _within(rows, within), count)
+        )
+
+    @act(example="E11.9", words=words.looked_up)
+    async def lookup(self, code: str, *, system: System = "") -> LookedUp:
+        """What a code means."""
+        return await self._desk.library.read(lambda rows: look_up(rows, code, system))
+
+    @act(example="http://hl7.org/fhir/ValueSet/administrative-gender", words=words.expanded)
+    async def expand(
+        self,
+        set: Set,
+        *,
+        count: Annotated[int | None, Says(help="a page of so many", limit=PAGE_MAX)] = None,
+        offset: Annotated[int, Says(help="begin after so many", limit=2**31)] = 0,
+        active: Annotated[bool, Says(help="without retired codes")] = False,
+    ) -> Expanded:
+        """The codes of a value set."""
+        return await self._desk.library.read(
+            lambda rows: expand(rows, _set(rows, set), count=count, offset=offset, active=active)
+        )
+
+    async def name(self, resources: Iterable[Any]) -> None:
+        """Put names to codes of parsed FHIR resources that came without words; the code system's,
+        and marked so.
+        """
+        if not self._desk.library.is_there:
+            return
+        bare = [coding for resource in resources for coding in bare_codings(resource)]
+        if bare:
+            await self._desk.library.read(lambda rows: name_codings(rows, bare))
+
+    async def expand_given(self, raw: bytes, *, count: int) -> Expanded:
+        """As ``expand``, for a value set that is not loaded: one that stands within a form."""
+        found = read(raw, "the value set", needs_url=False)
+        work = given_set(found, raw)
+        return await self._desk.library.read(
+            lambda rows: expand(rows, work, count=count, active=True)
+        )
+
+    @act(command="validate", example="E11.9 --system icd-10", words=words.validated, good="result")
+    async def validate(
+        self,
+        code: str,
+        *,
+        system: System = "",
+        within: Set = "",
+        display: Annotated[str, Says(help="what it is said to be called")] = "",
+    ) -> Validated:
+        """Whether a code exists, or belongs to a value set."""
+        return await self._desk.library.read(
+            lambda rows: validate(
+                rows, code, system=system, within=_within(rows, within), display=display
+            )
+        )
+
+    @act(example="E11.9 http://hl7.org/fhir/sid/icd-10", words=words.translated, good="result")
+    async def translate(
+        self,
+        code: str,
+        system: Annotated[str, Says(help="the code system's address")],
+        *,
+        target: Annotated[str, Says(help="the other code system's address")] = "",
+        by: Annotated[str, Says(help="one map only: its address or name")] = "",
+    ) -> Translated:
+        """What a code is in another code system, by the maps that are loaded."""
+        return await self._desk.library.read(
+            lambda rows: translate(rows, code, system, target=target, by=by)
+        )
+
+
+def _put(rows: Rows, package: str, now_ms: int, file: str, raw: bytes) -> LoadedWork:
+    try:
+        resource: Resource = read(raw, file)
+    except InvalidTransaction as error:
+        raise ConfigError(str(error), hint=error.hint) from None
+    outcome = put(rows, resource, raw, package=package, now_ms=now_ms)
+    name = (resource.resource_type, resource.url, resource.version)
+    (work,) = works(rows, "type = ? AND url = ? AND version = ?", name)
+    return LoadedWork(
+        type=work.type,
+        url=work.url,
+        version=work.version,
+        name=work.called,
+        concepts=work.concepts,
+        outcome=outcome,
+    )
+
+
+def _shelved(rows: Rows, work: Work) -> Shelved:
+    return Shelved(
+        type=work.type,
+        url=work.url,
+        version=work.version,
+        name=work.called,
+        package=work.package,
+        concepts=work.concepts,
+        content=work.content,
+        newest=bool(work.newest),
+        loaded=Moment(work.loaded),
+        copyright=msgspec.json.decode(work.body, type=Resource).copyright,
+    )
+
+
+def _set(rows: Rows, name: str) -> Work:
+    """A value set, or a whole code system."""
+    try:
+        return find_work(rows, "ValueSet", name)
+    except ConfigError:
+        return find_work(rows, "CodeSystem", name)
+
+
+def _within(rows: Rows, name: str) -> Work | None:
+    return _set(rows, name) if name else None

@@ -1,0 +1,321 @@
+"""What the acts of vaccines answer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import ClassVar
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.care.vaccines.engine import Verdict
+from p2pmed.values import Discreet, Value
+
+__all__ = [
+    "AdverseEvent",
+    "AdverseEvents",
+    "DueList",
+    "DueVaccine",
+    "Evening",
+    "GivenDose",
+    "Needed",
+    "OpenVial",
+    "OpenVials",
+    "OpenedVial",
+    "Published",
+    "Reported",
+    "Stand",
+    "TakenOut",
+    "TeamLine",
+    "ToVaccinate",
+    "TwiceGiven",
+    "Vaccinated",
+    "VaccineCard",
+    "VaccineDay",
+    "VaccineLine",
+    "VaccineUse",
+    "Village",
+]
+
+
+class Stand(StrEnum):
+    """How somebody stands with a vaccine today."""
+
+    COMPLETE = "complete"
+    AHEAD = "ahead"
+    """The next dose is not possible yet."""
+    POSSIBLE = "possible"
+    """It may be given, and is due later."""
+    DUE = "due"
+    LATE = "late"
+    OVER = "over"
+    """It is no longer given at this age."""
+
+
+class GivenDose(Discreet, kw_only=True):
+    """A dose of the record."""
+
+    record: bytes
+    day: str
+    name: str
+    lot: str
+    verdict: Verdict | None
+    """``None``: it was not given, or cannot be judged."""
+    number: int | None
+    site: str
+    by: str
+    place: str
+    source: str
+    not_given: str
+    note: str
+
+
+class VaccineLine(Discreet, kw_only=True):
+    """One vaccine of a card."""
+
+    vaccine: str
+    name: str
+    stand: Stand
+    dose: int | None
+    """The next one."""
+    earliest: str
+    due: str
+    late: str
+    doses: tuple[GivenDose, ...]
+
+
+class VaccineCard(Discreet, kw_only=True):
+    """All vaccinations of a person, and what is next."""
+
+    patient: bytes
+    name: str
+    birth_date: str
+    lines: tuple[VaccineLine, ...]
+    others: tuple[GivenDose, ...]
+    """Doses that are in no line of the schedule."""
+    missing: str
+    """What has to be known before a schedule can be followed; else empty."""
+
+
+class Vaccinated(Written, Discreet, kw_only=True):
+    """A dose that was recorded."""
+
+    named: ClassVar[str] = "record"
+    name: str
+    dose: int | None
+    verdict: Verdict | None
+    lot: str
+    following: str
+    """From which day the next dose of this vaccine is due; empty if there is none."""
+    doubts: tuple[str, ...]
+    left: int | None
+    """Doses left in the vial."""
+    not_given: str = ""
+    """Why it was not given; empty if it was."""
+
+
+class DueVaccine(Value, kw_only=True):
+    """What can be given at the next visit."""
+
+    vaccine: str
+    name: str
+    dose: int
+    stand: Stand
+
+
+class ToVaccinate(Discreet, kw_only=True):
+    """Somebody who should be vaccinated."""
+
+    patient: bytes
+    name: str
+    birth_date: str
+    phone: str
+    address: str
+    village: str
+    missing: int
+    """Doses that are late."""
+    vaccines: tuple[DueVaccine, ...]
+
+
+class Village(Value, kw_only=True):
+    """How many children of a village are late, and how many are followed."""
+
+    village: str
+    late: int
+    followed: int
+
+
+class DueList(Discreet, kw_only=True):
+    """Whom to vaccinate, and where they live."""
+
+    day: str
+    people: tuple[ToVaccinate, ...]
+    villages: tuple[Village, ...]
+    more: int = 0
+    """People who are not listed."""
+
+
+class Published(Written, kw_only=True):
+    """A schedule that was published."""
+
+    vaccines: int
+    since: str
+    unconfirmed: int
+    """For which nobody answers."""
+
+
+class TakenOut(Written, kw_only=True):
+    """Vials that left the cold chain on purpose."""
+
+    name: str
+    lot: str
+    team: str
+    until: str
+
+
+class OpenVial(Value, kw_only=True):
+    """A vial out of which doses are given."""
+
+    vial: str
+    """Its number: the first digits of the entry that opened it."""
+    item: str
+    name: str
+    lot: str
+    doses: int
+    left: int
+    opened: str
+    until: str
+    """The last moment at which a dose may be taken out of it, by the clinic's clock."""
+    over: bool
+    """Whether that has passed."""
+    team: str
+    mine: bool
+    """Whether this device opened it."""
+
+
+class OpenVials(Value, kw_only=True):
+    """All that are open at this place."""
+
+    vials: tuple[OpenVial, ...]
+
+
+class OpenedVial(Written, kw_only=True):
+    """A vial that was opened: write its number on it."""
+
+    vial: str
+    name: str
+    lot: str
+    doses: int
+    until: str
+    doubts: tuple[str, ...]
+
+
+class TeamLine(Value, kw_only=True):
+    """One vaccine of one team on one day; vials, and then doses."""
+
+    team: str
+    name: str
+    size: int
+    out: int
+    opened: int
+    back: int
+    broken: int
+    missing: int
+    """Vials that nobody has written down."""
+    given: int
+    wasted: int
+    left: int
+    wastage: int
+    """In percent of the doses used."""
+
+
+class TwiceGiven(Discreet, kw_only=True):
+    """Somebody who got a vaccine twice within two weeks."""
+
+    patient: bytes
+    name: str
+    phone: str
+    vaccine: str
+    days: tuple[str, ...]
+    givers: tuple[str, ...]
+    """Place and person, as each record says it."""
+
+
+class VaccineDay(Discreet, kw_only=True):
+    """A day's vaccine, team by team, with sums, and who got a dose twice."""
+
+    day: str
+    teams: tuple[TeamLine, ...]
+    sums: tuple[TeamLine, ...]
+    twice: tuple[TwiceGiven, ...]
+    protected: Mapping[str, int]
+    """Doses that count, by vaccine: one for each person who got it that day."""
+
+
+class Evening(Value, kw_only=True):
+    """What was counted in the evening."""
+
+    thrown: tuple[str, ...]
+    """Vials that are thrown away, with the doses in them."""
+    kept: tuple[str, ...]
+    """Open vials that go back to the refrigerator."""
+    sealed: tuple[str, ...]
+    """What comes back unopened, by the book: count it."""
+    outside: tuple[str, ...] = ()
+    """What the team keeps outside the cold chain, and until when."""
+
+
+class Needed(Value, kw_only=True):
+    """How much vaccine a plan needs."""
+
+    name: str
+    doses: int
+    amount: str
+    """In vials."""
+    wastage: int
+    """In percent."""
+    smaller: bool
+    """Most of each vial would be thrown away: ask for smaller ones."""
+
+
+class AdverseEvent(Discreet, kw_only=True):
+    """Somebody who fell ill after a vaccination."""
+
+    event: bytes
+    day: str
+    place: str
+    vaccine: str
+    lot: str
+    serious: str
+    """Why; empty if it is not."""
+    held: bool
+    """Whether the lot is held at that place for it."""
+    found: str
+    """What an investigation found."""
+    classified: str
+    details: tuple[str, ...]
+    """For the place and its county only."""
+
+
+class AdverseEvents(Discreet, kw_only=True):
+    """The newest first."""
+
+    events: tuple[AdverseEvent, ...]
+
+
+class Reported(Written, kw_only=True):
+    """An event that was reported."""
+
+    named: ClassVar[str] = "event"
+    held: str
+    """The lot that nobody gives here until it was investigated; else empty."""
+    county: str
+    """Who is told; empty if no office is known that oversees this place."""
+
+
+class VaccineUse(Value, kw_only=True):
+    """Vaccine opened, given and wasted at each place; ``team`` is the place."""
+
+    since: str
+    until: str
+    lines: tuple[TeamLine, ...]
+    sums: tuple[TeamLine, ...]

@@ -1,0 +1,202 @@
+"""What a record says of a dose: given, or not given and why.
+
+Rule: pure; a dose is read from any FHIR Immunization, whoever wrote it. One without a whole date
+cannot be judged, and is shown only.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date, timedelta
+from enum import StrEnum
+from itertools import pairwise
+from typing import Any, Final
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.care.vaccines.engine import Shot, accepts
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.fhir.display.codes import codings_of, concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.record.typed import Coding
+from p2pmed.medical.record.typed_fields import CVX, VIAL
+from p2pmed.values import Discreet
+
+__all__ = [
+    "Child",
+    "Dose",
+    "NotVaccinated",
+    "VaccineSite",
+    "coding_of",
+    "dose_of",
+    "given_in",
+    "twice",
+]
+
+CVX_DIGITS: Final = 3
+TWICE_DAYS: Final = 14
+"""Two doses of a vaccine so near to each other were given by people who did not know."""
+
+
+class NotVaccinated(StrEnum):
+    """Why a dose that was due was not given."""
+
+    ILL = "ill"
+    REFUSED = "refused"
+    NO_STOCK = "no-stock"
+    ABSENT = "absent"
+    MOVED = "moved"
+    """The family lives elsewhere: nobody here looks for the child."""
+
+
+class VaccineSite(StrEnum):
+    """Where a dose is given."""
+
+    LEFT_THIGH = "left-thigh"
+    RIGHT_THIGH = "right-thigh"
+    LEFT_ARM = "left-arm"
+    RIGHT_ARM = "right-arm"
+    MOUTH = "mouth"
+
+
+class Dose(Discreet, kw_only=True):
+    """One Immunization of a record."""
+
+    record: bytes
+    by_device: bytes
+    """Who wrote it."""
+    told: int
+    """When it was written, in milliseconds since 1970."""
+    day: date | None
+    products: frozenset[str]
+    name: str
+    lot: str
+    number: int | None
+    series: str
+    site: str
+    by: str
+    place: str
+    vial: str
+    source: str
+    not_given: str
+    note: str
+    is_weak: bool = False
+    """It was given, and does not count: too little of it, or it had been warm."""
+
+
+class Child(Discreet, kw_only=True):
+    """A person with all doses that the record has."""
+
+    patient: bytes
+    name: str
+    birth: date | None
+    """``None``: nobody knows the day, and no schedule can be followed."""
+    gender: str
+    phone: str
+    address: str
+    village: str
+    died: str
+    doses: tuple[Dose, ...]
+
+    @property
+    def shots(self) -> list[Shot]:
+        """For the engine."""
+        return [
+            Shot(day=each.day, products=each.products, record=each.record)
+            for each in given_in(self.doses)
+            if each.day is not None and not each.is_weak
+        ]
+
+    @property
+    def has_moved(self) -> bool:
+        """Whether the newest word about the child is that the family lives elsewhere."""
+        newest = max(self.doses, key=lambda each: each.told, default=None)
+        return newest is not None and newest.not_given == NotVaccinated.MOVED
+
+
+def given_in(doses: Iterable[Dose]) -> list[Dose]:
+    """Those that were given."""
+    return [each for each in doses if not each.not_given]
+
+
+def dose_of(raw: bytes, *, record: bytes, by_device: bytes, told: int) -> Dose | None:
+    """The dose of a FHIR Immunization; ``None`` of what is none."""
+    try:
+        members = parse(raw, "record")
+    except InvalidTransaction:  # taken in by the rules of another day
+        return None
+    if members.get("resourceType") != "Immunization" or members.get("status") == "entered-in-error":
+        return None
+    concept = members.get("vaccineCode")
+    text = concept_text(concept)
+    numbers = [each for each in objects(members.get("identifier")) if each.get("system") == VIAL]
+    applied = next(iter(objects(members.get("protocolApplied"))), {})
+    number = applied.get("doseNumberPositiveInt")
+    performer = next(iter(objects(members.get("performer"))), {})
+    not_done = members.get("status") == "not-done"
+    return Dose(
+        record=record,
+        by_device=by_device,
+        told=told,
+        day=_day(occurred_day(members)),
+        products=frozenset(each.casefold() for each in (*_codes(concept), text) if each),
+        name=text,
+        lot=plain(members.get("lotNumber")),
+        number=int(str(number)) if number is not None else None,
+        series=plain(applied.get("series")),
+        site=_text(members.get("site")),
+        by=plain(_member(performer, "actor").get("display")),
+        place=plain(_member(members, "location").get("display")),
+        vial=plain(numbers[0].get("value")) if numbers else "",
+        source=_text(members.get("reportOrigin")),
+        not_given=(_text(members.get("statusReason")) or "no reason") if not_done else "",
+        note=" ".join(plain(each.get("text")) for each in objects(members.get("note"))),
+        is_weak=members.get("isSubpotent") is True,
+    )
+
+
+def _codes(concept: Any) -> Iterator[str]:
+    """Codes of a vaccine. CVX has small numbers, and so have others, for something else."""
+    for coding in codings_of(concept):
+        code, system = plain(coding.get("code")), plain(coding.get("system"))
+        if system in ("", CVX) or not (code.isdecimal() and len(code) <= CVX_DIGITS):
+            yield code
+
+
+def coding_of(vaccine: Vaccine) -> Coding | str:
+    """How a record names a vaccine: by the CVX code of the schedule, with the schedule's name."""
+    code = vaccine.products[0]
+    return Coding(code, CVX, vaccine.name) if code.isdecimal() else vaccine.name
+
+
+def twice(vaccines: Sequence[Vaccine], doses: Iterable[Dose]) -> list[tuple[Vaccine, Dose, Dose]]:
+    """Doses of one vaccine that were given within two weeks, the earlier one first."""
+    found = []
+    ordered = sorted(
+        (each for each in given_in(doses) if each.day), key=lambda each: (each.day, each.told)
+    )
+    for vaccine in vaccines:
+        own = [each for each in ordered if accepts(vaccine, each.products)]
+        for first, second in pairwise(own):
+            assert first.day is not None
+            assert second.day is not None
+            if second.day - first.day < timedelta(days=TWICE_DAYS):
+                found.append((vaccine, first, second))
+    return found
+
+
+def _day(text: str) -> date | None:
+    try:
+        return date.fromisoformat(text)
+    except ValueError:
+        return None
+
+
+def _member(members: Any, name: str) -> dict[str, Any]:
+    value = members.get(name)
+    return value if isinstance(value, dict) else {}
+
+
+def _text(concept: Any) -> str:
+    return concept_text(concept) if isinstance(concept, dict) else ""

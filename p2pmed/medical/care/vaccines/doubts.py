@@ -1,0 +1,87 @@
+"""What speaks against a dose, asked before it is recorded.
+
+Rule: nothing here refuses. A dose that is in the arm belongs into the record, with a reason.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.vaccines.doses import Child, given_in
+from p2pmed.medical.care.vaccines.engine import (
+    LIVE_DAYS,
+    Judged,
+    Next,
+    Shot,
+    Verdict,
+    accepts,
+    standings,
+)
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+
+__all__ = ["CheckFirst", "against", "judged"]
+
+TOO_EARLY: Final = (Verdict.TOO_YOUNG, Verdict.ZERO, Verdict.TOO_SOON, Verdict.LIVE)
+
+
+class CheckFirst(ConfigError):
+    """Something speaks against a dose, and nobody has said why it is right."""
+
+    def __init__(self, doubts: Sequence[str]) -> None:
+        hint = "if it was given all the same, say why (--because)"
+        super().__init__(f"CHECK FIRST: {' '.join(doubts)}", hint=hint)
+        self.doubts = tuple(doubts)
+
+
+def judged(
+    vaccines: Sequence[Vaccine], vaccine: Vaccine, child: Child, day: date
+) -> tuple[Judged | None, Next | None]:
+    """What a dose on ``day`` would be worth, and the next one without it.
+
+    ``None`` where nobody knows the birth date, or nobody is called for this vaccine.
+    """
+    if child.birth is None or not vaccine.courses:
+        return None, None
+    new = Shot(day=day, products=frozenset(vaccine.products), record=b"\xff")
+    before = standings(vaccines, child.birth, child.shots, day)
+    after = standings(vaccines, child.birth, [*child.shots, new], day)
+    following = next(each.next for each in before if each.vaccine.code == vaccine.code)
+    doses = next(each.judged for each in after if each.vaccine.code == vaccine.code)
+    return next(each for each in doses if each.shot is new), following
+
+
+def against(
+    vaccines: Sequence[Vaccine], vaccine: Vaccine, child: Child, day: date
+) -> Iterator[str]:
+    """Sentences about a dose of ``vaccine`` on ``day``; none if all is well."""
+    if child.died:
+        yield "The record says that this person has died."
+    dose, following = judged(vaccines, vaccine, child, day)
+    if dose is None:
+        return
+    own = [
+        each
+        for each in given_in(child.doses)
+        if each.day is not None and each.day <= day and accepts(vaccine, each.products)
+    ]
+    last = max(own, key=lambda each: (each.day or day, each.told), default=None)
+    where = f" at {last.place}" if last and last.place else ""
+    match dose.verdict:
+        case Verdict.TOO_YOUNG | Verdict.ZERO:
+            yield f"Too young for {vaccine.name}: this dose will not count."
+        case Verdict.TOO_SOON if last:
+            yield f"{vaccine.name} was given on {last.day}{where}: too soon."
+        case Verdict.LIVE:
+            yield f"Another live vaccine was given less than {LIVE_DAYS} days ago."
+        case Verdict.EXTRA if last and last.day == day:
+            yield f"{vaccine.name} was given on {day}{where} already."
+        case Verdict.EXTRA:
+            yield f"{vaccine.name} is complete: this dose is not needed."
+    if following is not None and dose.verdict in TOO_EARLY:
+        yield f"It is possible from {following.earliest}."
+    if following is not None and following.is_over(day) and following.until is not None:
+        last_day = following.until - timedelta(days=1)
+        yield f"{vaccine.name} is given until {last_day} at this age."

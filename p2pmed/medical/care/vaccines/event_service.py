@@ -1,0 +1,170 @@
+"""What ``node.vaccines`` does with adverse events: report, list, investigate, classify."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Final, TypeAlias
+
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.identity.credentials import covers
+from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.medical.asked import ReasonCode
+from p2pmed.medical.care.vaccines import words
+from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
+from p2pmed.medical.care.vaccines.events import (
+    EventRow,
+    Reaction,
+    VaccineEvent,
+    VaccineFinding,
+    events_in,
+)
+from p2pmed.medical.care.vaccines.service import VaccineStore
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built, day_text, find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.sealed import Place, open_body, seal_body
+from p2pmed.medical.record.telling import READERS_MAX, key_of_one, tell_key, told_key
+from p2pmed.medical.supply.coldchain import ColdHold
+from p2pmed.medical.supply.stockbook import kept_cold, own_place
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.wire import codec
+
+__all__ = ["EventDesk"]
+
+DOMAIN: Final = "vaccine-event"
+SEALED: Final = "p2pmed/vaccine-event"
+REACTION_BYTES_MAX: Final = 8 * 1024
+
+
+def _event(desk: Desk, text: str) -> bytes:
+    known = (event for event, _ in events_in(desk.state()))
+    return find_one(known, text, "event", "see `p2pmed vaccines events`")
+
+
+EventId: TypeAlias = Annotated[
+    bytes, Says(help="first digits of the event: `vaccines events`", find=_event)
+]
+Usable: TypeAlias = Annotated[bool, Says(help="the lot may be given again at that place")]
+
+
+class EventDesk(VaccineStore):
+    """The part of ``node.vaccines`` that is about adverse events."""
+
+    @act(words=words.events)
+    def events(self) -> AdverseEvents:
+        """Adverse events of this place, and of those that this office oversees."""
+        place = own_place(self._desk)
+        found = [pair for pair in events_in(self._desk.state()) if covers(place, pair[1].place)]
+        found.sort(key=lambda pair: (pair[1].day, pair[0]), reverse=True)
+        return AdverseEvents(events=tuple(self._event_shown(event, row) for event, row in found))
+
+    @act(example="3f2a91c7 cold-chain-good --usable")
+    async def investigate(
+        self, event: EventId, result: ReasonCode, *, usable: Usable = False
+    ) -> Receipt:
+        """Say what an investigation found. A county, an authority or a regulator does that."""
+        body = VaccineFinding(event=event, classified=False, result=result, usable=usable)
+        return await self._desk.submit(built(lambda: body))
+
+    @act(example="3f2a91c7 coincidental --usable")
+    async def classify(
+        self, event: EventId, result: ReasonCode, *, usable: Usable = False
+    ) -> Receipt:
+        """Say how a committee classified an event; a serious one is investigated first."""
+        body = VaccineFinding(event=event, classified=True, result=result, usable=usable)
+        return await self._desk.submit(built(lambda: body))
+
+    async def report(self, reaction: Reaction, vaccine: str, day: int, serious: str) -> Receipt:
+        """Tell this place and its county; a serious event holds the lot here."""
+        desk = self._desk
+        place, county = own_place(desk), self._county()
+        key, name = desk.entropy.token(32), desk.entropy.token(16)
+        own = [row.box_key for device, row in MEMBERS.scan(desk.state()) if device == desk.key]
+        readers = [*own, *county.values(), *desk.readers_at(place)][:READERS_MAX]
+        if not readers:
+            raise ConfigError("nobody here could read it later", hint="enrol this device first")
+        body = VaccineEvent(
+            vaccine=vaccine,
+            lot=reaction.lot,
+            day=day,
+            serious=serious,
+            county=self.overseer(),
+            name=name,
+            told=tell_key(key, readers, domain=DOMAIN, network=desk.network, name=name),
+            sealed=seal_body(
+                codec.encode(built(lambda: reaction)),
+                kind=SEALED,
+                key=key_of_one(key, desk.entropy.token(16), Category.IMMUNIZATION),
+                place=Place(network=desk.network, patient=name, author=desk.key),
+                entropy=desk.entropy,
+            ).named(),
+        )
+        receipt = await desk.submit(built(lambda: body))
+        if serious:
+            await self._hold(reaction.lot)
+        return receipt
+
+    async def _hold(self, lot: str) -> None:
+        """Let the cold chain set the lot aside too, where its boxes have a number."""
+        now = self._desk.now_ms()
+        stays = kept_cold(self._desk, now, now)
+        items = tuple(each.item for each in stays if each.item.lot == lot)
+        if items:
+            await self._desk.submit(built(lambda: ColdHold(items=items, reason="adverse-event")))
+
+    def overseer(self) -> str:
+        """The place of the office that is told; empty if none is known."""
+        return next((place for _, place, _ in self._county()), "")
+
+    def _county(self) -> dict[tuple[int, str, bytes], bytes]:
+        """Keys of the devices of the nearest office that oversees this place."""
+        own, found = own_place(self._desk), dict[tuple[int, str, bytes], bytes]()
+        for device, row in MEMBERS.scan(self._desk.state()):
+            oversees = not SUPERVISORS.isdisjoint(row.roles) and not row.revoked
+            if oversees and covers(row.place, own):
+                found[-len(row.place), row.place, device] = row.box_key
+        nearest = min(found, default=None)
+        return {each: found[each] for each in sorted(found) if nearest and each[1] == nearest[1]}
+
+    def _event_shown(self, event: bytes, row: EventRow) -> AdverseEvent:
+        known = next((each for each in self.schedule if each.code == row.vaccine), None)
+        reaction = self._opened(event)
+        return AdverseEvent(
+            event=event,
+            day=day_text(row.day),
+            place=row.place,
+            vaccine=known.name if known else row.vaccine,
+            lot=row.lot,
+            serious=row.serious,
+            held=row.held,
+            found=row.found,
+            classified=row.classified,
+            details=tuple(_details(reaction)) if reaction else (),
+        )
+
+    def _opened(self, event: bytes) -> Reaction | None:
+        """What happened, for whoever was told."""
+        desk, entry = self._desk, self._desk.find(event)
+        body = desk.body(entry) if entry is not None else None
+        if entry is None or not isinstance(body, VaccineEvent):
+            return None
+        key = told_key(
+            body.told, desk.secrets(), domain=DOMAIN, network=desk.network, name=body.name
+        )
+        if key is None:
+            return None
+        place = Place(network=desk.network, patient=body.name, author=entry.author)
+        named = key_of_one(key, body.sealed.key_id, Category.IMMUNIZATION)
+        try:
+            raw = open_body(body.sealed, key=named, place=place).resource
+            return codec.decode(raw, Reaction, limit=REACTION_BYTES_MAX)
+        except DecodeError:
+            return None
+
+
+def _details(reaction: Reaction) -> Iterator[str]:
+    """Each field that says something, with its name."""
+    for name in reaction.__struct_fields__:
+        if text := getattr(reaction, name):
+            yield f"{name}: {text}"

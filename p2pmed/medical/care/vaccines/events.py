@@ -1,0 +1,237 @@
+"""Adverse events after a vaccination: reported, investigated, classified.
+
+Rule: everybody at the place sees that a lot is held, and why in one word. Who fell ill and how is
+sealed to the place and its county. A serious event holds the lot at that place, not everywhere,
+until an overseer has investigated it; a clinic does not judge its own vaccine.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.reasons import RefusalReason, Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import OVERSEERS, STAFF
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.care.vaccines.vials import LotText
+from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.telling import Told
+from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
+
+__all__ = [
+    "KINDS",
+    "EventRefusal",
+    "EventRow",
+    "Reaction",
+    "SeriousReaction",
+    "VaccineEvent",
+    "VaccineFinding",
+    "events_in",
+    "held_by_event",
+]
+
+Line = Annotated[str, msgspec.Meta(max_length=400)]
+Short = Annotated[str, msgspec.Meta(max_length=80)]
+
+
+class SeriousReaction(StrEnum):
+    """What makes an event serious. A strong fever alone does not."""
+
+    DEATH = "death"
+    DANGER = "danger-to-life"
+    HOSPITAL = "hospital"
+    DISABILITY = "disability"
+    BIRTH_DEFECT = "birth-defect"
+    IMPORTANT = "medically-important"
+
+
+class EventRefusal(RefusalReason):
+    """Why an event is not closed."""
+
+    UNKNOWN = "vaccine_event_unknown", "This adverse event is not known here yet."
+    OPEN = (
+        "vaccine_event_open",
+        "A serious event is investigated before anybody classifies it.",
+    )
+
+
+class Reaction(Wire):
+    """What is sealed: all that an investigation asks for first."""
+
+    vaccine: Short
+    lot: Short
+    diluent: Short
+    dose: Short
+    vial: Short
+    opened: Short
+    """When the vial was opened."""
+    given: Short
+    by: Short
+    began: Short
+    """The first symptom."""
+    symptoms: Line
+    person: Short
+    """Age and sex; the place knows the name."""
+    contact: Short
+
+
+class VaccineEvent(Wire):
+    """``vaccine.event``: somebody fell ill after a vaccination."""
+
+    vaccine: Code
+    lot: LotText
+    day: Day
+    serious: Annotated[str, msgspec.Meta(pattern=r"\A[a-z-]{0,32}\Z")]
+    """A word of ``SeriousReaction``; empty if it is not."""
+    county: Text
+    """Who investigates it: the overseer's place."""
+    name: Bytes16
+    """Random; what is sealed is bound to it."""
+    told: Told
+    sealed: Sealed
+
+
+class VaccineFinding(Wire):
+    """``vaccine.finding``: an event was investigated, or classified."""
+
+    event: Bytes32
+    classified: bool
+    """By a committee; else it was investigated."""
+    result: Code
+    usable: bool
+    """Whether the lot may be given again."""
+
+
+class EventRow(Wire):
+    """An event, and how far it has come."""
+
+    vaccine: Code
+    lot: LotText
+    place: Text
+    by: Bytes32
+    day: Day
+    serious: Annotated[str, msgspec.Meta(max_length=32)]
+    held: bool
+    """Whether it keeps the lot from being given at its place."""
+    investigated: OptionalId
+    found: Annotated[str, msgspec.Meta(max_length=64)]
+    classified: Annotated[str, msgspec.Meta(max_length=64)]
+    hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+    newest: OptionalId
+    """The newest finding, which says whether the lot is held."""
+
+
+_EVENTS: Final = Table("vaccine_event", EventRow, b"ve")
+"""Key: id of the event (32)."""
+
+
+def events_in(view: Readable) -> Iterator[tuple[bytes, EventRow]]:
+    """All events that the ledger knows."""
+    yield from _EVENTS.scan(view)
+
+
+def held_by_event(view: Readable, vaccine: str, lot: str, place: str) -> EventRow | None:
+    """The event for which a lot is held at a place, in whatever letter case it was typed."""
+    for _, row in events_in(view):
+        same = (row.vaccine, row.lot.casefold(), row.place) == (vaccine, lot.casefold(), place)
+        if row.held and same:
+            return row
+    return None
+
+
+def _check_event(act: Act[VaccineEvent], view: View) -> Checked:
+    return Rejection.MALFORMED if act.entry.envelope.subject else None
+
+
+def _apply_event(act: Act[VaccineEvent], view: View) -> None:
+    body = act.body
+    row = EventRow(
+        vaccine=body.vaccine,
+        lot=body.lot,
+        place=act.member.place,
+        by=act.entry.author,
+        day=body.day,
+        serious=body.serious,
+        held=bool(body.serious and body.lot),
+        investigated=b"",
+        found="",
+        classified="",
+        hlc=0,
+        newest=b"",
+    )
+    _EVENTS.put(view, row, act.entry.id)
+
+
+def _event(body: VaccineFinding, state: Readable) -> Iterator[bytes]:
+    """What it is about, and what was found before."""
+    yield body.event
+    row = _EVENTS.get(state, body.event)
+    if row is not None and row.investigated:
+        yield row.investigated
+
+
+def _check_finding(act: Act[VaccineFinding], view: View) -> Checked:
+    row = _EVENTS.get(view, act.body.event)
+    if row is None:
+        return EventRefusal.UNKNOWN
+    if act.body.classified and row.serious and not row.investigated:
+        return EventRefusal.OPEN
+    return None
+
+
+def _apply_finding(act: Act[VaccineFinding], view: View) -> None:
+    body, row = act.body, _EVENTS.get(view, act.body.event)
+    assert row is not None  # the check has read it
+    if body.classified:
+        changed = msgspec.structs.replace(row, classified=body.result)
+    else:
+        changed = msgspec.structs.replace(row, investigated=act.entry.id, found=body.result)
+    written = act.entry.envelope.hlc, act.entry.id
+    if (row.hlc, row.newest) < written:  # in whatever order two offices' findings come
+        held = bool(row.serious and row.lot) and not body.usable
+        changed = msgspec.structs.replace(changed, held=held, hlc=written[0], newest=written[1])
+    _EVENTS.put(view, changed, body.event)
+
+
+def _county(body: VaccineEvent) -> str:
+    return body.county
+
+
+def _is_serious(body: VaccineEvent) -> bool:
+    """The county learns of it before a backlog has come through."""
+    return bool(body.serious)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="vaccine.event",
+        body=VaccineEvent,
+        check=_check_event,
+        apply=_apply_event,
+        everywhere=True,
+        urgent=_is_serious,
+        calls=_county,
+        roles=STAFF | OVERSEERS,
+        since=5,
+        rules="It names no patient. A serious one holds the lot at its place.",
+    ),
+    Kind(
+        name="vaccine.finding",
+        body=VaccineFinding,
+        check=_check_finding,
+        apply=_apply_finding,
+        follows=_event,
+        everywhere=True,
+        roles=OVERSEERS,
+        refusals=EventRefusal,
+        since=5,
+        rules="Refused `vaccine_event_unknown`, and `vaccine_event_open` where a serious event is "
+        "classified before it was investigated.",
+    ),
+)

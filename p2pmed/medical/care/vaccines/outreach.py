@@ -1,0 +1,179 @@
+"""What became of a day's vaccine, team by team: vials out and back, doses given, left and wasted.
+
+Rule: pure sums over the book of stock and the vials. Stock and protection are two things: a dose
+that a child got twice is used, and is counted once among the children who are protected.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from fractions import Fraction
+from typing import Final
+
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.care.vaccines.vials import vial_number, vials_at
+from p2pmed.medical.supply.stockbook import End, Kept, Why, history, item_of
+from p2pmed.values import Value, replace
+
+__all__ = [
+    "LEFT_OPEN",
+    "SINGLE",
+    "TeamDay",
+    "doses_needed",
+    "summed",
+    "supply_wastage",
+    "team_days",
+    "usual_wastage",
+    "vial_of",
+]
+
+LEFT_OPEN: Final = "open-vial"
+"""The reason with which the rest of an open vial goes back to the store."""
+SINGLE: Final = "single-doses"
+"""The reason for doses that came out of no open vial."""
+VIAL: Final = "vial"
+EMPTY: Final[Mapping[str, int]] = {}
+
+
+class TeamDay(Value, kw_only=True):
+    """One item of one team on one day. ``out``, ``opened``, ``back`` and ``broken`` are vials."""
+
+    team: str
+    """Empty: the clinic itself, or a sum."""
+    item: str
+    size: int
+    """Doses in a vial."""
+    out: int = 0
+    opened: int = 0
+    back: int = 0
+    broken: int = 0
+    given: int = 0
+    wasted: int = 0
+    left: int = 0
+    """Doses in open vials that are kept."""
+
+    @property
+    def missing(self) -> int:
+        """Vials that nobody has written down; below zero: too many."""
+        return self.out - self.opened - self.back - self.broken
+
+    @property
+    def used(self) -> int:
+        """Doses that are no longer there."""
+        return (self.opened + self.broken) * self.size - self.left
+
+    @property
+    def wastage(self) -> int:
+        """Doses used and not given, in percent of those used."""
+        lost = self.used - self.given  # below zero where a vial of another day was used up
+        return round(Fraction(100 * lost, self.used)) if lost > 0 else 0
+
+
+def vial_of(state: Readable, item: str) -> int:
+    """Doses in a vial of an item; 1 where nobody said."""
+    known = item_of(state, item)
+    units = known.units if known else ()
+    return next((unit.size for unit in units if VIAL in (unit.one, unit.many)), 1)
+
+
+def team_days(
+    state: Readable,
+    place: str,
+    day: int,
+    drawn: Mapping[str, int] = EMPTY,
+    *,
+    until: int | None = None,
+) -> list[TeamDay]:
+    """All teams of a place that had vaccine on a day; and what the clinic itself opened.
+
+    ``drawn``: doses that records say came out of each vial; those that were not counted yet.
+    ``until``: the last day of several.
+    """
+    last = day if until is None else until
+    doses: dict[tuple[str, str], dict[str, int]] = {}
+
+    def add(end: End, item: str, what: str, count: int) -> None:
+        row = doses.setdefault((end.name, item), {})
+        row[what] = row.get(what, 0) + count
+
+    items = set()
+    for number, row in vials_at(state, place):
+        vial, item = row.vial, row.vial.item
+        items.add(item)
+        if not day <= vial.day <= last:
+            continue
+        add(vial.holder, item, "opened", vial.doses)
+        if row.holder == vial.holder and not row.ended:  # else a movement says what was left
+            more = max(0, drawn.get(vial_number(number), 0) - row.given)
+            add(vial.holder, item, "given", more)
+            add(vial.holder, item, "left", max(0, row.left - more))
+    for _, entry in history(state, place, day):
+        for move in entry.moves if entry.day <= last and not entry.undone else ():
+            team, to = move.source, move.target.kind
+            if move.target.kind is Kept.TEAM and team.kind is Kept.STORE:
+                add(move.target, move.item, "out", move.quantity)
+            elif team.kind in (Kept.PATIENT, Kept.WASTE):  # a dose was put right
+                back = "given" if team.kind is Kept.PATIENT else "wasted"
+                add(move.target, move.item, back, -move.quantity)
+                if move.reason == SINGLE:
+                    add(move.target, move.item, "opened", -move.quantity)
+            elif move.reason == SINGLE:
+                items.add(move.item)
+                add(team, move.item, "given", move.quantity)
+                add(team, move.item, "opened", move.quantity)
+            elif to is Kept.PATIENT and move.item in items:
+                add(team, move.item, "given", move.quantity)
+            elif to is Kept.WASTE and move.item in items:
+                broken = move.reason != Why.OPENED
+                add(team, move.item, "broken" if broken else "wasted", move.quantity)
+            elif to is Kept.STORE and team.kind is Kept.TEAM:
+                kept = move.reason == LEFT_OPEN
+                add(team, move.item, "left" if kept else "back", move.quantity)
+    return [
+        _row(state, team, item, found)
+        for (team, item), found in sorted(doses.items())
+        if (item in items or "out" in found) and any(found.values())
+    ]
+
+
+def _row(state: Readable, team: str, item: str, doses: dict[str, int]) -> TeamDay:
+    size = vial_of(state, item)
+    vials = {what: doses.get(what, 0) // size for what in ("out", "opened", "back", "broken")}
+    rest = {what: doses.get(what, 0) for what in ("given", "wasted", "left")}
+    if not team:
+        vials["out"] = vials["opened"] + vials["broken"]  # the clinic takes out what it uses
+    return TeamDay(team=team, item=item, size=size, **vials, **rest)
+
+
+def summed(days: Iterable[TeamDay]) -> list[TeamDay]:
+    """All teams together, by item."""
+    found: dict[str, TeamDay] = {}
+    for each in days:
+        known = found.get(each.item)
+        if known is None:
+            found[each.item] = replace(each, team="")
+            continue
+        counts = ("out", "opened", "back", "broken", "given", "wasted", "left")
+        added = {name: getattr(known, name) + getattr(each, name) for name in counts}
+        found[each.item] = replace(known, **added)
+    return [*found.values()]
+
+
+def usual_wastage(size: int, open_hours: int) -> Fraction:
+    """What the WHO plans with where nobody has measured it: by the size of a vial, and whether an
+    open one lasts longer than the session.
+    """
+    if size < 10:
+        return Fraction(5 if size == 1 else 10, 100)
+    return Fraction(25 if open_hours > 24 else 50, 100)
+
+
+def supply_wastage(closed: Fraction, levels: int, opened: Fraction) -> Fraction:
+    """What is lost between the maker and the arm: in each of several stores, then in open vials."""
+    return 1 - (1 - closed) ** levels * (1 - opened)
+
+
+def doses_needed(people: int, doses: int, wastage: Fraction, size: int) -> int:
+    """Doses to order, in whole vials."""
+    wanted = people * doses / (1 - wastage)
+    return -(-wanted // size) * size

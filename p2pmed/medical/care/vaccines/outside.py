@@ -1,0 +1,48 @@
+"""Vaccine that a team keeps outside the cold chain on purpose, because its label allows it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.supply.coldchain import ColdOutside, Item, outside_until
+from p2pmed.medical.supply.products import HEAT_MARKED, product_of
+from p2pmed.medical.supply.stockbook import End, Kept, balance, coded
+
+__all__ = ["leaving", "until_of"]
+
+SEE_LABEL: Final = "an authority publishes what the label says: `p2pmed product publish`"
+
+
+def until_of(desk: Desk, code: str, lot: str, holder: End) -> int:
+    """Until when a team may use a lot that it took out of the cold chain; 0 if it did not."""
+    state = desk.state()
+    items = coded(state, code, lot) if holder.kind is Kept.TEAM else iter(())
+    found = (outside_until(state, each, holder.place, holder.name) for each in items)
+    return min(filter(None, found), default=0)
+
+
+def leaving(desk: Desk, code: str, lot: str, holder: End) -> ColdOutside:
+    """What is written when a team takes a lot out. Raises ``ConfigError`` if it must not."""
+    if holder.kind is not Kept.TEAM or balance(desk.state(), holder, code, lot) <= 0:
+        raise ConfigError(
+            "team: it has none of that lot",
+            hint='give it some: `p2pmed stock move ... "team A"`',
+        )
+    items = tuple(coded(desk.state(), code, lot))
+    days = min(_allowed(desk, items), default=0)
+    if not days:
+        raise ConfigError("its label does not allow it outside the cold chain", hint=SEE_LABEL)
+    now = desk.now_ms()
+    return ColdOutside(items=items, team=holder.name, since=now, until=now + days * DAY_MS)
+
+
+def _allowed(desk: Desk, items: tuple[Item, ...]) -> Iterator[int]:
+    """Days that each label allows; none where a vial has no heat mark to look at."""
+    for item in items:
+        product = product_of(desk.state(), item.gtin)
+        marked = product is not None and HEAT_MARKED in product.keeping
+        yield product.outside_days if product is not None and marked else 0

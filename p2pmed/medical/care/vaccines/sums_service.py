@@ -1,0 +1,111 @@
+"""What ``node.vaccines`` adds up over weeks and places, and how much to order."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import Annotated, Final
+
+from p2pmed.identity.credentials import covers
+from p2pmed.medical.asked import Day
+from p2pmed.medical.care.vaccines import words
+from p2pmed.medical.care.vaccines.answers import (
+    Needed,
+    TeamLine,
+    VaccineUse,
+)
+from p2pmed.medical.care.vaccines.outreach import (
+    TeamDay,
+    doses_needed,
+    summed,
+    supply_wastage,
+    team_days,
+    usual_wastage,
+    vial_of,
+)
+from p2pmed.medical.care.vaccines.vial_service import OPEN_HOURS, Item, VialDesk
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.stockbook import (
+    counted,
+    find_goods,
+    item_of,
+    own_place,
+)
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.values import replace
+
+__all__ = ["VaccineSums"]
+
+MONTH_DAYS: Final = 30
+
+
+class VaccineSums(VialDesk):
+    """Sums that name nobody."""
+
+    @act(example="penta 900 --doses 3", words=words.needed)
+    def need(
+        self,
+        item: Item,
+        people: Annotated[int, Says(help="how many are to be vaccinated", limit=10**7)],
+        *,
+        doses: Annotated[int, Says(help="for each of them", limit=12)] = 1,
+        wastage: Annotated[
+            int | None,
+            Says(help="percent, as measured here; else what the WHO plans with", limit=99),
+        ] = None,
+        stores: Annotated[int, Says(help="through which it goes; each loses 1 %", limit=9)] = 0,
+        sessions: Annotated[
+            int, Says(help="days on which they come, if each opens vials of its own", limit=3_660)
+        ] = 0,
+    ) -> Needed:
+        """How much vaccine to order for so many people, in whole vials."""
+        goods = find_goods(self._desk, item)
+        size, vaccine = vial_of(self._desk.state(), goods.code), self.vaccine_in(goods.code)
+        usual = usual_wastage(size, vaccine.open_hours if vaccine else OPEN_HOURS)
+        lost = usual if wastage is None else Fraction(wastage, 100)
+        lost = supply_wastage(Fraction(1, 100), stores, lost)
+        wanted = doses_needed(people, doses, lost, size)
+        given = people * doses
+        opened = sessions * -(-given // (sessions * size)) * size if sessions else 0
+        if opened > wanted:  # however few come on a day, a vial is opened for them
+            wanted, lost = opened, 1 - Fraction(given, opened)
+        return Needed(
+            name=goods.name,
+            doses=wanted,
+            amount=counted(goods.item, wanted),
+            wastage=round(100 * lost),
+            smaller=size > 1 and 2 * given < opened,
+        )
+
+    @act(example="--since 2027-03-01 --until 2027-03-31", words=words.use)
+    def use(self, *, since: Day | None = None, until: Day | None = None) -> VaccineUse:
+        """Vaccine opened, given and wasted: here, and at each place that this office oversees.
+
+        Sums only, of the last 30 days if no day is said; who was vaccinated is in no ledger.
+        """
+        state, own = self._desk.state(), own_place(self._desk)
+        last = self._desk.days.this_day() if until is None else until
+        first = last - MONTH_DAYS if since is None else since
+        places = sorted({row.place for _, row in MEMBERS.scan(state) if covers(own, row.place)})
+        found = [
+            replace(each, team=place)
+            for place in places
+            for each in summed(team_days(state, place, first, until=last))
+        ]
+        return VaccineUse(
+            since=day_text(first),
+            until=day_text(last),
+            lines=tuple(map(self.line_of, found)),
+            sums=tuple(map(self.line_of, summed(found))),
+        )
+
+    def line_of(self, each: TeamDay) -> TeamLine:
+        """A row of sums with the item's name."""
+        item = item_of(self._desk.state(), each.item)
+        counts = ("size", "out", "opened", "back", "broken", "missing", "given", "wasted", "left")
+        return TeamLine(
+            team=each.team,
+            name=item.name if item else each.item,
+            wastage=each.wastage,
+            **{name: getattr(each, name) for name in counts},
+        )

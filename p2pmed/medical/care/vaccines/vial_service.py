@@ -1,0 +1,331 @@
+"""What ``node.vaccines`` does with vials: open, count, bring back, and add up a day."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Annotated, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.asked import When
+from p2pmed.medical.care.vaccines import words
+from p2pmed.medical.care.vaccines.answers import (
+    Evening,
+    OpenedVial,
+    OpenVial,
+    OpenVials,
+    TakenOut,
+)
+from p2pmed.medical.care.vaccines.counting import (
+    booked_singles,
+    count_of,
+    moves_back,
+    moves_of_singles,
+)
+from p2pmed.medical.care.vaccines.doubts import CheckFirst
+from p2pmed.medical.care.vaccines.event_service import EventDesk
+from p2pmed.medical.care.vaccines.events import held_by_event
+from p2pmed.medical.care.vaccines.outreach import vial_of
+from p2pmed.medical.care.vaccines.outside import leaving, until_of
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines.vials import VialOpen, VialRow, vial_number, vials_at
+from p2pmed.medical.columns import when
+from p2pmed.medical.finding import built, day_text, find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.stockbook import (
+    End,
+    Kept,
+    Move,
+    StockMove,
+    counted,
+    expiry_of,
+    find_goods,
+    is_held,
+    item_of,
+    items,
+    own_place,
+    shelves,
+    which_lot,
+)
+
+__all__ = ["OPEN_HOURS", "Item", "Team", "VialDesk"]
+
+OPEN_HOURS: Final = 6
+"""For what is in no schedule."""
+SESSION_HOURS: Final = 24
+"""What is kept no longer than that is thrown away in the evening."""
+HOUR_MS: Final = 3_600_000
+
+Item: TypeAlias = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]
+Team: TypeAlias = Annotated[str, Says(help="the outreach team; else the clinic itself", limit=60)]
+Because: TypeAlias = Annotated[str, Says(help="why, whatever speaks against it", limit=200)]
+
+
+class VialDesk(EventDesk):
+    """The part of ``node.vaccines`` that needs no record, but for the number of doses drawn."""
+
+    async def drawn(self) -> Mapping[str, int]:
+        """Doses that records say were taken out of each open vial, by its number."""
+        return {}
+
+    async def singles(self) -> Mapping[tuple[str, str], int]:
+        """Doses that records say this place gave today out of no open vial, by vaccine and lot."""
+        return {}
+
+    def vaccine_in(self, item: str) -> Vaccine | None:
+        """What an item of stock is: ``mr`` and ``mr-5`` are measles-rubella."""
+        found = (each for each in self.schedule if _is_of(item, each))
+        return max(found, key=lambda each: len(each.code), default=None)  # hepb-birth is no hepb
+
+    @act(name="open", example="mr --lot L7", words=words.opened)
+    async def open_vial(
+        self,
+        item: Item,
+        *,
+        lot: Annotated[str, Says(help="as the vial shows it", limit=80)] = "",
+        team: Team = "",
+        at: When = None,
+        because: Because = "",
+    ) -> OpenedVial:
+        """Open a vial; later doses take its lot, and it says until when it may be used.
+
+        Raises ``CheckFirst`` if its lot is held or has expired, and no reason was given.
+        """
+        state, place = self._desk.state(), own_place(self._desk)
+        goods = find_goods(self._desk, item, lot)
+        holder = _holder(place, team)
+        lot = which_lot(self._desk, goods, holder)
+        now = at or self._desk.now_ms()
+        day = self._desk.days.begun(now) if at else self._desk.days.this_day()
+        outside = until_of(self._desk, goods.code, lot, holder)
+        over = (f"It was outside the cold chain until {when(outside)}.",) * (0 < outside < now)
+        doubts = (*over, *self.lot_doubts(goods.code, lot, day))
+        if doubts and not because.strip():
+            raise CheckFirst(doubts)
+        vaccine = self.vaccine_in(goods.code)
+        hours = vaccine.open_hours if vaccine and not outside else OPEN_HOURS
+        until = now + hours * HOUR_MS
+        if hours > SESSION_HOURS:  # counted in days: the last one is used to its end
+            until = self._desk.days.begins_ms(day + hours // 24 + 1) - 1
+        if last := expiry_of(state, goods.code, lot):
+            until = max(now, min(until, self._desk.days.begins_ms(last + 1) - 1))
+        body = VialOpen(
+            item=goods.code,
+            lot=lot,
+            doses=vial_of(state, goods.code),
+            day=day,
+            at=now,
+            until=until,
+            holder=holder,
+        )
+        receipt = await self._desk.submit(built(lambda: body))
+        return OpenedVial(
+            receipt=receipt,
+            vial=vial_number(receipt.id),
+            name=goods.name,
+            lot=lot,
+            doses=body.doses,
+            until=when(until),
+            doubts=doubts,
+        )
+
+    @act(example="hpv --team A --peak-indicator", words=words.taken_out)
+    async def outside(
+        self,
+        item: Item,
+        *,
+        team: Team,
+        lot: Annotated[str, Says(help="as the vial shows it", limit=80)] = "",
+        peak_indicator: Annotated[
+            bool, Says(help="an indicator that changes above 40 °C lies beside them")
+        ] = False,
+    ) -> TakenOut:
+        """Let a team keep its vials outside the cold chain, for as long as their label allows.
+
+        Once, at up to 40 °C: look at the heat mark of each vial before it is opened.
+        """
+        goods, holder = find_goods(self._desk, item, lot), _holder(own_place(self._desk), team)
+        lot = which_lot(self._desk, goods, holder)
+        if doubts := tuple(self.lot_doubts(goods.code, lot, self._desk.days.this_day())):
+            raise CheckFirst(doubts)
+        body = leaving(self._desk, goods.code, lot, holder)
+        if not peak_indicator:
+            raise ConfigError(
+                "lay an indicator beside them that changes above 40 °C",
+                hint="then say so: --peak-indicator",
+            )
+        receipt = await self._desk.submit(built(lambda: body))
+        return TakenOut(
+            receipt=receipt, name=goods.name, lot=lot, team=team, until=when(body.until)
+        )
+
+    def lot_doubts(self, item: str, lot: str, day: int) -> Iterator[str]:
+        """Why nobody should be vaccinated out of this lot here; ``item`` may be the vaccine's code,
+        where nobody has said in which of its vials the lot came.
+        """
+        desk, vaccine = self._desk, self.vaccine_in(item)
+        state, place = desk.state(), own_place(desk)
+        named = [item]
+        if vaccine and item == vaccine.code:
+            named += [each.item for each in items(state) if self.vaccine_in(each.item) == vaccine]
+        if vaccine and held_by_event(state, vaccine.code, lot, place):
+            yield f"Lot {lot} is held here: somebody fell ill after it."
+        elif held := next(filter(None, (is_held(desk, each, lot, place) for each in named)), ""):
+            yield f"Lot {lot} is set aside here: {held}."
+        last = min(filter(None, (expiry_of(state, each, lot) for each in named)), default=0)
+        if last and last < day:
+            yield f"Lot {lot} expired on {day_text(last)}."
+
+    @act(words=words.vials)
+    async def vials(self) -> OpenVials:
+        """Open vials, with the doses left in each."""
+        drawn, now = await self.drawn(), self._desk.now_ms()
+        rows = sorted(self._open(), key=lambda pair: pair[1].vial.at)
+        return OpenVials(vials=tuple(self._shown(vial, row, drawn, now) for vial, row in rows))
+
+    def all_vials(self) -> Iterator[tuple[bytes, VialRow]]:
+        """Vials that were opened at this place, also those that have ended."""
+        yield from vials_at(self._desk.state(), own_place(self._desk))
+
+    def _open(self) -> list[tuple[bytes, VialRow]]:
+        return [(vial, row) for vial, row in self.all_vials() if not row.ended]
+
+    def _shown(self, vial: bytes, row: VialRow, drawn: Mapping[str, int], now: int) -> OpenVial:
+        item, body = item_of(self._desk.state(), row.vial.item), row.vial
+        given = max(row.given, drawn.get(vial_number(vial), 0))
+        return OpenVial(
+            vial=vial_number(vial),
+            item=body.item,
+            name=item.name if item else body.item,
+            lot=body.lot,
+            doses=body.doses,
+            left=max(0, body.doses - given - row.wasted),
+            opened=when(body.at),
+            until=when(body.until),
+            over=now > body.until,
+            team=row.holder.name,
+            mine=row.by == self._desk.key,
+        )
+
+    @act(name="close", example="3f2a91c7", words=words.closed, does="Save")
+    async def close_vial(
+        self,
+        vial: Annotated[str, Says(help="its number: `vaccines vials`", limit=64)],
+        *,
+        given: Annotated[
+            int | None, Says(help="doses given, if the records do not say it", limit=120)
+        ] = None,
+    ) -> Evening:
+        """Throw an open vial away, or say that it is empty."""
+        known = dict(self._open())
+        found = find_one(known, vial, "vial", "see `p2pmed vaccines vials`")
+        row, drawn = known[found], await self.drawn()
+        count = max(row.given, drawn.get(vial_number(found), 0)) if given is None else given
+        await self._count(found, row, count, ended=True, holder=row.holder)
+        return Evening(thrown=(self._rest(row, row.vial.doses - count),), kept=(), sealed=())
+
+    @act(example="--team A", words=words.closed, does="Save")
+    async def evening(self, *, team: Team = "") -> Evening:
+        """End the session: what may not be kept is thrown away, all else goes back to the store.
+
+        What comes back unopened is what the book has: count it.
+        """
+        place, drawn, now = own_place(self._desk), await self.drawn(), self._desk.now_ms()
+        holder, store = _holder(place, team), _holder(place, "")
+        thrown, kept = list[str](), list[str]()
+        for vial, row in self._open():
+            if row.holder != holder:
+                continue
+            vaccine = self.vaccine_in(row.vial.item)
+            hours = vaccine.open_hours if vaccine else OPEN_HOURS
+            given = max(row.given, drawn.get(vial_number(vial), 0))
+            left = row.vial.doses - given - row.wasted
+            outside = until_of(self._desk, row.vial.item, row.vial.lot, holder)
+            ended = left <= 0 or hours <= SESSION_HOURS or now > row.vial.until or bool(outside)
+            if ended or (given, store) != (row.given, row.holder):
+                await self._count(vial, row, given, ended=ended, holder=holder if ended else store)
+            (thrown if ended else kept).append(self._rest(row, left))
+        if not team:
+            await self._book_singles(place)
+        lots = list(moves_back(self._desk.state(), holder, store)) if team else []
+        ends = {lot: until_of(self._desk, lot[0].item, lot[0].lot, holder) for lot in lots}
+        back = [lot for lot, until in ends.items() if not until]
+        await self._move(back)
+        return Evening(
+            thrown=tuple(thrown),
+            kept=tuple(kept),
+            sealed=tuple(map(self._amount, back)),
+            outside=tuple(
+                f"{self._amount(lot)}, until {when(until)}{': THROW IT AWAY' * (until < now)}"
+                for lot, until in ends.items()
+                if until
+            ),
+        )
+
+    def _rest(self, row: VialRow, left: int) -> str:
+        item = item_of(self._desk.state(), row.vial.item)
+        lot = f", lot {row.vial.lot}" if row.vial.lot else ""
+        doses = f"{max(0, left)} of {row.vial.doses} doses left"
+        return f"{item.name if item else row.vial.item}{lot}: {doses}"
+
+    async def _count(
+        self, vial: bytes, row: VialRow, given: int, *, ended: bool, holder: End
+    ) -> None:
+        """Write what became of a vial, and move the stock accordingly."""
+        state, day = self._desk.state(), self._desk.days.this_day()
+        body = count_of(state, (vial, row), given, ended=ended, holder=holder, day=day)
+        receipt = await self._desk.submit(built(lambda: body))
+        if not receipt.verdict.applied:
+            raise ConfigError(receipt.meaning)
+
+    async def recount(self, number: str, change: int) -> None:
+        """A dose of a vial was put right after the vial had been counted: the stock follows."""
+        for vial, row in self.all_vials():
+            if vial_number(vial) == number and row.count:
+                given = max(0, row.given + change)
+                await self._count(vial, row, given, ended=row.ended, holder=row.holder)
+
+    async def rebook(self, vaccine: str, lot: str, day: int, change: int) -> None:
+        """A dose out of no open vial was put right after its evening: the stock follows."""
+        state, place = self._desk.state(), own_place(self._desk)
+        booked = booked_singles(state, place, day)
+        lots = [key for key, count in booked.items() if count > 0 and key[1] == lot]
+        if change > 0 and booked:  # that evening is over, and will not book it any more
+            lots += [(each.item, lot) for each in shelves(state, place) if each.lot == lot]
+        for item, _ in lots:
+            known = self.vaccine_in(item)
+            if known is not None and known.code == vaccine:
+                given = {(item, lot): booked[item, lot] + change}
+                await self._move([*moves_of_singles(state, place, day, given)], day)
+                return
+
+    async def _book_singles(self, place: str) -> None:
+        state, day, given = self._desk.state(), self._desk.days.this_day(), await self.singles()
+        lots = {
+            (each.item, each.lot): given[known.code, each.lot]
+            for each in shelves(state, place)
+            if (known := self.vaccine_in(each.item)) and (known.code, each.lot) in given
+        }
+        await self._move([*moves_of_singles(state, place, day, lots)])
+
+    async def _move(self, lots: Sequence[tuple[Move, ...]], day: int | None = None) -> None:
+        if lots:
+            moves = tuple(move for lot in lots for move in lot)
+            on = self._desk.days.this_day() if day is None else day
+            body = StockMove(day=on, moves=moves, told=(), first=False)
+            await self._desk.submit(built(lambda: body))
+
+    def _amount(self, moves: tuple[Move, ...]) -> str:
+        item = item_of(self._desk.state(), moves[0].item)
+        lot = f", lot {moves[0].lot}" if moves[0].lot else ""
+        amount = counted(item, sum(move.quantity for move in moves))
+        return f"{item.name if item else moves[0].item}{lot}: {amount}"
+
+
+def _is_of(item: str, vaccine: Vaccine) -> bool:
+    return item == vaccine.code or item.startswith(f"{vaccine.code}-")
+
+
+def _holder(place: str, team: str) -> End:
+    if team.strip():
+        return End(place=place, kind=Kept.TEAM, name=team.strip())
+    return End(place=place, kind=Kept.STORE)

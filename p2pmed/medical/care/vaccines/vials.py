@@ -1,0 +1,212 @@
+"""Open vials as transactions: opened, counted, empty or discarded.
+
+Rule: nobody learns from a vial who was vaccinated. Each dose is in its patient's record; the ledger
+has sums only, written when a vial is counted, and they move the stock. What has happened is never
+refused: more doses than a vial can have are a discrepancy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.reasons import RefusalReason, Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, End, Move, answers_for, book, is_party
+from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
+
+__all__ = [
+    "EXTRA",
+    "KINDS",
+    "SIZE_MAX",
+    "VialCount",
+    "VialOpen",
+    "VialRefusal",
+    "VialRow",
+    "vial_number",
+    "vials_at",
+]
+
+SIZE_MAX: Final = 100
+DIGITS: Final = 8
+EXTRA: Final = 1
+"""Some vials yield one dose more than they say."""
+MOVES_MAX: Final = 60
+"""Of one count: each gift in the lot has its own."""
+LotText = Annotated[str, msgspec.Meta(max_length=20)]
+Doses = Annotated[int, msgspec.Meta(ge=0, le=SIZE_MAX + 20)]
+
+
+class VialRefusal(RefusalReason):
+    """What contradicts itself about a vial."""
+
+    OVERDRAWN = (
+        "vial_overdrawn",
+        "More doses were given than such a vial has. Look whether there were two vials; "
+        "everybody's record stays as it is.",
+    )
+
+
+class VialOpen(Wire):
+    """``vaccine.open``: a vial was opened. The id names it."""
+
+    item: Code
+    lot: LotText
+    doses: Annotated[int, msgspec.Meta(ge=1, le=SIZE_MAX)]
+    day: Day
+    at: TimeMs
+    until: TimeMs
+    """After that no dose of it is given."""
+    holder: End
+
+    @property
+    def fault(self) -> str:
+        """See ``Wire.fault``."""
+        if self.holder.kind not in SHELVES:
+            return "holder: nobody opens a vial there"
+        return "until: before it was opened" if self.until < self.at else ""
+
+
+class VialCount(Wire):
+    """``vaccine.count``: what became of a vial until now."""
+
+    vial: Bytes32
+    day: Day
+    given: Doses
+    """Since it was opened."""
+    wasted: Doses
+    ended: bool
+    """It is empty, or thrown away."""
+    holder: End
+    """Who has it now."""
+    moves: Annotated[tuple[Move, ...], msgspec.Meta(max_length=MOVES_MAX)]
+    """What that means for the stock since the last count."""
+
+    @property
+    def fault(self) -> str:
+        """See ``Wire.fault``."""
+        return next((fault for move in self.moves if (fault := move.fault)), "")
+
+
+class VialRow(Wire):
+    """A vial, and its newest count."""
+
+    vial: VialOpen
+    by: Bytes32
+    """The device that opened it."""
+    given: Doses
+    wasted: Doses
+    ended: bool
+    holder: End
+    hlc: Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+    count: OptionalId
+    """The newest count."""
+
+    @property
+    def left(self) -> int:
+        """Doses in it, by its last count."""
+        return 0 if self.ended else max(0, self.vial.doses - self.given - self.wasted)
+
+
+_VIALS: Final = Table("vial", VialRow, b"vo")
+"""Key: place + 00 + id of ``vaccine.open`` (32)."""
+
+
+def vial_number(vial: bytes) -> str:
+    """What people write on a vial."""
+    return vial.hex()[:DIGITS]
+
+
+def vials_at(view: Readable, place: str) -> Iterator[tuple[bytes, VialRow]]:
+    """All vials that were opened at a place, by id."""
+    yield from _VIALS.scan(view, f"{place}\0".encode())
+
+
+def _check_open(act: Act[VialOpen], view: View) -> Checked:
+    if act.body.fault or act.entry.envelope.subject:
+        return Rejection.MALFORMED
+    ours = answers_for(act.member, act.body.holder.place)
+    return None if ours else Rejection.NOT_THE_PARTY
+
+
+def _apply_open(act: Act[VialOpen], view: View) -> None:
+    row = VialRow(
+        vial=act.body,
+        by=act.entry.author,
+        given=0,
+        wasted=0,
+        ended=False,
+        holder=act.body.holder,
+        hlc=0,
+        count=b"",
+    )
+    _VIALS.put(view, row, f"{act.body.holder.place}\0".encode(), act.entry.id)
+
+
+def _counted(body: VialCount, state: Readable) -> Iterator[bytes]:
+    """The vial comes first in every order."""
+    yield body.vial
+
+
+def _check_count(act: Act[VialCount], view: View) -> Checked:
+    body, place = act.body, f"{act.body.holder.place}\0".encode()
+    if body.fault or act.entry.envelope.subject:
+        return Rejection.MALFORMED
+    if not (answers_for(act.member, body.holder.place) and is_party(act.member, body.moves)):
+        return Rejection.NOT_THE_PARTY
+    return None if _VIALS.get(view, place, body.vial) else Rejection.REFERENCE_MISSING
+
+
+def _apply_count(act: Act[VialCount], view: View) -> None:
+    body, envelope = act.body, act.entry.envelope
+    book(act, view, body.moves, body.day, first=False)
+    place = f"{body.holder.place}\0".encode()
+    row = _VIALS.get(view, place, body.vial)
+    assert row is not None  # the check has read it
+    if (row.hlc, row.count) < (envelope.hlc, act.entry.id):
+        changed = msgspec.structs.replace(
+            row,
+            given=body.given,
+            wasted=body.wasted,
+            ended=body.ended,
+            holder=body.holder,
+            hlc=envelope.hlc,
+            count=act.entry.id,
+        )
+        _VIALS.put(view, changed, place, body.vial)
+    if body.given + body.wasted > row.vial.doses + EXTRA:
+        reason, now = VialRefusal.OVERDRAWN.value, act.context.time_ms
+        record_discrepancy(view, reason, body.vial, act.entry.id, now)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="vaccine.open",
+        body=VialOpen,
+        check=_check_open,
+        apply=_apply_open,
+        roles=KEEPERS,
+        prunable=True,
+        since=5,
+        rules="Refused `not_the_party` unless the author answers for the place.",
+    ),
+    Kind(
+        name="vaccine.count",
+        body=VialCount,
+        check=_check_count,
+        apply=_apply_count,
+        follows=_counted,
+        roles=KEEPERS,
+        refusals=VialRefusal,
+        prunable=True,
+        since=5,
+        rules="Refused `not_the_party` as a movement of stock, `reference_missing` without its "
+        "vial. More doses than it can have open a discrepancy, `vial_overdrawn`, and count.",
+    ),
+)

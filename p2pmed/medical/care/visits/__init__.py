@@ -1,0 +1,27 @@
+"""Visits, and the clinic's day: who waits, who missed a date, what came back.
+
+``usual.toml`` has limits, danger signs, intervals and complaints, which ``usual.py`` reads.
+``numbers.py`` reads what a nurse types, ``danger.py`` knows who is seen first, ``resources.py``
+writes a visit as FHIR, and ``withheld.py`` keeps what of it needs the patient's card.
+``facts.py`` takes from any record what matters to a day, and ``lists.py``
+makes the lists of it.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import CLINICS, Function
+
+__all__ = ["FUNCTION", "NEW_DOSE_DAYS"]
+
+NEW_DOSE_DAYS: Final = 60
+"""A dose that is written down later than that is history. No vial is open for half as long."""
+
+FUNCTION: Final = Function(
+    name="visits",
+    help="record visits, and see who waits, is late or has a result",
+    service="p2pmed.medical.care.visits.service:Visits",
+    attribute="visits",
+    places=CLINICS,
+)

@@ -1,0 +1,177 @@
+"""What the acts of visits answer."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import ClassVar
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.care.visits.danger import Danger
+from p2pmed.medical.care.visits.numbers import Question
+from p2pmed.medical.care.visits.usual import Level
+from p2pmed.values import Discreet, Moment
+
+__all__ = [
+    "AllWithheld",
+    "BeforeVisit",
+    "ClinicDay",
+    "Corrected",
+    "Listed",
+    "Measured",
+    "Person",
+    "Recorded",
+    "Withheld",
+]
+
+
+class Person(Discreet, kw_only=True):
+    """Who somebody is, for a line of a list."""
+
+    patient: bytes
+    name: str
+    names: tuple[str, ...]
+    """Others that hold, such as the same in another script."""
+    birth_date: str
+    gender: str
+    phone: str
+    died: str
+
+
+class Measured(Discreet, kw_only=True):
+    """A number as the record has it, with its unit."""
+
+    name: str
+    label: str
+    text: str
+    day: str
+    record: bytes
+
+
+class Withheld(Discreet, kw_only=True):
+    """An entry of a visit that is not in the record yet: this device may not write its category."""
+
+    patient: bytes
+    day: str
+    text: str
+
+
+class AllWithheld(Discreet, kw_only=True):
+    """Withheld entries, the oldest first."""
+
+    entries: tuple[Withheld, ...]
+
+
+class Recorded(Written, Discreet, kw_only=True):
+    """A visit that was written, and what its author should know."""
+
+    named: ClassVar[str] = "visit"
+    measured: tuple[Measured, ...]
+    questions: tuple[Question, ...]
+    """Numbers to look at again; the rest is saved."""
+    danger: Danger
+    given: tuple[str, ...]
+    """Medicines that were handed out."""
+    planned: str
+    """The day of the next visit, or empty."""
+    again: int
+    """After how many days somebody with such a blood pressure comes again, if no next visit was
+    planned; else 0.
+    """
+    short: Mapping[str, str]
+    """Medicines that do not last until then: by name, until which day."""
+    packs: tuple[str, ...]
+    """Of each pack that was not handed out by the rules, why."""
+    allergies: tuple[str, ...]
+    """Of each medicine that was given against an allergy in the record, which: it is saved."""
+    withheld: tuple[Withheld, ...]
+    """What waits for the patient's card: ``visits.complete``."""
+    died: str
+    note: str
+
+
+class Corrected(Written, Discreet, kw_only=True):
+    """A number that was put right; what was there before stays readable."""
+
+    measured: tuple[Measured, ...]
+    questions: tuple[Question, ...]
+    danger: Danger
+    note: str
+
+
+class Listed(Person, kw_only=True):
+    """Somebody on a list of the day."""
+
+    record: bytes
+    """What puts them there."""
+    day: str
+    since: Moment | None
+    """When they came."""
+    text: str
+    """Why; of a referral, the other facility."""
+    level: str
+    danger: tuple[str, ...]
+    late: int
+    """Days since the planned one."""
+    home: bool
+    """Nobody reaches them by telephone: somebody goes there."""
+    more: int
+    """Further results of the same person."""
+
+
+class ClinicDay(Discreet, kw_only=True):
+    """The lists of the clinic's day."""
+
+    day: str
+    waiting: tuple[Listed, ...]
+    open: tuple[Listed, ...]
+    """Who came on an earlier day, and nobody wrote how the visit ended."""
+    missed: tuple[Listed, ...]
+    results: tuple[Listed, ...]
+    calls: tuple[Listed, ...]
+    """To be called about a result that somebody read."""
+    asked: tuple[Listed, ...]
+    """Questions that patients left."""
+    confirm: tuple[Listed, ...]
+    """Of whom somebody said on the telephone that they have died."""
+    came: tuple[Listed, ...]
+    """Referrals to this place that nobody has accepted."""
+    sent: tuple[Listed, ...]
+    """Referrals from here that nobody has answered."""
+    counts: Mapping[str, int]
+    """How many there are on each list, of which only the first are shown."""
+    unread: int
+    """Entries that are still being read: the lists may lack something."""
+
+
+class BeforeVisit(Person, kw_only=True):
+    """What a nurse should know before a visit begins."""
+
+    months: int | None
+    """Age."""
+    measured: tuple[Measured, ...]
+    allergies: tuple[str, ...]
+    problems: tuple[str, ...]
+    planned_for: tuple[str, ...]
+    """Those of the problems for which people come again and again."""
+    medicines: tuple[str, ...]
+    """Taken, ordered, or given in the last months."""
+    lasts: Mapping[str, str]
+    """By medicine, the day until which what was given is enough, where its words say so."""
+    arrived: str
+    """Why the patient came today, if somebody wrote that."""
+    waiting: bool
+    danger: tuple[str, ...]
+    planned: str
+    """The day of the next visit that is planned already."""
+    days: int
+    """After how many days the next visit usually is; 0: when needed."""
+    offers: tuple[int, ...]
+    """Days until other next visits that are usual."""
+    weeks: int | None
+    """Of a pregnancy, if the last period is known."""
+    fields: tuple[str, ...]
+    """Measurements to ask for first."""
+    pregnant: bool
+    signs: Mapping[str, Level]
+    """Danger signs to ask about."""
+    note: str

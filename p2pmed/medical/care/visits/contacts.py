@@ -1,0 +1,49 @@
+"""Between visits, as FHIR R4: a question and its answer, a call, a result that was read.
+
+Rule: pure.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.care.visits.facts import TASKS
+from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.record.typed_fields import Coding, concept, fhir_json, reference
+
+__all__ = ["message", "task"]
+
+RECORD: Final = "urn:p2pmed:record"
+
+
+def message(about: About, words: str, *, answers: bytes = b"") -> bytes:
+    """A question of the patient's; an answer, where it ``answers`` one, the record that asked."""
+    patient = reference(about.patient)
+    ends = {"identifier": {"system": RECORD, "value": answers.hex()}}
+    return fhir_json(
+        resourceType="Communication",
+        status="completed",
+        subject=patient,
+        sender=None if answers else patient,
+        recipient=[patient] if answers else None,
+        inResponseTo=[ends] if answers else None,
+        sent=about.at,
+        payload=[{"contentString": words}],
+    )
+
+
+def task(about: About, *, kind: str, result: str, record: bytes = b"", until: str = "") -> bytes:
+    """Something that was done for a patient outside a visit: a call, a result that was seen."""
+    words = {"call": "Call the patient", "seen": "Read a result"}
+    focus = {"identifier": {"system": RECORD, "value": record.hex()}} if record else None
+    return fhir_json(
+        resourceType="Task",
+        status="completed",
+        intent="order",
+        code={**concept(Coding(kind, TASKS)), "text": words[kind]},
+        focus=focus,
+        **{"for": reference(about.patient)},
+        authoredOn=about.at,
+        restriction={"period": {"start": until}} if until else None,
+        output=[{"type": {"text": "Result"}, "valueCode": result}],
+    )

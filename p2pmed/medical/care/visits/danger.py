@@ -1,0 +1,124 @@
+"""Danger signs: who is seen first, by what is seen, told and measured.
+
+Rule: pure, and the same wherever it is asked: the page may show a sign earlier, the node decides
+when it saves. Nothing here suggests a dose. The signs and values themselves are in ``usual.toml``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Final
+
+from p2pmed.medical.care.visits.numbers import METER_WORDS, Reading
+from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
+from p2pmed.values import Discreet
+
+__all__ = ["PREGNANT", "Danger", "find_danger", "groups_of", "signs_for", "signs_in"]
+
+BABY_MONTHS: Final = 2
+CHILD_MONTHS: Final = 60
+ADULT_MONTHS: Final = 144
+YOUNG: Final = ("baby", "child")
+PREGNANT: Final = "Pregnant, or a child was born in the last six weeks"
+"""Told beside the signs: others count for such a woman."""
+BREATHES_FAST: Final = "Breathes fast"
+"""Told by somebody who did not count; it counts until somebody does."""
+_METER: Final = {METER_WORDS["lo"]: Decimal(0), METER_WORDS["hi"]: Decimal(100)}
+"""What the meter's words count as: beyond all that it can measure."""
+
+
+class Danger(Discreet, kw_only=True):
+    """Why somebody is seen first, or next; empty if there is no sign."""
+
+    level: Level | None = None
+    words: tuple[str, ...] = ()
+    again: tuple[str, ...] = ()
+    """What to measure once more, and when."""
+
+
+def groups_of(months: int | None, *, pregnant: bool = False) -> tuple[Who, ...]:
+    """Whose signs count for somebody of that age; of an unknown age, everybody's."""
+    groups: list[Who] = ["all"]
+    if months is None or months < BABY_MONTHS:
+        groups.append("baby")
+    if months is None or BABY_MONTHS <= months < CHILD_MONTHS:
+        groups.append("child")
+    if pregnant:
+        groups.append("pregnant")
+    if months is None or months >= ADULT_MONTHS or pregnant:
+        groups.append("adult")
+    return tuple(groups)
+
+
+def signs_for(months: int | None, *, pregnant: bool = False) -> dict[str, Level]:
+    """The signs to ask somebody about, each with what it means alone."""
+    found: dict[str, Level] = {}
+    groups = groups_of(months, pregnant=pregnant)
+    for signs in usual().signs:
+        if signs.who in groups:
+            for words in signs.words:
+                found.setdefault(words, signs.level)
+    return found
+
+
+def signs_in(tests: Iterable[str], months: int | None, *, pregnant: bool = False) -> list[str]:
+    """The danger signs that results are, such as ``Urine strip, ketones: 3+``."""
+    asked = signs_for(months, pregnant=pregnant)
+    return [sign for test in tests if (sign := usual().results.get(test, "")) in asked]
+
+
+def find_danger(
+    seen: Iterable[str],
+    measured: Sequence[Reading],
+    *,
+    months: int | None,
+    pregnant: bool = False,
+    earlier: Mapping[str, Decimal] | None = None,
+    told_earlier: Iterable[str] = (),
+) -> Danger:
+    """What puts somebody before others.
+
+    ``seen`` are signs in the words of ``signs_for``; other words count as such: who saw something
+    must be heard. ``earlier`` are values of the same day, by measurement; of ``told_earlier``, the
+    signs of that day, those count that need a value beside them.
+    """
+    known = signs_for(months, pregnant=pregnant)
+    counted = any(each.name == "breaths" and each.value is not None for each in measured)
+    told = {
+        words: known.get(words, Level.FIRST)
+        for words in seen
+        if words.strip() and not (counted and words == BREATHES_FAST)
+    }
+    told |= {words: Level.WITH for words in told_earlier if known.get(words) == Level.WITH}
+    found: dict[str, Level] = {words: level for words, level in told.items() if level != "with"}
+    again: dict[str, None] = {}
+    for reading, alarm in _alarms(measured, months, pregnant):
+        before = (earlier or {}).get(alarm.name)
+        still = not alarm.twice or (before is not None and alarm.counts(before))
+        what = f"{usual().measurement(reading.name).label} {reading.text}"
+        if months is None and alarm.who in YOUNG:
+            again[f"How old? For a {alarm.who} this is a danger sign: {what}"] = None
+        elif still and (told or not alarm.sign):
+            found[what] = alarm.level
+        elif alarm.again:
+            again[alarm.again] = None
+    worst = Level.FIRST if Level.FIRST in found.values() else Level.NEXT
+    every = (*found, *(words for words in told if words not in found)) if found else ()
+    return Danger(level=worst if found else None, words=every, again=tuple(again))
+
+
+def _alarms(
+    measured: Sequence[Reading], months: int | None, pregnant: bool
+) -> Iterator[tuple[Reading, Alarm]]:
+    """Values that count, each with the line of the table that says so."""
+    groups = groups_of(months, pregnant=pregnant)
+    for reading in measured:
+        value = _METER.get(reading.word, reading.value)
+        for alarm in usual().values:
+            fits = alarm.months is None or (
+                months is not None and alarm.months[0] <= months < alarm.months[1]
+            )
+            right = alarm.name == reading.name and alarm.who in groups and fits
+            if right and value is not None and alarm.counts(value):
+                yield reading, alarm

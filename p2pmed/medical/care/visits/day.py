@@ -1,0 +1,201 @@
+"""The clinic's day as its people see it: the lists of ``agenda.py`` with names and telephones.
+
+Rule of this file: a row that cannot name its person is not shown. Who somebody is is told of as a
+search is, once in a session, and read again when anything about them changes. ``node.visits``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import timedelta
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.visits import words
+from p2pmed.medical.care.visits.agenda import Agenda
+from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Person
+from p2pmed.medical.care.visits.facts import What
+from p2pmed.medical.care.visits.lists import ANSWER, DayList, Row, order, rows_of
+from p2pmed.medical.care.visits.unfinished import Unfinished
+from p2pmed.medical.fhir.display.names import is_former_name, name_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.mesh.membership import member
+from p2pmed.values import Moment, asdict
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.record.access.referred import Referral
+
+__all__ = ["SHOWN", "SHOWN_MAX", "DayLists", "Listing"]
+
+SHOWN: Final = 30
+SHOWN_MAX: Final = 500
+ANSWER_DAYS: Final = (30, 7, 1)
+"""After so many days without an answer somebody asks, by urgency."""
+PLURAL: Final = {"result": "results", "call": "calls"}
+PEOPLE_KEPT: Final = 2_048
+
+Listing = Sequence[tuple[bytes, Row]]
+
+
+class DayLists:
+    """The half of ``node.visits`` that reads."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self.agenda = Agenda(node)
+        self.unfinished = Unfinished(node)
+        self._people: dict[bytes, Person | None] = {}
+
+    def forget(self) -> None:
+        """The session is over."""
+        self._people.clear()
+        self.agenda.forget()
+
+    @act(words=words.today)
+    async def today(
+        self,
+        *,
+        limit: Annotated[int, Says(help="so many of each list", limit=SHOWN_MAX)] = SHOWN,
+    ) -> ClinicDay:
+        """Who waits, who missed a date, and what came back."""
+        unread = await self.agenda.refresh()
+        today = self._node.desk.days.this_day()
+        lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
+        for patient, rows in self.agenda.rows(today).items():
+            for row in rows:
+                lists[row.on].append((patient, row))
+        lists["came"], lists["sent"], answered = self._referred(today)
+        lists["result"] += answered
+        lists["missed"] = [pair for pair in lists["missed"] if not self._came_as(pair[0], today)]
+        for several in lists.values():
+            several.sort(key=lambda pair: order(pair[1]))
+        shown = {name: several[:limit] for name, several in lists.items()}
+        people = await self.people(who for several in shown.values() for who, _ in several)
+        told = {name: _listed(several, people) for name, several in shown.items()}
+        return ClinicDay(
+            day=day_text(today),
+            waiting=told["waiting"],
+            open=told["open"],
+            missed=told["missed"],
+            results=told["result"],
+            calls=told["call"],
+            asked=told["asked"],
+            confirm=told["confirm"],
+            came=told["came"],
+            sent=told["sent"],
+            counts={PLURAL.get(name, name): len(several) for name, several in lists.items()},
+            unread=unread,
+        )
+
+    def _came_as(self, patient: bytes, today: int) -> bool:
+        """Whether somebody who is missed came under another registration of the same person."""
+        names = self._node.linking.person(patient)
+        if len(names) < 2:
+            return False
+        together = [fact for facts in self.agenda.facts(names).values() for fact in facts]
+        return all(row.on is not DayList.MISSED for row in rows_of(together, today))
+
+    async def people(self, patients: Iterable[bytes]) -> Mapping[bytes, Person]:
+        """Who they are, as far as this device may read it."""
+        for changed in self.agenda.changed:
+            self._people.pop(changed, None)
+        if b"" in self.agenda.changed or len(self._people) > PEOPLE_KEPT:
+            self._people.clear()  # a facility's key, say, which is about nobody
+        self.agenda.changed.clear()
+        wanted = list(dict.fromkeys(patients))
+        lives = self._node.people.lives(each for each in wanted if each not in self._people)
+        if lives:
+            today = self._today().isoformat()
+            async with self._node.reads.searched(entries_in(lives)):
+                for patient, life in lives.items():
+                    raw = self._node.people.read(life)
+                    self._people[patient] = _person(patient, raw, today) if raw else None
+        found = {each: self._people[each] for each in wanted}
+        return {patient: person for patient, person in found.items() if person is not None}
+
+    def _today(self) -> Any:
+        return EPOCH + timedelta(days=self._node.desk.days.this_day())
+
+    def _referred(self, today: int) -> tuple[list[Any], list[Any], list[Any]]:
+        """Referrals to this place that wait, those from here without an answer, and answers."""
+        own = member(self._node.state(), self._node.key)
+        place = own.place if own else ""
+        came, sent, answered = list[Any](), list[Any](), list[Any]()
+        if not place:
+            return came, sent, answered
+        for each in self._node.referrals.all():
+            row, entry = each.row, self._node.find(each.id)
+            told = entry.envelope.hlc >> 16 if entry else 0
+            day, open_still = told // DAY_MS, not row.closed
+            late = today - day >= ANSWER_DAYS[row.urgency]
+            if row.to == place and open_still and not row.accepted:
+                came.append((each.patient, _referral_row(each, day, told, row.place)))
+            elif row.place == place and each.results:
+                answered += self._answer(each, day)
+            elif row.place == place and open_still and late:
+                sent.append((each.patient, _referral_row(each, day, told, row.to)))
+        return came, sent, answered
+
+    def _answer(self, referral: Referral, day: int) -> list[tuple[bytes, Row]]:
+        """What came back for a referral, unless somebody has seen it."""
+        facts = self.agenda.facts([referral.patient]).get(referral.patient, ())
+        seen = {each.code for each in facts if each.what is What.SEEN}
+        new = [each for each in referral.results if each.hex() not in seen]
+        text, more = ANSWER + referral.row.to, len(new) - 1
+        return [
+            (
+                referral.patient,
+                Row(on=DayList.RESULT, record=record, day=day, text=text, more=more),
+            )
+            for record in new[:1]
+        ]
+
+
+def _referral_row(referral: Referral, day: int, told: int, place: str) -> Row:
+    level = ("", "next", "first")[referral.row.urgency]
+    return Row(on=DayList.WAITING, record=referral.id, day=day, told=told, text=place, level=level)
+
+
+def _person(patient: bytes, raw: bytes, today: str) -> Person:
+    members, who = parse(raw, "Patient"), describe_person(raw, today)
+    telecom = objects(members.get("telecom"))
+    phones = [plain(each.get("value")) for each in telecom if each.get("system") == "phone"]
+    holding = [n for n in objects(members.get("name")) if not is_former_name(n, today)]
+    names = dict.fromkeys(map(name_text, holding))
+    return Person(
+        patient=patient,
+        phone=", ".join(filter(None, phones)),
+        names=tuple(name for name in names if name and name != who["name"]),
+        **who,
+    )
+
+
+def _listed(rows: Listing, people: Mapping[bytes, Person]) -> tuple[Listed, ...]:
+    """Rows with who it is. The dead are on no list but that of results, and of referrals."""
+    found = []
+    for patient, row in rows:
+        person = people.get(patient)
+        if person is None or (person.died and row.on in (DayList.WAITING, DayList.MISSED)):
+            continue
+        found.append(
+            Listed(
+                **asdict(person),
+                record=row.record,
+                day=day_text(row.day),
+                since=Moment(row.at or row.told) if row.at or row.told else None,
+                text=row.text,
+                level=row.level,
+                danger=row.danger,
+                late=row.late,
+                home=row.home,
+                more=row.more,
+            )
+        )
+    return tuple(found)

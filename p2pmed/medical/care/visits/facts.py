@@ -1,0 +1,315 @@
+"""What a record says that matters to the clinic's day, in a few words: from these come its lists.
+
+Rule: pure, and one way only: a fact is worked out from a record of the patient, and never written
+beside it. Records of others are read as they come, by any program that writes FHIR; only who comes,
+is called or is planned here is told by our own.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from datetime import date
+from decimal import Decimal
+from enum import IntEnum
+from itertools import groupby
+from typing import Any, Final, TypeAlias
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.display import describe
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.standing import is_of_another
+from p2pmed.medical.fhir.display.values import quantity_text
+from p2pmed.medical.fhir.json import Number, parse
+from p2pmed.medical.fhir.labels import labelled_category, labels_in
+from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
+from p2pmed.medical.fhir.subject import subjects_of
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.values import Discreet
+
+__all__ = ["LAST_PERIOD", "SIGN", "TASKS", "Fact", "What", "facts_of", "kept", "when"]
+
+SAME: Final = {
+    "3141-9": "29463-7",
+    **dict.fromkeys(("3137-7", "8306-3", "8308-9"), "8302-2"),
+    **dict.fromkeys(("8328-7", "8331-1", "8332-9", "8333-7"), "8310-5"),
+    "2708-6": "59408-5",
+    "41653-7": "14743-9",
+}
+"""Codes of LOINC that others use for what is measured here: by how, or in which unit."""
+TASKS: Final = "urn:p2pmed:task"
+"""Codes of what a Task is for, by us."""
+LAST_PERIOD: Final = "8665-2"
+"""LOINC: last menstrual period start date."""
+SIGN: Final = "danger-sign"
+"""Code of what somebody saw or was told, by us."""
+LABORATORY: Final = "laboratory"
+ABNORMAL: Final = frozenset({"A", "AA", "H", "HH", "L", "LL", "POS", "R", "HU", "LU"})
+"""Interpretations that somebody reads first (HL7 v3, ObservationInterpretation)."""
+
+
+class What(IntEnum):
+    """Kinds of facts."""
+
+    ARRIVED = 1
+    DANGER = 2
+    VISIT = 3
+    MEASURED = 4
+    PLANNED = 5
+    CALLED = 6
+    RESULT = 7
+    SEEN = 8
+    DIED = 9
+    PERIOD = 10
+    ASKED = 11
+    """A question that the patient left for the clinic."""
+    SIGN = 12
+    """A danger sign that puts nobody first by itself."""
+
+
+KEPT: Final = {
+    What.ARRIVED: 8,
+    What.DANGER: 8,
+    What.CALLED: 8,
+    What.RESULT: 32,
+    What.SEEN: 32,
+    What.ASKED: 8,
+    What.SIGN: 16,
+}
+"""The newest of each kind and code; of the others two, in case one is taken back."""
+
+
+DATED: Final = frozenset({What.VISIT, What.MEASURED, What.PERIOD})
+"""Kinds of which the newest is what was last, and not what was written last: old records may come
+late."""
+_PSEUDONYM: Final = re.compile(r"Patient/[0-9a-f]{32}")
+
+
+class Fact(Discreet, kw_only=True):
+    """One of them, with the record that says it."""
+
+    what: What
+    record: bytes
+    day: int
+    """The day on which it was, by its author's calendar; of a plan, the day that is planned."""
+    at: int = 0
+    """The moment, in milliseconds since 1970, where the record says one."""
+    told: int = 0
+    """When it was written."""
+    mine: bool = True
+    """Whether somebody of this place wrote it."""
+    code: str = ""
+    """Which measurement; how soon (``Level``); the result of a call; what a plan needs; the record
+    that was seen."""
+    text: str = ""
+    """In words; of a result that was seen, what follows."""
+    value: Decimal | None = None
+    """In our unit; ``None`` in another."""
+    private: bool = False
+    """Whether ``text`` stands on no list that others may see."""
+    urgent: bool = False
+    until: int = 0
+    """Of a call, the day until which nobody calls again; of a plan, the day when it was made; of a
+    last period, its first day."""
+
+
+Members: TypeAlias = Mapping[str, Any]
+Make: TypeAlias = Callable[..., Fact]
+
+
+def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool) -> list[Fact]:
+    """What the resource ``raw`` says, written at ``told`` by the transaction ``record``."""
+    try:
+        members = parse(raw, "record")
+    except InvalidTransaction:  # taken in by the rules of another day
+        return []
+    read = _READERS.get(plain(members.get("resourceType")))
+    if read is None or members.get("status") in ("entered-in-error", "cancelled"):
+        return []
+    day, ours = _day(occurred_day(members)), mine and _is_ours(members)
+    return [
+        Fact(what=what, record=record, told=told, mine=ours, **{"day": day, **more})
+        for what, more in read(members)
+        if what is not What.RESULT or not mine
+    ]
+
+
+def _is_ours(members: Members) -> bool:
+    """Whether a record calls the patient as this program does: who waits at a hospital, and is
+    planned there, waits in its export too.
+    """
+    named = [each.reference for each in subjects_of(members) if each.reference]
+    return not named or any(_PSEUDONYM.fullmatch(each) for each in named)
+
+
+def when(fact: Fact) -> tuple[int, int, int]:
+    """By which facts of one kind follow each other, the oldest first."""
+    return (fact.day, fact.at, fact.told) if fact.what in DATED else (0, 0, fact.told)
+
+
+def kept(facts: Sequence[Fact]) -> tuple[Fact, ...]:
+    """Those that may still matter, in a fixed order."""
+    found: list[Fact] = []
+    newest_first = sorted(sorted(facts, key=lambda each: each.record), key=when, reverse=True)
+    ordered = sorted(newest_first, key=lambda each: (each.what, _shelf(each)))
+    for (what, _), several in groupby(ordered, key=lambda each: (each.what, _shelf(each))):
+        found += list(several)[: KEPT.get(what, 2)]
+    return tuple(found)
+
+
+def _shelf(fact: Fact) -> str:
+    return fact.code if fact.what is What.MEASURED else str(fact.mine)
+
+
+def _day(text: str) -> int:
+    """Days since 1970 of a date as it is written; 0 if it is not whole."""
+    try:
+        return (date.fromisoformat(text[:10]) - EPOCH).days
+    except ValueError:
+        return 0
+
+
+def _at(value: Any) -> int:
+    """A moment in milliseconds since 1970; 0 where only the day is known."""
+    text = plain(value)
+    try:
+        return occurred_ms(text, "time") if "T" in text else 0
+    except InvalidTransaction:
+        return 0
+
+
+def _words(concepts: Any) -> str:
+    return ", ".join(filter(None, map(concept_text, objects(concepts))))
+
+
+def _reasons(members: Members) -> dict[str, Any]:
+    """Why somebody comes, and whether others may see it."""
+    concepts = objects(members.get("reasonCode"))
+    text = _words(concepts)
+    codes = [code for each in concepts for code in codes_in(each)]
+    private = any(code.startswith(usual().private) for code in codes) or _is_private(text)
+    return {"text": text, "private": private}
+
+
+def _is_private(text: str) -> bool:
+    return not set(usual().private_words).isdisjoint(re.findall(r"\w+", text.lower()))
+
+
+def _inner(members: Any, *names: str) -> Any:
+    """A member of a member; ``None`` where there is none."""
+    for name in names:
+        members = members.get(name) if isinstance(members, dict) else None
+    return members
+
+
+Read: TypeAlias = Iterator[tuple[What, dict[str, Any]]]
+
+
+def _encounter(members: Members) -> Read:
+    told = {"at": _at(_inner(members, "period", "start")), **_reasons(members)}
+    if members.get("status") in ("arrived", "triaged", "in-progress"):
+        yield What.ARRIVED, told | {"code": plain(members.get("id"))}
+    elif members.get("status") == "finished":
+        yield What.VISIT, told
+
+
+def _observation(members: Members) -> Read:
+    if is_of_another(members):  # a baby's weight is not the mother's
+        return
+    by_code = {each.code: each for each in usual().measurements}
+    at = _at(members.get("effectiveDateTime"))
+    if LAST_PERIOD in codes_in(members.get("code")):
+        yield What.PERIOD, {"until": _day(plain(members.get("valueDateTime")))}
+    if SIGN in codes_in(members.get("code")):
+        yield What.SIGN, {"text": plain(members.get("valueString"))}
+    for part in (members, *objects(members.get("component"))):
+        quantity = part.get("valueQuantity")
+        exact = _inner(quantity, "comparator") is None
+        text = quantity_text(quantity) or plain(part.get("valueString"))
+        value = _inner(part, "valueQuantity", "value")
+        for code in dict.fromkeys(SAME.get(each, each) for each in codes_in(part.get("code"))):
+            known = by_code.get(code)
+            if known is not None and text:
+                unit = _inner(quantity, "code") or _inner(quantity, "unit")
+                ours = exact and unit in (known.unit, known.shown)
+                number = Decimal(str(value)) if ours and isinstance(value, Number) else None
+                told = {"at": at, "code": known.name, "text": text, "value": number}
+                yield What.MEASURED, told
+    if any(LABORATORY in codes_in(each) for each in objects(members.get("category"))):
+        yield from _result(members)
+
+
+def _result(members: Members) -> Read:
+    told = {code for each in objects(members.get("interpretation")) for code in codes_in(each)}
+    urgent = not ABNORMAL.isdisjoint(told)
+    text = describe(members).line()
+    is_closed = labelled_category(labels_in(members)) is not None or bool(usual().secret_of(text))
+    private = is_closed or _is_private(text)
+    yield What.RESULT, {"text": text, "urgent": urgent, "private": private}
+
+
+def _appointment(members: Members) -> Read:
+    if members.get("status") not in ("booked", "pending", "arrived", "noshow"):
+        return
+    by_code = {each.code: each.name for each in usual().measurements}
+    due = [code for each in objects(members.get("serviceType")) for code in codes_in(each)]
+    yield (
+        What.PLANNED,
+        {
+            "code": " ".join(by_code[code] for code in due if code in by_code),
+            **_reasons(members),
+            "urgent": str(members.get("priority")) == "1",
+            "until": _day(plain(members.get("created"))),
+        },
+    )
+
+
+def _flag(members: Members) -> Read:
+    codes = {code for each in objects(members.get("category")) for code in codes_in(each)}
+    if members.get("status") == "active" and "safety" in codes:
+        level = next(codes_in(members.get("code")), "first")
+        told = {"at": _at(_inner(members, "period", "start")), "code": level}
+        yield What.DANGER, told | {"text": concept_text(members.get("code"))}
+
+
+def _task(members: Members) -> Read:
+    codings = objects(_inner(members, "code", "coding"))
+    ours = {plain(each.get("code")) for each in codings if each.get("system") == TASKS}
+    said = next(iter(objects(members.get("output"))), {}).get("valueCode")
+    if "call" in ours:
+        until = _day(plain(_inner(members, "restriction", "period", "start")))
+        yield What.CALLED, {"code": plain(said), "until": until}
+    elif "seen" in ours:
+        record = plain(_inner(members, "focus", "identifier", "value"))
+        yield What.SEEN, {"code": record, "text": plain(said)}
+
+
+def _communication(members: Members) -> Read:
+    """A question, or an answer, which ends it."""
+    answered = [
+        plain(_inner(each, "identifier", "value")) for each in objects(members.get("inResponseTo"))
+    ]
+    for record in answered:
+        yield What.SEEN, {"code": record, "text": "answered"}
+    if not answered:
+        words = [plain(each.get("contentString")) for each in objects(members.get("payload"))]
+        yield What.ASKED, {"text": " ".join(filter(None, words))}
+
+
+def _patient(members: Members) -> Read:
+    if members.get("deceasedDateTime") or members.get("deceasedBoolean") is True:
+        yield What.DIED, {}
+
+
+_READERS: Final[Mapping[str, Callable[[Members], Read]]] = {
+    "Encounter": _encounter,
+    "Observation": _observation,
+    "DiagnosticReport": _result,
+    "Appointment": _appointment,
+    "Flag": _flag,
+    "Task": _task,
+    "Communication": _communication,
+    "Patient": _patient,
+}

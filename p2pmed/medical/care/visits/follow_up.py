@@ -1,0 +1,115 @@
+"""When somebody with an illness usually comes again, and what is measured then.
+
+Rule: pure, and a proposal: the nurse chooses. The intervals are in ``usual.toml``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from datetime import date
+from typing import Final
+
+from p2pmed.medical.care.visits.facts import Fact, What
+from p2pmed.medical.care.visits.numbers import Reading
+from p2pmed.medical.care.visits.usual import Plan, usual
+
+__all__ = [
+    "contacts",
+    "days_until_again",
+    "days_until_next",
+    "is_pregnant",
+    "is_urgent",
+    "months_of",
+    "needs_of",
+    "next_contact",
+    "offered",
+]
+
+PREGNANT: Final = ("O", "Z33", "Z34", "Z35")
+TUBERCULOSIS: Final = ("A15", "A16", "A17", "A18", "A19")
+BABY_MONTHS: Final = 12
+CHILD_MONTHS: Final = 60
+
+
+def needs_of(codes: Iterable[str]) -> tuple[str, ...]:
+    """What must be measured at a visit for illnesses with these codes."""
+    found = [name for plan in _plans(codes) for name in plan.needs]
+    return tuple(dict.fromkeys(found))
+
+
+def days_until_next(codes: Iterable[str], facts: Sequence[Fact]) -> int:
+    """Days until the next visit, by illnesses and the last values; 0: when needed."""
+    days = [plan.days_good if _is_good(plan, facts) else plan.days for plan in _plans(codes)]
+    return min(days, default=0)
+
+
+def days_until_again(readings: Iterable[Reading]) -> int:
+    """Days until a high blood pressure is measured again; 0: it is not high."""
+    values = {each.name: each.value for each in readings if each.value is not None}
+    return min(
+        (
+            plan.days
+            for plan in usual().plans
+            if "upper" in plan.high
+            and any(values.get(name, 0) >= plan.high[name] for name in plan.high)
+        ),
+        default=0,
+    )
+
+
+def is_pregnant(codes: Iterable[str]) -> bool:
+    """Whether one of these illnesses, by ICD-10, is a pregnancy."""
+    return any(code.startswith(PREGNANT) for code in codes)
+
+
+def contacts(last_period: int) -> list[int]:
+    """The days on which a pregnant woman comes, by the first day of her last period."""
+    return [last_period + 7 * week for week in usual().pregnancy.weeks]
+
+
+def next_contact(last_period: int, today: int) -> int | None:
+    """The next of them after ``today``; ``None`` when all are over."""
+    return next((day for day in contacts(last_period) if day > today), None)
+
+
+def offered(months: int | None, usually: int) -> tuple[int, ...]:
+    """Days until the next visits that the form offers; the one that is usual is among them."""
+    young = months is not None and months < CHILD_MONTHS
+    days = usual().offers_child if young else usual().offers
+    return tuple(sorted({*days, usually} - {0}))
+
+
+def is_urgent(codes: Iterable[str], months: int | None) -> bool:
+    """Whether somebody who misses the next visit is called before others."""
+    return (months is not None and months < BABY_MONTHS) or any(
+        code.startswith((*PREGNANT, *TUBERCULOSIS)) for code in codes
+    )
+
+
+def months_of(birth_date: str, today: date) -> int | None:
+    """Somebody's age in whole months; ``None`` if it is not known well enough.
+
+    Of a year alone the middle counts: who is about 70 is a grown-up.
+    """
+    parts = [int(part) for part in birth_date.split("-") if part.isdecimal()]
+    if not 1 <= len(parts) <= 3:
+        return None
+    year, month, day = (*parts, *(7, 1)[len(parts) - 1 :])[:3]
+    months = (today.year - year) * 12 + today.month - month - (today.day < day)
+    uncertain = len(parts) == 1 and months < 13 * 12  # a baby, or a schoolchild?
+    return None if uncertain else max(0, months)
+
+
+def _plans(codes: Iterable[str]) -> list[Plan]:
+    known = list(codes)
+    return [each for each in usual().plans if any(code.startswith(each.codes) for code in known)]
+
+
+def _is_good(plan: Plan, facts: Sequence[Fact]) -> bool:
+    """Whether the last two visits on which it was measured found nothing high."""
+    values: dict[int, list[bool]] = {}
+    for fact in facts:
+        if fact.what is What.MEASURED and fact.code in plan.high and fact.value is not None:
+            values.setdefault(fact.day, []).append(fact.value >= plan.high[fact.code])
+    newest = sorted(values, reverse=True)[:2]
+    return len(newest) == 2 and not any(any(values[day]) for day in newest)

@@ -1,0 +1,272 @@
+"""The lists of a clinic's day, worked out from what records say of each patient.
+
+Rule: pure, and a list is never kept: tidying one changes no record. The day is the calendar day of
+the clinic. The dead are on no list of visits or calls; a result that comes later still is on one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from enum import StrEnum
+from typing import Final
+
+from p2pmed.medical.care.visits.facts import Fact, What, when
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.values import Discreet
+
+__all__ = [
+    "ANSWER",
+    "EARLY_DAYS",
+    "IN_THE_RECORD",
+    "DayList",
+    "Row",
+    "expected_for",
+    "listed_from",
+    "order",
+    "rows_of",
+]
+
+EARLY_DAYS: Final = 7
+"""Who comes so soon before the planned day has come."""
+LONG_DAYS: Final = 365
+"""After a year a missed visit is on no list."""
+HIDDEN_DAYS: Final = 7
+"""After "will come" without a day."""
+TRIES: Final = 3
+GRACE_DAYS: Final = 3
+IN_THE_RECORD: Final = "Read it in the record"
+ANSWER: Final = "Answer from "
+"""Before the place that answered a referral."""
+PLANNED: Final = "Planned visit"
+SERIOUS: Final = {"upper": 180, "lower": 110}
+"""The last pressure of somebody who is called before others."""
+
+
+class DayList(StrEnum):
+    """On which list a row stands."""
+
+    WAITING = "waiting"
+    OPEN = "open"
+    """Came on an earlier day, and nobody wrote how that visit ended."""
+    MISSED = "missed"
+    RESULT = "result"
+    CALL = "call"
+    """Somebody read a result, and said that the person must be called."""
+    ASKED = "asked"
+    """The patient left a question."""
+    CONFIRM = "confirm"
+    """Somebody said on the telephone that the person has died."""
+
+
+class Row(Discreet, kw_only=True):
+    """One line of a list."""
+
+    on: DayList
+    record: bytes
+    """What says so."""
+    day: int
+    at: int = 0
+    told: int = 0
+    text: str = ""
+    level: str = ""
+    """``first`` or ``next`` if the patient is seen before others."""
+    danger: tuple[str, ...] = ()
+    late: int = 0
+    """Days since the planned one."""
+    home: bool = False
+    """Nobody reaches the person by telephone: somebody goes there."""
+    more: int = 0
+    """Further results of the same person."""
+
+
+def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
+    """Where one patient stands today."""
+    yield from _results(facts)
+    yield from _asked(facts)
+    calls = _of(facts, What.CALLED)
+    died = _of(facts, What.DIED)
+    told = calls[0] if calls and calls[0].code == "died" else None
+    if told is not None and not died:
+        yield Row(on=DayList.CONFIRM, record=told.record, day=told.day, told=told.told)
+    if died or told is not None:
+        return
+    yield from _waiting(facts, today)
+    yield from _missed(facts, today)
+    yield from _to_call(facts)
+
+
+def listed_from(facts: Sequence[Fact], today: int) -> int | None:
+    """The first day from which the patient may be on a list; ``None``: not as things stand."""
+    if any(True for _ in rows_of(facts, today)):
+        return today
+    plan = _plan(facts)
+    if plan is None or _of(facts, What.DIED) or today - plan.day > LONG_DAYS:
+        return None
+    day = max(plan.day + _grace(plan, facts) + 1, _hidden_until(_calls(facts, plan)), today + 1)
+    return day if any(True for _ in rows_of(facts, day)) else None
+
+
+def order(row: Row) -> tuple[int, ...]:
+    """How rows of one list follow each other."""
+    urgent = {"first": 0, "next": 1}.get(row.level, 2)
+    match row.on:
+        case DayList.MISSED:
+            return (urgent, row.late)
+        case DayList.RESULT:
+            return (urgent, row.told)
+    return (urgent, row.day, row.at or row.told)
+
+
+def _of(facts: Sequence[Fact], what: What) -> list[Fact]:
+    """Those of one kind, the newest first."""
+    found = sorted((each for each in facts if each.what is what), key=lambda each: each.record)
+    return sorted(found, key=when, reverse=True)
+
+
+def _results(facts: Sequence[Fact]) -> Iterator[Row]:
+    seen = {each.code for each in _of(facts, What.SEEN)}
+    new = [each for each in _of(facts, What.RESULT) if each.record.hex() not in seen]
+    for fact in new[-1:]:  # the oldest stands for all
+        yield Row(
+            on=DayList.RESULT,
+            record=fact.record,
+            day=fact.day,
+            told=fact.told,
+            text=IN_THE_RECORD if fact.private else fact.text,
+            level="first" if any(each.urgent for each in new) else "",
+            more=len(new) - 1,
+        )
+
+
+def _asked(facts: Sequence[Fact]) -> Iterator[Row]:
+    seen = {each.code for each in _of(facts, What.SEEN)}
+    for fact in _of(facts, What.ASKED):
+        if fact.mine and fact.record.hex() not in seen:
+            yield Row(
+                on=DayList.ASKED, record=fact.record, day=fact.day, told=fact.told, text=fact.text
+            )
+
+
+def _to_call(facts: Sequence[Fact]) -> Iterator[Row]:
+    asked = [each for each in _of(facts, What.SEEN) if each.mine and each.text in ("call", "visit")]
+    done = [*_of(facts, What.CALLED), *_of(facts, What.VISIT)]
+    for fact in asked[:1]:
+        if not any(each.told > fact.told for each in done):
+            yield Row(on=DayList.CALL, record=fact.record, day=fact.day, told=fact.told)
+
+
+def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
+    visits = [each for each in _of(facts, What.VISIT) if each.mine]
+    dangers = [each for each in _of(facts, What.DANGER) if each.mine]
+    level = "first" if any(each.code == "first" for each in dangers) else "next" if dangers else ""
+    danger = tuple(dict.fromkeys(each.text for each in dangers))
+    came = [
+        each
+        for each in _of(facts, What.ARRIVED)
+        if each.mine
+        and not any(visit.day == each.day and visit.told > each.told for visit in visits)
+    ]
+    now = [each for each in came if each.day >= today]
+    for fact in now[:1] or dangers[:1]:
+        yield Row(
+            on=DayList.WAITING,
+            record=fact.record,
+            day=fact.day,
+            at=fact.at,
+            told=fact.told,
+            text=_shown(fact) if fact.what is What.ARRIVED else "",
+            level=level,
+            danger=danger,
+        )
+    for fact in came:
+        if fact.day < today:
+            text, at = _shown(fact), fact.at
+            yield Row(on=DayList.OPEN, record=fact.record, day=fact.day, at=at, text=text)
+
+
+def _shown(fact: Fact) -> str:
+    """Why somebody comes, as others may read it on the screen."""
+    return PLANNED if fact.private else fact.text
+
+
+def expected_for(facts: Sequence[Fact], day: int) -> str | None:
+    """Why somebody is to come on a day; ``None`` if the last plan is for another."""
+    plan = _plan(facts)
+    return _shown(plan) if plan is not None and plan.day == day else None
+
+
+def _plan(facts: Sequence[Fact]) -> Fact | None:
+    """The visit that this place planned last."""
+    return next((each for each in _of(facts, What.PLANNED) if each.mine and each.day), None)
+
+
+def _grace(plan: Fact, facts: Sequence[Fact]) -> int:
+    """Days after the planned one on which nobody is late yet."""
+    needs, expects = plan.code.split(), usual().pregnancy
+    period = next((each.until for each in _of(facts, What.PERIOD)), 0)
+    if period and 0 < plan.day - period <= expects.days:
+        is_near = plan.day - period >= 7 * expects.late_from_week
+        return expects.late_near_birth if is_near else expects.late
+    late = [each.late for each in usual().plans if set(each.needs) & set(needs)]
+    return min(late, default=GRACE_DAYS)
+
+
+def _calls(facts: Sequence[Fact], plan: Fact) -> list[Fact]:
+    return [each for each in _of(facts, What.CALLED) if each.told > plan.told]
+
+
+def _hidden_until(calls: Sequence[Fact]) -> int:
+    """The day from which on somebody calls again, by the last call."""
+    if not calls:
+        return 0
+    last = calls[0]
+    usually = {"comes": HIDDEN_DAYS, "again": 1, "unanswered": 1}.get(last.code, 0)
+    return (last.until if last.code == "comes" else 0) or last.day + usually
+
+
+def _missed(facts: Sequence[Fact], today: int) -> Iterator[Row]:
+    plan = _plan(facts)
+    if plan is None or not _grace(plan, facts) < today - plan.day <= LONG_DAYS:
+        return
+    needs, since = plan.code.split(), max(plan.day - EARLY_DAYS, plan.until + 1)
+    came = [
+        each
+        for each in facts
+        if each.day >= since and (each.what is What.VISIT or each.what is What.MEASURED)
+    ]
+    if any(each.code in needs if needs else each.what is What.VISIT for each in came):
+        return
+    calls = _calls(facts, plan)
+    ended = bool(calls) and calls[0].code in ("elsewhere", "moved", "unwilling")
+    if ended or today < _hidden_until(calls):
+        return
+    codes = [each.code for each in calls]
+    last = {each.code: each for each in reversed(_of(facts, What.MEASURED))}
+    serious = any(
+        (found := last.get(name)) is not None and found.value is not None and found.value >= least
+        for name, least in SERIOUS.items()
+    )
+    yield Row(
+        on=DayList.MISSED,
+        record=plan.record,
+        day=plan.day,
+        told=plan.told,
+        text=_due(plan, last),
+        level="first" if plan.urgent or serious else "",
+        late=today - plan.day,
+        home="wrong" in codes[:1] or codes[:TRIES].count("unanswered") >= TRIES,
+    )
+
+
+def _due(plan: Fact, last: dict[str, Fact]) -> str:
+    """Why the person should have come, and what was measured last."""
+    needs, told = plan.code.split(), ""
+    if plan.private:
+        return _shown(plan)
+    upper, lower = (last.get(name) for name in ("upper", "lower"))
+    together = upper and lower and (upper.day, upper.at) == (lower.day, lower.at)
+    if "upper" in needs and upper and lower and together:
+        told = f"last {upper.text.split()[0]}/{lower.text.split()[0]}"
+    elif found := next((last[name] for name in needs if name in last), None):
+        told = f"last {found.text}"
+    return ", ".join(filter(None, (plan.text, told)))

@@ -1,0 +1,251 @@
+"""Numbers as a nurse types them at a visit: read, compared with what can be, asked about.
+
+Rule: a slip is never put right silently and never stops a visit. What nobody can have is not taken
+as a value; what is merely unusual is recorded, and both become a ``Question`` that offers what may
+have been meant. Digits of any script and a decimal comma are read without asking.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterator, Mapping
+from decimal import Decimal
+from typing import Final
+
+from p2pmed.medical.care.visits.units import by_other_units, in_our_unit, without_unit
+from p2pmed.medical.care.visits.usual import Limits, usual
+from p2pmed.values import Discreet, replace
+
+__all__ = ["METER_WORDS", "Before", "Question", "Reading", "read_numbers", "shown"]
+
+METER_WORDS: Final = {"lo": "Lo", "low": "Lo", "hi": "Hi", "high": "Hi"}
+"""What a sugar meter shows below and above what it can measure."""
+_NUMBER: Final = re.compile(r"\d{1,5}(\.\d{1,3})?")
+_ODD_POINT: Final = re.compile(r"(\d{1,3})[^\w/]{1,2}(\d)")
+"""38°5 and 38 5: nearly a decimal point."""
+_PAIR: Final = re.compile(r"(\d{2,3})(?:[ /\\-]+|\.)(\d{2,3})(?: ?mmhg)?", re.IGNORECASE)
+"""A decimal comma parts them too: nobody measures hundredths."""
+_TENS: Final = re.compile(r"(\d{1,2})/(\d{1,2})")
+"""120/80 as many people say it: 12/8."""
+_RUN: Final = re.compile(r"([12]\d\d|[4-9]\d)([12]\d\d|\d\d)")
+"""Both numbers of a pressure typed into one field."""
+
+PRESSURES: Final = ("upper", "lower")
+PULSE_PRESSURE: Final = (10, 130)
+ADULT_MONTHS: Final = 144
+WEIGHT_DAYS: Final = 180
+"""So long the last weight says something about this one."""
+
+
+class Before(Discreet, kw_only=True):
+    """What was measured last."""
+
+    value: Decimal
+    days: int
+    """How long ago."""
+
+
+class Question(Discreet, kw_only=True):
+    """A number that somebody looks at again."""
+
+    name: str
+    typed: str
+    text: str
+    offers: tuple[str, ...] = ()
+    """What may have been meant, as it would be typed."""
+    recorded: bool
+    """Whether it is in the record as typed, marked as not confirmed."""
+
+
+class Reading(Discreet, kw_only=True):
+    """One measurement of a visit; without value or word, only what was typed is known."""
+
+    name: str
+    typed: str
+    value: Decimal | None = None
+    word: str = ""
+    question: Question | None = None
+
+    @property
+    def text(self) -> str:
+        """The value with its unit; of what is no value, what was typed."""
+        if self.value is None:
+            return self.word or f"typed: {self.typed}"
+        return f"{shown(self.value)} {usual().measurement(self.name).shown}"
+
+
+def shown(value: Decimal) -> str:
+    """As people write it: 72.4, 138."""
+    return f"{value.normalize():f}"
+
+
+def read_numbers(
+    typed: Mapping[str, str], *, months: int | None, last: Mapping[str, Before], sure: bool = False
+) -> list[Reading]:
+    """What was typed into the fields of measurements, by their names; empty ones are left out.
+
+    ``months`` is the person's age. ``sure``: somebody looked again, so that only what nobody can
+    have is asked about.
+    """
+    given = {name: without_unit(name, _plain(text)) for name, text in typed.items() if text.strip()}
+    if sure and (pair := _PAIR.fullmatch(given.get("upper", ""))):
+        given |= {"upper": pair[1], "lower": pair[2]}
+    readings = {name: _read(name, text, months, last.get(name)) for name, text in given.items()}
+    _compare_pressures(readings, given)
+    if sure:
+        readings = {name: _without_doubt(each) for name, each in readings.items()}
+    return [
+        each
+        if each.text != f"typed: {each.typed}"
+        else replace(each, typed=typed[each.name].strip())
+        for each in readings.values()
+    ]
+
+
+def _plain(text: str) -> str:
+    """In our digits, with a decimal point."""
+    text = unicodedata.normalize("NFKC", text).strip()
+    digits = (str(unicodedata.digit(char, char)) for char in text)
+    return "".join(digits).replace(",", ".").replace("\u066b", ".")
+
+
+def _without_doubt(reading: Reading) -> Reading:
+    known = reading.question is not None and reading.question.recorded
+    return Reading(
+        name=reading.name,
+        typed=reading.typed,
+        value=reading.value,
+        word=reading.word,
+        question=None if known else reading.question,
+    )
+
+
+def _read(name: str, text: str, months: int | None, before: Before | None) -> Reading:
+    if name == "sugar" and text.casefold() in METER_WORDS:
+        return Reading(name=name, typed=text, word=METER_WORDS[text.casefold()])
+    label, unit = usual().measurement(name).label, usual().measurement(name).shown
+    limits = usual().limits(name, months)
+    if _NUMBER.fullmatch(text) is None:
+        offers = tuple(_nearly(name, text, limits))
+        what = f"{label} {text}? Perhaps {offers[0]}" if offers else f"{label}: a number is needed"
+        asked = Question(name=name, typed=text, text=what, offers=offers, recorded=False)
+        return Reading(name=name, typed=text, question=asked)
+    value = Decimal(text)
+    possible = limits[0] <= value <= limits[3]
+    doubt = _doubt(name, value, limits, months, before)
+    if possible and not doubt:
+        return Reading(name=name, typed=text, value=value)
+    offers = tuple(dict.fromkeys(_meant(name, value, limits, before)))
+    question = Question(
+        name=name,
+        typed=text,
+        text=_asked(name, f"{label} {text} {unit}?", doubt, offers),
+        offers=offers,
+        recorded=possible,
+    )
+    return Reading(name=name, typed=text, value=value if possible else None, question=question)
+
+
+def _nearly(name: str, text: str, limits: Limits) -> Iterator[str]:
+    """What may have been meant by what is no number, if a person can have it."""
+    found = in_our_unit(name, text)
+    if found is None and name not in PRESSURES and (odd := _ODD_POINT.fullmatch(text)):
+        found = Decimal(f"{odd[1]}.{odd[2]}")
+    if found is not None and limits[0] <= (value := round(found, 1)) <= limits[3]:
+        yield shown(value)
+    if name == "upper" and (pair := _TENS.fullmatch(text)):
+        yield f"{pair[1]}0/{pair[2]}0"
+
+
+def _asked(name: str, what: str, doubt: str, offers: tuple[str, ...]) -> str:
+    if name == "sugar" and offers:
+        low = ": low" if Decimal(offers[0]) < Decimal("3.9") else ""
+        return f"{what} If that is mg/dl, it is {offers[0]} mmol/L{low}"
+    if offers:
+        return f"{what} Perhaps {' or '.join(offers)}"
+    return f"{what} {doubt or 'Type it again'}"
+
+
+def _doubt(
+    name: str, value: Decimal, limits: Limits, months: int | None, before: Before | None
+) -> str:
+    """Why a value that can be is looked at again; empty if there is no reason."""
+    if not limits[0] <= value <= limits[3]:
+        return ""
+    if not limits[1] <= value <= limits[2]:
+        return "That is unusual: measure again"
+    if before is None:
+        return ""
+    away, grown = abs(value - before.value), months is None or months >= ADULT_MONTHS
+    weighed = name == "weight" and grown and before.days <= WEIGHT_DAYS
+    other = (weighed and away >= 5 and away * 10 >= before.value) or (
+        name == "height" and (away >= 3 if grown else before.value - value >= 1)
+    )
+    return f"Last time it was {shown(before.value)}" if other else ""
+
+
+def _meant(name: str, value: Decimal, limits: Limits, before: Before | None) -> Iterator[str]:
+    """What may have been meant, as far as a person can have it."""
+    if name == "upper" and (run := _RUN.fullmatch(shown(value))):
+        yield f"{run[1]}/{run[2]}"
+    low, high = (limits[0], limits[3]) if name == "sugar" else limits[1:3]
+    for other in _others(name, value, before):
+        found = round(other, 1)
+        if low <= found <= high and found != value:
+            yield str(found) if name in ("temperature", "sugar", "hba1c") else shown(found)
+
+
+def _others(name: str, value: Decimal, before: Before | None) -> Iterator[Decimal]:
+    """A lost point, another unit, two digits the wrong way round."""
+    if name == "upper":  # twelve over eight
+        yield value * 10
+    if name == "weight" and before is not None:
+        close = (abs(each - before.value) * 10 <= before.value for each in _swapped(value))
+        yield from (each for each, near in zip(_swapped(value), close, strict=True) if near)
+    if name in ("temperature", "weight", "height"):
+        yield value / 10
+    yield from by_other_units(name, value)
+
+
+def _swapped(value: Decimal) -> Iterator[Decimal]:
+    """The number with two digits the wrong way round, wherever they stand."""
+    text = shown(value)
+    places = [at for at, char in enumerate(text) if char.isdigit()]
+    for number, first in enumerate(places):
+        for second in places[number + 1 :]:
+            chars = list(text)
+            chars[first], chars[second] = chars[second], chars[first]
+            yield Decimal("".join(chars))
+
+
+def _compare_pressures(readings: dict[str, Reading], given: Mapping[str, str]) -> None:
+    """Ask about the two numbers of a pressure that do not fit each other."""
+    upper, lower = readings.get("upper"), readings.get("lower")
+    value = upper.value if upper else None
+    if upper is not None and (pair := _PAIR.fullmatch(upper.typed)):
+        value = None
+        higher, other = sorted((int(pair[1]), int(pair[2])), reverse=True)
+        offer, text = f"{higher}/{other}", f"Pressure {pair[1]} over {pair[2]}?"
+    elif upper is None or lower is None or upper.value is None or lower.value is None:
+        return
+    elif upper.value <= lower.value:
+        offer = f"{shown(lower.value)}/{shown(upper.value)}"
+        text = f"Upper {shown(upper.value)}, lower {shown(lower.value)}: swap them?"
+        readings["lower"] = _without_doubt(lower)  # one question about both
+    elif PULSE_PRESSURE[0] <= upper.value - lower.value <= PULSE_PRESSURE[1]:
+        return
+    else:
+        offer, text = "", f"{shown(upper.value)} over {shown(lower.value)}? Measure again"
+    readings["upper"] = Reading(
+        name="upper",
+        typed=given["upper"],
+        value=value,
+        question=Question(
+            name="upper",
+            typed=given["upper"],
+            text=text,
+            offers=(offer,) if offer else (),
+            recorded=value is not None,
+        ),
+    )

@@ -1,0 +1,378 @@
+"""A visit as FHIR R4: each thing that was said, measured or decided is a resource of its own.
+
+Rule: pure. All of a visit name its Encounter, which is written last: where that is missing, the
+visit has not come whole. A number that somebody must look at again is *preliminary*, and one that
+cannot be is kept as it was typed, and not as a value.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, Final
+
+from p2pmed.medical.care.visits.danger import Danger
+from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
+from p2pmed.medical.care.visits.numbers import Reading
+from p2pmed.medical.care.visits.supply import days_of_supply
+from p2pmed.medical.care.visits.typed_words import is_suspected, test_and_result
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.record.typed_fields import (
+    ICD_10,
+    LOINC,
+    TERMINOLOGY,
+    Coding,
+    Quantity,
+    coded,
+    concept,
+    fhir_json,
+    measured,
+    reference,
+)
+from p2pmed.values import Discreet, Value
+
+__all__ = [
+    "PRESSURES",
+    "About",
+    "Next",
+    "about_of",
+    "appointment",
+    "closed_test",
+    "codes_of",
+    "condition",
+    "danger_flag",
+    "encounter",
+    "handed",
+    "last_period",
+    "note",
+    "numbers",
+    "problem",
+    "readings_of",
+    "secret_reason",
+    "sign",
+    "taken",
+    "test",
+]
+
+PRESSURE: Final = "85354-9"
+"""LOINC: blood pressure with all children optional."""
+REASON: Final = "29299-5"
+"""LOINC: reason for visit, in words."""
+PRESSURES: Final = frozenset({"upper", "lower"})
+RESTRICTED: Final = Coding("R", f"{TERMINOLOGY}v3-Confidentiality")
+LABORATORY: Final = ("sugar", "hba1c")
+DANGER: Final = "urn:p2pmed:danger"
+SIGNS: Final = "urn:p2pmed:sign"
+_WITH_CODE: Final = re.compile(r"(.*\S)\s*\(([A-Za-z]\d[0-9A-Za-z](?:\.[0-9A-Za-z]{1,4})?)\)")
+"""Words and, in brackets, a code of ICD-10."""
+
+
+class About(Discreet, kw_only=True):
+    """Whose visit, which, and when, as FHIR writes it."""
+
+    patient: bytes
+    visit: str
+    """The id of its Encounter."""
+    at: str
+
+    @property
+    def encounter(self) -> dict[str, str]:
+        """A reference to it."""
+        return {"reference": f"Encounter/{self.visit}"}
+
+
+class Next(Value, kw_only=True):
+    """A planned day, from its beginning to its end as FHIR writes them."""
+
+    start: str
+    end: str
+    needs: tuple[str, ...] = ()
+    """Measurements that are due."""
+    reasons: tuple[str, ...] = ()
+    urgent: bool = False
+
+
+def problem(text: str) -> dict[str, Any]:
+    """A complaint or diagnosis in words; with the code that the words have in ``usual.toml``, or
+    that stands behind them in brackets.
+    """
+    text = " ".join(text.split())
+    if match := _WITH_CODE.fullmatch(text):
+        return {**concept(Coding(match[2].upper(), ICD_10)), "text": match[1]}
+    for several in usual().complaints.values():
+        for words, _, code in several:
+            if words.casefold() == text.casefold():
+                return {**concept(Coding(code, ICD_10)), "text": words}
+    return coded(text, ICD_10, "reason")
+
+
+def codes_of(text: str) -> list[str]:
+    """The codes that ``problem`` knows for words."""
+    return list(codes_in(problem(text)))
+
+
+def _public_reasons(reasons: Sequence[str]) -> list[dict[str, Any]]:
+    """The reasons that every reader may see; each of the others is a ``secret_reason``."""
+    return [problem(each) for each in reasons if not usual().secret_of(each)]
+
+
+def secret_reason(about: About, text: str) -> bytes:
+    """Why somebody came, where that is closed to other places."""
+    return fhir_json(
+        resourceType="Observation",
+        meta=_labelled(text, None),
+        status="final",
+        code=concept(Coding(REASON, LOINC, "Reason for the visit")),
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        effectiveDateTime=about.at,
+        valueString=text,
+    )
+
+
+def encounter(
+    about: About,
+    *,
+    status: str,
+    start: str,
+    reasons: Sequence[str] = (),
+    end: str = "",
+    reason: str = "",
+) -> bytes:
+    """The visit itself. ``reason``: why it ended without care."""
+    return fhir_json(
+        resourceType="Encounter",
+        id=about.visit,
+        status=status,
+        **{"class": {"system": TERMINOLOGY + "v3-ActCode", "code": "AMB", "display": "Visit"}},
+        subject=reference(about.patient),
+        period={"start": start, **({"end": end} if end else {})},
+        reasonCode=_public_reasons(reasons),
+        hospitalization={"dischargeDisposition": {"text": reason}} if reason else None,
+    )
+
+
+def numbers(about: About, readings: Sequence[Reading]) -> Iterator[tuple[tuple[str, ...], bytes]]:
+    """Observations of what was measured, each with the names of its measurements; both numbers of
+    a pressure are in one.
+    """
+    pressures = [each for each in readings if each.name in PRESSURES]
+    if pressures:
+        yield tuple(each.name for each in pressures), _pressure(about, pressures)
+    for each in readings:
+        if each.name not in PRESSURES:
+            known = usual().measurement(each.name)
+            code = concept(Coding(known.code, LOINC, known.label))
+            yield (each.name,), _observation(about, [each], code=code, **_value(each))
+
+
+def _pressure(about: About, pressures: Sequence[Reading]) -> bytes:
+    known = [usual().measurement(each.name) for each in pressures]
+    parts = [
+        {"code": {**concept(Coding(what.code, LOINC)), "text": what.name}, **_value(each)}
+        for what, each in zip(known, pressures, strict=True)
+    ]
+    code = concept(Coding(PRESSURE, LOINC, "Blood pressure"))
+    return _observation(about, pressures, code=code, component=parts)
+
+
+def _value(reading: Reading) -> dict[str, Any]:
+    if reading.word:
+        return {"valueString": reading.word}
+    if reading.value is None:
+        absent = Coding("error", TERMINOLOGY + "data-absent-reason")
+        return {"dataAbsentReason": {**concept(absent), "text": f"typed: {reading.typed}"}}
+    unit = usual().measurement(reading.name)
+    quantity = measured(Quantity(value=reading.value, unit=unit.unit))
+    return {"valueQuantity": quantity | {"unit": unit.shown}}
+
+
+def _observation(about: About, readings: Sequence[Reading], **members: Any) -> bytes:
+    sure = all(each.question is None for each in readings)
+    tested = any(each.name in LABORATORY for each in readings)
+    kind = "laboratory" if tested else "vital-signs"
+    return fhir_json(
+        resourceType="Observation",
+        status="final" if sure else "preliminary",
+        category=[concept(Coding(kind, TERMINOLOGY + "observation-category"))],
+        subject=reference(about.patient),
+        encounter=about.encounter if about.visit else None,
+        effectiveDateTime=about.at,
+        **members,
+    )
+
+
+def readings_of(members: Mapping[str, Any]) -> list[Reading]:
+    """The numbers that an Observation of ours holds; one in another unit is not ours."""
+    by_code = {each.code: each for each in usual().measurements}
+    found = []
+    for part in (members, *objects(members.get("component"))):
+        quantity = part.get("valueQuantity")
+        value = quantity.get("value") if isinstance(quantity, dict) else None
+        unit = quantity.get("code") if isinstance(quantity, dict) else None
+        for code in codes_in(part.get("code")):
+            if code in by_code and (value is None or unit == by_code[code].unit):
+                number = Decimal(str(value)) if isinstance(value, Number) else None
+                word = plain(part.get("valueString"))
+                typed = concept_text(part.get("dataAbsentReason")).partition("typed: ")[2]
+                name = by_code[code].name
+                found.append(Reading(name=name, typed=typed, value=number, word=word))
+    return found
+
+
+def about_of(members: Mapping[str, Any], patient: bytes) -> About:
+    """To which visit an Observation of ours belongs."""
+    named = members.get("encounter")
+    visit = plain(named.get("reference")).rpartition("/")[2] if isinstance(named, dict) else ""
+    return About(patient=patient, visit=visit, at=plain(members.get("effectiveDateTime")))
+
+
+def condition(about: About, text: str) -> bytes:
+    """A diagnosis, or what is suspected."""
+    sure = "provisional" if is_suspected(text) else "confirmed"
+    return fhir_json(
+        resourceType="Condition",
+        meta=_labelled(text, None),
+        clinicalStatus=concept(Coding("active", TERMINOLOGY + "condition-clinical")),
+        verificationStatus=concept(Coding(sure, TERMINOLOGY + "condition-ver-status")),
+        code=problem(text),
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        recordedDate=about.at,
+    )
+
+
+def test(about: About, text: str) -> bytes:
+    """A test done here: ``Malaria test: negative``, or its name until there is a result."""
+    return _tested(about, text, None)
+
+
+def closed_test(about: About, text: str) -> bytes:
+    """A test whose result other places read only if the patient allows it."""
+    return _tested(about, text, RESTRICTED)
+
+
+def _labelled(name: str, label: Coding | None) -> dict[str, Any] | None:
+    """What closes a resource to others: its own label if ``usual.toml`` knows it as sensitive."""
+    if secret := usual().secret_of(name):
+        label = Coding(secret, f"{TERMINOLOGY}v3-ActCode")
+    return {"security": concept(label)["coding"]} if label else None
+
+
+def _tested(about: About, text: str, label: Coding | None) -> bytes:
+    name, result = test_and_result(text)
+    return fhir_json(
+        resourceType="Observation",
+        meta=_labelled(name, label),
+        status="final" if result else "registered",
+        category=[concept(Coding("laboratory", TERMINOLOGY + "observation-category"))],
+        code={"text": name},
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        effectiveDateTime=about.at,
+        valueString=result,
+    )
+
+
+def sign(about: About, words: str) -> bytes:
+    """What somebody saw or was told, where it is no reason to be seen first."""
+    return fhir_json(
+        resourceType="Observation",
+        status="final",
+        code=concept(Coding(SIGN, SIGNS, "Seen or told")),
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        effectiveDateTime=about.at,
+        valueString=words,
+    )
+
+
+def last_period(about: About, day: str) -> bytes:
+    """The first day of a pregnant woman's last period: her next visits follow from it."""
+    return fhir_json(
+        resourceType="Observation",
+        status="final",
+        code=concept(Coding(LAST_PERIOD, LOINC, "First day of the last period")),
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        effectiveDateTime=about.at,
+        valueDateTime=day,
+    )
+
+
+def note(about: About, text: str) -> bytes:
+    """What the nurse wrote."""
+    return fhir_json(
+        resourceType="ClinicalImpression",
+        status="completed",
+        subject=reference(about.patient),
+        encounter=about.encounter,
+        effectiveDateTime=about.at,
+        summary=text,
+    )
+
+
+def handed(about: About, text: str) -> bytes:
+    """A medicine given that no ledger of packs follows."""
+    days = days_of_supply(text)
+    supply = {**measured(Quantity(value=days, unit="d")), "unit": "days"} if days else None
+    return fhir_json(
+        resourceType="MedicationDispense",
+        status="completed",
+        medicationCodeableConcept={"text": text},
+        subject=reference(about.patient),
+        context=about.encounter,
+        daysSupply=supply,
+        whenHandedOver=about.at,
+    )
+
+
+def taken(about: About, text: str) -> bytes:
+    """A medicine that the patient says to take."""
+    return fhir_json(
+        resourceType="MedicationStatement",
+        status="active",
+        medicationCodeableConcept={"text": text},
+        subject=reference(about.patient),
+        context=about.encounter,
+        effectiveDateTime=about.at,
+    )
+
+
+def danger_flag(about: About, danger: Danger, *, ended: str = "", start: str = "") -> bytes:
+    """The mark of a patient who is seen first; ``ended`` says what was done, and ends it."""
+    level, words = danger.level or "first", ", ".join(danger.words)
+    text = f"{words}. {ended}" if ended else words
+    return fhir_json(
+        resourceType="Flag",
+        status="inactive" if ended else "active",
+        category=[concept(Coding("safety", TERMINOLOGY + "flag-category"))],
+        code={**concept(Coding(level, DANGER)), "text": text},
+        subject=reference(about.patient),
+        encounter=about.encounter if about.visit else None,
+        period={"start": start or about.at, **({"end": about.at} if ended else {})},
+    )
+
+
+def appointment(about: About, planned: Next) -> bytes:
+    """The next visit: a day, not an hour."""
+    due = [usual().measurement(name) for name in planned.needs]
+    who = {"actor": reference(about.patient), "status": "accepted"}
+    return fhir_json(
+        resourceType="Appointment",
+        status="booked",
+        serviceType=[
+            {"text": "Next visit"},
+            *(concept(Coding(each.code, LOINC, each.label)) for each in due),
+        ],
+        reasonCode=_public_reasons(planned.reasons),
+        priority=1 if planned.urgent else None,
+        start=planned.start,
+        end=planned.end,
+        created=about.at,
+        participant=[who],
+    )

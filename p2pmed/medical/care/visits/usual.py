@@ -1,0 +1,171 @@
+"""The clinic's usual values: limits, danger signs, intervals and complaints, read from one file.
+
+Rule: all of it is data (``usual.toml``), with a version and who confirmed it. Nobody
+has confirmed what comes with the program, and whoever shows it says so: ``Usual.note``.
+"""
+
+from __future__ import annotations
+
+import re
+from decimal import Decimal
+from enum import StrEnum
+from functools import cache
+from importlib.resources import files
+from typing import Literal, TypeAlias
+
+import msgspec
+
+from p2pmed.values import Value, field
+
+__all__ = ["Alarm", "Level", "Limits", "Measurement", "Plan", "Signs", "Usual", "Who", "usual"]
+
+Who: TypeAlias = Literal["all", "baby", "child", "adult", "pregnant"]
+Limits: TypeAlias = tuple[Decimal, Decimal, Decimal, Decimal]
+"""Below the first and above the last nobody lives; most people are between the others."""
+
+
+class Level(StrEnum):
+    """How soon somebody with a danger sign is seen."""
+
+    FIRST = "first"
+    NEXT = "next"
+    WITH = "with"
+    """The sign counts beside a measured value only."""
+
+
+class Measurement(Value, kw_only=True):
+    """Something measured at a visit."""
+
+    name: str
+    label: str
+    unit: str
+    """By UCUM."""
+    shown: str
+    """The unit as people write it."""
+    code: str
+    """By LOINC."""
+    limits: tuple[Limits, ...]
+    """By age, as ``Usual.ages`` has it; one for all ages where it is one."""
+
+
+class Signs(Value, kw_only=True):
+    """What is seen or told, and puts somebody before others."""
+
+    who: Who
+    level: Level
+    words: tuple[str, ...]
+
+
+class Alarm(Value, kw_only=True):
+    """A measured value that puts somebody before others."""
+
+    who: Who
+    name: str
+    level: Level
+    over: Decimal | None = None
+    at_least: Decimal | None = field(name="from", default=None)
+    under: Decimal | None = None
+    months: tuple[int, int] | None = None
+    """Of age: from, and until before."""
+    twice: bool = False
+    sign: bool = False
+    again: str = ""
+
+    def counts(self, value: Decimal) -> bool:
+        """Whether ``value`` is one of these."""
+        return (
+            (self.over is None or value > self.over)
+            and (self.at_least is None or value >= self.at_least)
+            and (self.under is None or value < self.under)
+        )
+
+
+class Plan(Value, kw_only=True):
+    """How soon somebody with an illness comes again."""
+
+    name: str
+    words: str
+    codes: tuple[str, ...]
+    """How codes of the illness begin: ICD-10's, and those of ICPC-2 after the word ``icpc``."""
+    needs: tuple[str, ...]
+    """Measurements of which one must have been taken for the visit not to be missed."""
+    high: dict[str, Decimal]
+    days: int
+    days_good: int
+    late: int
+
+
+class Pregnancy(Value, kw_only=True):
+    """When a pregnant woman comes."""
+
+    days: int
+    """From the first day of the last period to the birth."""
+    weeks: tuple[int, ...]
+    late: int
+    late_from_week: int
+    late_near_birth: int
+    """From that week on."""
+
+
+class Usual(Value, kw_only=True):
+    """The whole file."""
+
+    version: str
+    confirmed_by: str
+    ages: tuple[int, ...]
+    private: tuple[str, ...]
+    """How codes begin whose words stand on no list."""
+    private_words: tuple[str, ...]
+    measurements: tuple[Measurement, ...]
+    signs: tuple[Signs, ...]
+    values: tuple[Alarm, ...]
+    plans: tuple[Plan, ...]
+    pregnancy: Pregnancy
+    offers_child: tuple[int, ...]
+    offers: tuple[int, ...]
+    """Next visits, in days."""
+    tests: dict[str, tuple[str, ...]]
+    """By name, the results that they have."""
+    sensitive: dict[str, tuple[str, ...]]
+    """By HL7's code of a kind of secret, words in the names of tests that are one."""
+    results: dict[str, str]
+    """By test and result, the danger sign that it is."""
+    complaints: dict[str, tuple[tuple[str, str, str], ...]]
+
+    @property
+    def note(self) -> str:
+        """What stands beside whatever rests on it."""
+        if self.confirmed_by:
+            return f"Values of {self.version}, confirmed by {self.confirmed_by}."
+        return "Usual values. Your county has not confirmed them."
+
+    def measurement(self, name: str) -> Measurement:
+        """The one of that name."""
+        return next(each for each in self.measurements if each.name == name)
+
+    def secret_of(self, test: str) -> str:
+        """HL7's code for the kind of secret that a test is; empty for all others."""
+        name = test.casefold()
+        for label, words in self.sensitive.items():
+            for word in words:
+                edges = r"(?<!\w){}(?!\w)" if word.isascii() else "{}"
+                if re.search(edges.format(re.escape(word)), name):
+                    return label
+        return ""
+
+    def limits(self, name: str, months: int | None) -> Limits:
+        """Of a measurement at an age; where nobody knows the age, the widest."""
+        every = self.measurement(name).limits
+        if len(every) == 1:
+            return every[0]
+        if months is None:
+            least, low, high, most = zip(*every, strict=True)
+            return min(least), min(low), max(high), max(most)
+        return every[sum(months >= begins for begins in self.ages) - 1]
+
+
+@cache
+def usual() -> Usual:
+    """What comes with the program."""
+    raw = files("p2pmed.medical.care.visits").joinpath("usual.toml").read_bytes()
+    return msgspec.toml.decode(raw, type=Usual)

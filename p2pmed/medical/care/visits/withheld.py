@@ -1,0 +1,129 @@
+"""Findings of a visit that this device has no key to write, such as a visitor's HIV test.
+
+Rule of this file: the rest of the visit is saved at once. What is withheld stays on this device,
+sealed as an unfinished form is, until the patient's card or a grant lets it into the record, or
+somebody deletes it. It never expires, and it is written once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.medical.asked import Card, Patient
+from p2pmed.medical.care.visits import words
+from p2pmed.medical.care.visits.answers import AllWithheld, Withheld
+from p2pmed.medical.care.visits.questions import Questions
+from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.care.visits.unfinished import WITHHELD
+from p2pmed.medical.fhir.display import describe
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.function import act
+from p2pmed.medical.record.access.patient_keys import at_hand
+from p2pmed.medical.record.access.writing import Together
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["VisitRecords", "WithheldEntries"]
+
+FIELD: Final = "resources"
+
+
+class VisitRecords(Together):
+    """The submission of a visit, which leaves out what no key here seals."""
+
+    def __init__(self, node: Clinic, patient: bytes) -> None:
+        super().__init__(node, patient)
+        self._unfinished = node.visits.unfinished
+        self._closed: list[bytes] = []
+
+    def offer(self, raw: bytes) -> int | None:
+        """As ``add``; ``None`` if it is withheld."""
+        try:
+            return self.add(raw)
+        except Denied:
+            self._closed.append(raw)
+            return None
+
+    def offer_words(
+        self, about: About, make: Callable[[About, str], bytes], texts: Iterable[str]
+    ) -> None:
+        """Offer a resource for each text that says something."""
+        for text in filter(None, map(str.strip, texts)):
+            self.offer(make(about, text))
+
+    @property
+    def withheld(self) -> tuple[Withheld, ...]:
+        """What is left out."""
+        return _described(self._patient, self._closed)
+
+    async def write(self) -> list[Receipt]:
+        """What is withheld is durable first: a power cut in between loses no result."""
+        if not self._closed:
+            return await super().write()
+        form = WITHHELD + self._node.desk.entropy.token(8)
+        fields = {FIELD: [raw.decode() for raw in self._closed]}
+        await self._unfinished.keep(self._patient, fields, form)
+        try:
+            return await super().write()
+        except P2pmedError:  # it is typed again, as a whole
+            await self._unfinished.drop(self._patient, form)
+            raise
+
+
+class WithheldEntries(Questions):
+    """The part of ``node.visits`` that finishes such visits."""
+
+    @act(words=words.withheld)
+    def withheld(self, *, patient: Patient | None = None) -> AllWithheld:
+        """What visits found that is not in the records yet, because it needs the patient's card."""
+        self._node.sessions.must_be_open()
+        entries: list[Withheld] = []
+        for owner, form in self.unfinished.forms(WITHHELD, patient or b""):
+            entries += _described(owner, self._kept(owner, form))
+        return AllWithheld(entries=tuple(entries))
+
+    @act(example="3f2a --card wang.txt", words=words.completed, does="Save")
+    async def complete(self, patient: Patient, *, card: Card | None = None) -> AllWithheld:
+        """Put into the record what visits had to leave out; no card is needed after a grant."""
+        forms, written = self._forms(patient), Together(self._node, patient)
+        raws = [raw for form in forms for raw in self._kept(patient, form)]
+        with at_hand(self._node, patient, card):
+            there = {item.resource for item in await self._node.timelines.of(patient)}
+            for raw in raws:
+                if raw not in there:  # it is, if the power failed last time
+                    written.add(raw)
+            if written:
+                await written.write()
+        for form in forms:
+            await self.unfinished.drop(patient, form)
+        return AllWithheld(entries=_described(patient, raws))
+
+    @act(example="3f2a", words=words.discarded, does="Delete")
+    async def discard(self, patient: Patient) -> AllWithheld:
+        """Delete what visits had to leave out of a record: it will be in none."""
+        gone = self.withheld(patient=patient)
+        for form in self._forms(patient):
+            await self.unfinished.drop(patient, form)
+        return gone
+
+    def _forms(self, patient: bytes) -> list[bytes]:
+        forms = [form for _, form in self.unfinished.forms(WITHHELD, patient)]
+        if not forms:
+            raise ConfigError("nothing of this patient waits for a card")
+        return forms
+
+    def _kept(self, patient: bytes, form: bytes) -> list[bytes]:
+        return [text.encode() for text in self.unfinished.fields(patient, form).get(FIELD, ())]
+
+
+def _described(patient: bytes, raws: Sequence[bytes]) -> tuple[Withheld, ...]:
+    resources = [parse(raw, "record") for raw in raws]
+    return tuple(
+        Withheld(patient=patient, day=occurred_day(each), text=describe(each).line())
+        for each in resources
+    )

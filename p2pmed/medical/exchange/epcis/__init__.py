@@ -1,0 +1,24 @@
+"""Supply events of GS1's EPCIS 2.0, in and out.
+
+``schema.py`` says what a document may hold, ``documents.py`` reads and writes them, ``from_xml.py``
+and ``to_xml.py`` those in XML. ``hashing.py`` names an event; ``terms.py`` and ``asking.py`` find
+it. ``rules.py`` keeps it in the ledger, ``acts.py`` moves the packs that it is about, and
+``history.py`` tells what the ledger knows of packs as events. The service is in ``node/epcis``;
+other programs ask over HTTP (``web/epcis``).
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="epcis",
+    help="supply events (GS1 EPCIS): capture, find",
+    service="p2pmed.medical.exchange.epcis.service:Epcis",
+    attribute="epcis",
+    places=GOODS,
+)

@@ -1,0 +1,205 @@
+"""EPCIS documents as programs send them, and as they are given out.
+
+Rule: an event leaves a document with all that it needs to stand alone: its own context. Numbers
+keep their digits.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from decimal import Decimal
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT, merged
+from p2pmed.medical.exchange.epcis.from_xml import document_from_xml
+from p2pmed.medical.exchange.epcis.hashing import event_hash
+from p2pmed.medical.exchange.epcis.identifiers import canonical
+from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault, uri
+from p2pmed.medical.exchange.epcis.schema import check_document, check_event, check_master_data
+from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
+from p2pmed.values import Value, field
+
+__all__ = [
+    "MASTER_DATA",
+    "Document",
+    "as_json",
+    "as_links",
+    "events_of",
+    "from_json",
+    "master_data",
+    "query_document",
+    "read_document",
+    "read_kept",
+    "standing_alone",
+]
+
+MASTER_DATA: Final = "EPCISMasterData"
+"""What a list of vocabularies is called that is kept like an event."""
+DEPTH_MAX: Final = 32
+_ENCODER: Final = msgspec.json.Encoder(decimal_format="number")
+_DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
+
+
+class Document(Value, kw_only=True):
+    """What was sent, event by event."""
+
+    events: tuple[Mapping[str, Any], ...]
+    """Those that are as they should be, each with its context."""
+    faults: tuple[Fault, ...] = ()
+    """Of the others."""
+    vocabularies: list[Any] = field(default_factory=list)
+    """Master data of places and products."""
+
+
+def as_json(value: Any) -> bytes:
+    """JSON, numbers with the digits that they came with."""
+    return _ENCODER.encode(value)
+
+
+def from_json(raw: bytes) -> Any:
+    """The value. Raises ``Fault``."""
+    try:
+        return _DECODER.decode(raw)
+    except (msgspec.DecodeError, ValueError, RecursionError, ArithmeticError) as error:
+        said = str(error).partition(" (")[0].removeprefix("JSON is ")
+        raise Fault(f"JSON: {said}", hint="a document in XML begins with <") from None
+
+
+def read_document(raw: bytes, *, xml: bool = False) -> Document:
+    """What a program sent: a document, or one event by itself. Raises ``Fault`` if it is neither;
+    events of a document that are not as they should be are told beside the others.
+    """
+    document = document_from_xml(raw) if xml else from_json(raw)
+    if isinstance(document, dict | list):
+        _check_depth(document)
+    if isinstance(document, dict) and "epcisBody" not in document and _is_event(document):
+        check_event(document)
+        return Document(events=(standing_alone(document, None),))
+    check_document(document)
+    body, at = document["epcisBody"], "epcisBody.eventList"
+    vocabularies = document.get("epcisHeader", {}).get("epcisMasterData", {})
+    if "queryResults" in body:
+        body, at = (
+            body["queryResults"]["resultsBody"],
+            "epcisBody.queryResults.resultsBody.eventList",
+        )
+        vocabularies = body
+    events, faults = [], []
+    for number, event in enumerate(body["eventList"]):
+        try:
+            check_event(event, f"{at}[{number}]")
+            events.append(standing_alone(event, document.get(CONTEXT)))
+        except Fault as fault:
+            faults.append(fault)
+    return Document(
+        events=tuple(events),
+        faults=tuple(faults),
+        vocabularies=vocabularies.get("vocabularyList", []),
+    )
+
+
+def read_kept(raw: bytes) -> dict[str, Any]:
+    """An event or master data as the ledger has it: any member's program may have written it.
+
+    Raises ``Fault``.
+    """
+    kept = from_json(raw)
+    if isinstance(kept, dict | list):
+        _check_depth(kept)
+    if isinstance(kept, dict) and kept.get("type") == MASTER_DATA:
+        check_master_data(kept.get("vocabularyList"), "vocabularyList")
+        return kept
+    check_event(kept)
+    uri(kept.get("eventID"), "eventID")
+    return dict(kept)
+
+
+def _is_event(document: Mapping[str, Any]) -> bool:
+    return document.get("type") in EVENT_TYPES or "eventTime" in document
+
+
+def _check_depth(value: Any, depth: int = 0) -> None:
+    if depth > DEPTH_MAX:
+        raise Fault("document: objects lie too deep within each other")
+    for each in value.values() if isinstance(value, dict) else value:
+        if isinstance(each, dict | list):
+            _check_depth(each, depth + 1)
+
+
+def standing_alone(event: Mapping[str, Any], context: Any) -> dict[str, Any]:
+    """An event with the context of its document, and an id."""
+    whole, _ = merged([event.get(CONTEXT), context])
+    alone = {
+        CONTEXT: whole,
+        **{name: _worded(each) for name, each in event.items() if name != CONTEXT},
+    }
+    return alone if "eventID" in alone else {**alone, "eventID": event_hash(alone)}
+
+
+def _worded(value: Any) -> Any:
+    """GS1's words as JSON has them; XML has URNs."""
+    if isinstance(value, str):
+        return word(value) if value.startswith("urn:epcglobal:cbv:") else value
+    if isinstance(value, list):
+        return list(map(_worded, value))
+    if isinstance(value, dict):
+        return {name: _worded(each) for name, each in value.items()}
+    return value
+
+
+def master_data(vocabularies: list[Any]) -> dict[str, Any]:
+    """Vocabularies, to be kept like an event. Raises ``Fault``."""
+    check_master_data(vocabularies, "vocabularyList")
+    return {CONTEXT: [GS1_CONTEXT], "type": MASTER_DATA, "vocabularyList": vocabularies}
+
+
+# --- giving out ----------------------------------------------------------------------------
+
+
+def query_document(
+    events: Sequence[Mapping[str, Any]], *, created: str, query: str, subscription: str = ""
+) -> dict[str, Any]:
+    """The answer to a query. Contexts stand at its head, or at each event where two disagree."""
+    context, agree = merged(event.get(CONTEXT) for event in events)
+    listed = list(map(dict, events))
+    if agree:
+        listed = [_without_context(event) for event in events]
+    else:
+        context = [GS1_CONTEXT]
+    return {
+        CONTEXT: context,
+        "type": "EPCISQueryDocument",
+        "schemaVersion": "2.0",
+        "creationDate": created,
+        "epcisBody": {
+            "queryResults": {
+                **({"subscriptionID": subscription} if subscription else {}),
+                "queryName": query,
+                "resultsBody": {"eventList": listed},
+            }
+        },
+    }
+
+
+def events_of(document: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
+    """Events of a query's answer."""
+    results = document["epcisBody"]["queryResults"]["resultsBody"]
+    found: list[Mapping[str, Any]] = results["eventList"]
+    return found
+
+
+def _without_context(event: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in event.items() if name != CONTEXT}
+
+
+def as_links(value: Any) -> Any:
+    """The same with GS1 Digital Links in the place of EPC URNs."""
+    if isinstance(value, str):
+        return canonical(value) if value.startswith("urn:epc:") else value
+    if isinstance(value, list):
+        return [as_links(each) for each in value]
+    if isinstance(value, dict):
+        return {name: as_links(each) for name, each in value.items()}
+    return value

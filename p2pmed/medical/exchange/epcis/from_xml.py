@@ -1,0 +1,208 @@
+"""EPCIS in XML, of 1.0 to 2.0, as the JSON document that says the same.
+
+Rule of this file: it moves names and values, and judges nothing: what comes out is looked at as any
+other document. Entities are refused: a few bytes of them could fill the memory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from decimal import Decimal, InvalidOperation
+from typing import Any, Final
+from xml.etree import ElementTree
+from xml.parsers import expat
+
+from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT, PREFIXES
+from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
+from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
+
+__all__ = ["document_from_xml"]
+
+DOCUMENTS: Final = ("EPCISDocument", "EPCISQueryDocument", "EPCISMasterDataDocument")
+WRAPPERS: Final = frozenset({"extension", "baseExtension"})
+"""What XML puts around the fields that came with later versions."""
+SCHEMA_INSTANCE: Final = "{http://www.w3.org/2001/XMLSchema-instance}"
+ITEMS: Final[Mapping[str, str]] = {
+    **dict.fromkeys(("epcList", "childEPCs", "inputEPCList", "outputEPCList"), "epc"),
+    **dict.fromkeys(
+        ("quantityList", "childQuantityList", "inputQuantityList", "outputQuantityList"),
+        "quantityElement",
+    ),
+    "bizTransactionList": "bizTransaction",
+    "sourceList": "source",
+    "destinationList": "destination",
+    "sensorElementList": "sensorElement",
+    "correctiveEventIDs": "correctiveEventID",
+}
+SEVERAL: Final = frozenset({"sensorReport", "set", "unset"})
+"""A list though nothing stands around it."""
+OBJECTS: Final = frozenset(
+    {"readPoint", "bizLocation", "errorDeclaration", "ilmd", "persistentDisposition"}
+    | {"quantityElement", "sensorElement", "sensorMetadata", "sensorReport"}
+)
+NUMBERS: Final = frozenset(
+    {"quantity", "value", "minValue", "maxValue", "meanValue", "sDev", "percRank", "percValue"}
+)
+WORDS: Final = frozenset(
+    {"bizStep", "disposition", "set", "unset", "type", "exception", "component", "reason"}
+)
+
+
+class _Builder(ElementTree.TreeBuilder):
+    """Notes prefixes."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.prefixes: dict[str, str] = {}
+
+    def start_ns(self, prefix: str, uri: str) -> None:
+        self.prefixes.setdefault(uri, prefix)
+
+
+def document_from_xml(raw: bytes) -> dict[str, Any]:
+    """Raises ``Fault`` if it is no XML, or no document of EPCIS."""
+    builder = _Builder()
+    parser = ElementTree.XMLParser(target=builder)  # noqa: S314 (without entities)
+    try:
+        _refuse_entities(raw)
+        parser.feed(raw)
+        root = parser.close()
+    except (expat.ExpatError, ElementTree.ParseError, LookupError, ValueError) as error:
+        if isinstance(error, Fault):
+            raise
+        raise Fault(f"XML: not well formed at line {getattr(error, 'lineno', 1)}") from None
+    if _local(root) not in DOCUMENTS:
+        raise Fault("XML: neither EPCISDocument nor EPCISQueryDocument")
+    try:
+        return _Reader(builder.prefixes).document(root)
+    except RecursionError:
+        raise Fault("XML: elements lie too deep within each other") from None
+
+
+def _refuse_entities(raw: bytes) -> None:
+    def found(*declaration: Any) -> None:
+        raise Fault("XML: entities are not taken")
+
+    parser = expat.ParserCreate()
+    parser.EntityDeclHandler = found
+    parser.Parse(raw, True)
+
+
+def _local(element: ElementTree.Element) -> str:
+    return str(element.tag).rpartition("}")[2]
+
+
+def _flat(element: ElementTree.Element) -> Iterator[ElementTree.Element]:
+    """Its children, without what XML puts around later ones."""
+    for child in element:
+        if child.tag in WRAPPERS:
+            yield from _flat(child)
+        else:
+            yield child
+
+
+class _Reader:
+    """With the prefixes of one document."""
+
+    def __init__(self, prefixes: Mapping[str, str]) -> None:
+        known = {uri.rstrip(":"): name for name, uri in PREFIXES.items()}
+        self._prefixes = {**{uri: name for uri, name in prefixes.items() if name}, **known}
+        self._spaces = {name: uri for uri, name in prefixes.items()}
+        self._used: dict[str, str] = {}
+
+    def document(self, root: ElementTree.Element) -> dict[str, Any]:
+        """The same in JSON."""
+        lists = [each for each in root.iter() if _local(each) == "EventList"]
+        events = [self._event(each) for found in lists for each in _flat(found)]
+        vocabularies = [_vocabulary(each) for each in root.iter("Vocabulary")]
+        header = {"epcisHeader": {"epcisMasterData": {"vocabularyList": vocabularies}}}
+        return {
+            CONTEXT: [GS1_CONTEXT, *([self._used] if self._used else [])],
+            "type": "EPCISDocument",
+            "schemaVersion": root.get("schemaVersion", ""),
+            "creationDate": root.get("creationDate", ""),
+            **(header if vocabularies else {}),
+            "epcisBody": {"eventList": events},
+        }
+
+    def _event(self, element: ElementTree.Element) -> dict[str, Any]:
+        kind = _local(element)
+        if kind not in EVENT_TYPES:
+            hint = f"one of {', '.join(EVENT_TYPES)}"
+            raise Fault(f"EventList: {kind[:64]}: no type of events in XML", hint=hint)
+        return {"type": kind, **self._members(element)}
+
+    def _members(self, element: ElementTree.Element) -> dict[str, Any]:
+        said: dict[str, Any] = {
+            self._name(name): self._worded(self._name(name), value)
+            for name, value in element.items()
+            if not name.startswith(SCHEMA_INSTANCE)
+        }
+        for child in _flat(element):
+            if child.get(f"{SCHEMA_INSTANCE}nil") == "true":
+                continue
+            name, value = self._name(str(child.tag)), self._value(child)
+            if name in SEVERAL:
+                said.setdefault(name, []).append(value)
+            elif name in said:  # an extension that stands there several times
+                before = said[name]
+                said[name] = [*(before if isinstance(before, list) else [before]), value]
+            elif value not in ([], ""):
+                said[name] = value
+        return said
+
+    def _worded(self, name: str, text: str) -> Any:
+        """An attribute; of a word with a prefix, that is noted, too."""
+        prefix, colon, _ = text.partition(":")
+        if name in WORDS and colon and prefix in self._spaces and prefix not in PREFIXES:
+            self._used[prefix] = self._spaces[prefix]
+        return _plain(name, text)
+
+    def _value(self, element: ElementTree.Element) -> Any:
+        name, text = self._name(str(element.tag)), (element.text or "").strip()
+        if name in ITEMS:
+            return [self._value(each) for each in _flat(element)]
+        if name in ("bizTransaction", "source", "destination"):
+            kind = {"type": word(element.get("type", ""))} if element.get("type") else {}
+            return {**kind, name: text}
+        typed = all(each.startswith(SCHEMA_INSTANCE) for each, _ in element.items())
+        if name in OBJECTS or len(element) or not typed:
+            return {**self._members(element), **({"#text": text} if text else {})}
+        return _plain(name, text)
+
+    def _name(self, tag: str) -> str:
+        """As JSON calls it: with the prefix that the document gives its namespace."""
+        if not tag.startswith("{"):
+            return tag
+        uri, _, local = tag[1:].partition("}")
+        prefix = self._prefixes.get(uri.rstrip(":")) or self._prefixes.setdefault(
+            uri, f"ns{len(self._used) + 1}"
+        )
+        if PREFIXES.get(prefix, "").rstrip(":") != uri.rstrip(":"):
+            self._used[prefix] = uri
+        return f"{prefix}:{local}"
+
+
+def _plain(name: str, text: str) -> Any:
+    if name in NUMBERS:
+        try:
+            found = Decimal(text)
+        except InvalidOperation:
+            return text
+        return found if found.is_finite() else text  # JSON has no other numbers
+    if name == "booleanValue":
+        return {"true": True, "1": True, "false": False, "0": False}.get(text, text)
+    return word(text) if name in WORDS else text
+
+
+def _vocabulary(element: ElementTree.Element) -> dict[str, Any]:
+    elements = []
+    for each in element.iter("VocabularyElement"):
+        attributes = [
+            {"id": told.get("id", ""), "attribute": (told.text or "").strip()}
+            for told in each.iter("attribute")
+        ]
+        children = [(child.text or "").strip() for child in each.iterfind("children/id")]
+        found: dict[str, Any] = {"id": each.get("id", ""), "attributes": attributes}
+        elements.append({**found, **({"children": children} if children else {})})
+    return {"type": element.get("type", ""), "vocabularyElementList": elements}

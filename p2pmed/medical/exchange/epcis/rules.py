@@ -1,0 +1,155 @@
+"""What EPCIS leaves in the ledger: events as they were captured, and whose a location number is.
+
+Rule: an event is what somebody saw, so it is kept whatever the ledger thinks of its packs. What it
+moves is written beside it as the ledger's own transactions, which the event names. All members can
+read events; nothing of a patient belongs in one.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterator
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import FieldFault, gtin_check_digit
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.drugs.custody import shares_shelf
+from p2pmed.mesh.membership import member
+from p2pmed.wire.codec import Bytes32, TimeMs, Wire
+
+__all__ = [
+    "ACTS_MAX",
+    "CAPTURED",
+    "EVENT_BYTES_MAX",
+    "KINDS",
+    "Captured",
+    "Location",
+    "devices_at",
+    "location_of",
+    "packed",
+    "unpacked",
+]
+
+EVENT_BYTES_MAX: Final = 1024 * 1024
+"""Of an event in JSON: some 15,000 packs."""
+PACKED_BYTES_MAX: Final = 64 * 1024
+ACTS_MAX: Final = 800
+"""That one event names: with it they fit one transaction of the ledger."""
+
+
+class Captured(Wire):
+    """``epcis.capture``: somebody saw this; or says this of places and products."""
+
+    event: Annotated[bytes, msgspec.Meta(min_length=1, max_length=PACKED_BYTES_MAX)]
+    """JSON with its own context, compressed (``packed``)."""
+    acts: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=ACTS_MAX)] = ()
+    """The ledger's transactions that say the same."""
+
+
+class Location(Wire):
+    """``epcis.location``: the author stands at the place of this number."""
+
+    gln: Annotated[str, msgspec.Meta(pattern=r"\A[0-9]{13}\Z")]
+    """GS1's Global Location Number."""
+
+    def __post_init__(self) -> None:
+        digits = len(self.gln) == 13 and self.gln.isascii() and self.gln.isdigit()
+        if not digits or gtin_check_digit(f"0{self.gln[:12]}") != self.gln[12:]:
+            raise FieldFault("gln: not 13 digits with a right check digit")
+
+
+class _Captured(Wire):
+    written: TimeMs
+
+
+class _Standing(Wire):
+    gln: str
+
+
+CAPTURED: Final = Table("epcis_event", _Captured, b"eh")
+"""Key: id of the transaction (32)."""
+_DEVICES: Final = Table("gln_device", _Standing, b"gn")
+"""Key: GLN (13) + device (32)."""
+_LOCATIONS: Final = Table("device_gln", _Standing, b"gd")
+"""Key: device (32)."""
+
+
+def packed(event: bytes) -> bytes:
+    """JSON as the ledger keeps it."""
+    return zlib.compress(event, 9)
+
+
+def unpacked(raw: bytes) -> bytes:
+    """The JSON again; empty if it is none, or longer than it may be."""
+    reader = zlib.decompressobj()
+    try:
+        event = reader.decompress(raw, EVENT_BYTES_MAX)
+    except zlib.error:
+        return b""
+    return event if reader.eof and not reader.unused_data else b""
+
+
+def location_of(view: Readable, device: bytes) -> str:
+    """The location number at which a device stands; empty if it said none."""
+    row = _LOCATIONS.get(view, device)
+    return row.gln if row else ""
+
+
+def devices_at(view: Readable, gln: str) -> Iterator[bytes]:
+    """Members that stand at a location number."""
+    for device, _ in _DEVICES.scan(view, gln.encode("ascii")):
+        known = member(view, device)
+        if known is not None and not known.revoked:
+            yield device
+
+
+def _keep(act: Act[Captured], view: View) -> None:
+    CAPTURED.put(view, _Captured(written=act.entry.envelope.wall), act.entry.id)
+
+
+def _check_location(act: Act[Location], view: View) -> Rejection | None:
+    others = devices_at(view, act.body.gln)
+    return (
+        None if all(shares_shelf(act, view, each) for each in others) else Rejection.NOT_THE_PARTY
+    )
+
+
+def _stand(act: Act[Location], view: View) -> None:
+    device, row = act.entry.author, _Standing(gln=act.body.gln)
+    before = _LOCATIONS.get(view, device)
+    if before is not None:
+        _DEVICES.delete(view, before.gln.encode("ascii"), device)
+    _LOCATIONS.put(view, row, device)
+    _DEVICES.put(view, row, row.gln.encode("ascii"), device)
+
+
+def _fine(act: Act[Captured], view: View) -> None:
+    return None
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="epcis.capture",
+        body=Captured,
+        check=_fine,
+        apply=_keep,
+        ordered=False,
+        prunable=True,
+        since=5,
+        rules="Any member may say what it saw.",
+    ),
+    Kind(
+        name="epcis.location",
+        body=Location,
+        check=_check_location,
+        apply=_stand,
+        everywhere=True,
+        since=5,
+        rules="Refused `not_the_party` if a device of another shelf stands there.",
+    ),
+)

@@ -1,0 +1,232 @@
+"""``node.epcis``: supply events in and out, as makers, wholesalers and their programs have them.
+
+What is captured is kept as it came, and moves packs in the ledger where its rules let it
+(``acts.py``). The HTTP interface below ``/epcis`` asks the same service.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.answers import Written
+from p2pmed.medical.exchange.epcis import words
+from p2pmed.medical.exchange.epcis.acts import Lot, Movements, lot_of
+from p2pmed.medical.exchange.epcis.answers import CapturedEvents, FoundEvents, Seen
+from p2pmed.medical.exchange.epcis.asking import Condition, Query, read_query
+from p2pmed.medical.exchange.epcis.documents import Document, as_json, master_data, read_document
+from p2pmed.medical.exchange.epcis.index import ABOUT, Index, mark_of
+from p2pmed.medical.exchange.epcis.members import Fault
+from p2pmed.medical.exchange.epcis.rules import (
+    ACTS_MAX,
+    EVENT_BYTES_MAX,
+    PACKED_BYTES_MAX,
+    Captured,
+    Location,
+    packed,
+)
+from p2pmed.medical.finding import built
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.access.following import references
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
+
+FILE_BYTES_MAX: Final = 16 * 1024 * 1024
+EVENTS_MAX: Final = 2_000
+"""Of one document."""
+TOLD_MAX: Final = 50
+A_SLICE: Final = 32
+ACTS_AT_ONCE_MAX: Final = 4_096
+"""That a node writes together."""
+
+
+Body: TypeAlias = Wire | Callable[[Sequence[bytes]], Wire]
+"""Of a transaction, or what makes it from the ids of those before it."""
+
+
+class Doubled(Fault):
+    """An event of this id is here, and says something else."""
+
+
+class Epcis:
+    """``node.epcis``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self._desk = node.desk
+        self._capturing = asyncio.Lock()
+
+    @cached_property
+    def index(self) -> Index:
+        """Events by what they are found by; ``catch_up`` before you ask it."""
+        return Index(self._node)
+
+    @act(example="shipment.json", words=words.captured, does="Save")
+    async def capture(
+        self,
+        file: Annotated[str, Says(help="a document or an event, in JSON or XML", form="path")],
+        *,
+        proceed: Annotated[bool, Says(help="keep the good events of a document, too")] = False,
+    ) -> CapturedEvents:
+        """Keep the events of a file.
+
+        All or none are kept. Packs that they commission, ship or receive here move in the ledger.
+        """
+        raw = await self._desk.file(file, FILE_BYTES_MAX)
+        document = read_document(raw, xml=raw.lstrip(b"\xef\xbb\xbf \r\n\t").startswith(b"<"))
+        if document.faults and not proceed:
+            raise document.faults[0]
+        faults = [*document.faults, *await self.keep(document, proceed=proceed)]
+        if faults and not proceed:
+            raise faults[0]
+        return CapturedEvents(
+            events=len(document.events) - (len(faults) - len(document.faults)),
+            refused=tuple(map(str, faults)),
+        )
+
+    @act(example="EQ_bizStep=shipping GE_eventTime=2026-12-01T00:00:00Z", words=words.found)
+    async def events(
+        self,
+        conditions: Annotated[
+            tuple[str, ...], Says(help="as EPCIS 2.0 names them: MATCH_anyEPC=...")
+        ] = (),
+    ) -> FoundEvents:
+        """Find events, the newest first."""
+        asked = dict(each.partition("=")[::2] for each in conditions)
+        query = read_query({"orderBy": "eventTime", **asked}, self.index.prefixes)
+        await self.index.catch_up()
+        found: list[Seen] = []
+        numbers = self.index.find(query)
+        for number in numbers:
+            event = self.index.open(number)
+            if event is not None:
+                found.append(words.seen(event))
+            if len(found) >= min(TOLD_MAX, query.first or TOLD_MAX):
+                break
+        return FoundEvents(events=tuple(found), more=max(0, len(numbers) - len(found)))
+
+    @act(example="0614141000005")
+    async def place(
+        self, gln: Annotated[str, Says(help="GS1's Global Location Number, 13 digits")]
+    ) -> Written:
+        """Say which location number this device stands at.
+
+        Shipments that name it come here.
+        """
+        number = "".join(gln.split())
+        return Written(receipt=await self._desk.submit(built(lambda: Location(gln=number))))
+
+    # --- for the HTTP interface ---------------------------------------------------------------
+
+    async def keep(self, document: Document, *, proceed: bool) -> list[Fault]:
+        """Keep a document's events: durable on return. Gives the faults of those that cannot be
+        kept; unless ``proceed``, none is kept then. What is here already is left as it is.
+
+        Raises ``ConfigError`` where the mesh does not know events yet.
+        """
+        if not self._desk.knows("epcis.capture", 1):
+            raise ConfigError(
+                "the mesh cannot keep EPCIS events yet",
+                hint="update the program on its other nodes",
+            )
+        async with self._capturing:
+            await self.index.catch_up()
+            events, faults = await self._new(document.events)
+            if faults and not proceed:
+                return faults
+            bodies = await self._bodies(events)
+            if document.vocabularies:
+                whole = as_json(master_data(document.vocabularies))
+                if _is_too_long(whole, raw := packed(whole)):
+                    raise Fault("vocabularyList: too long; say it in several documents")
+                bodies.append(Captured(event=raw))
+            if len(bodies) > ACTS_AT_ONCE_MAX:
+                raise Fault("eventList: it moves too many packs at once", hint="send it in parts")
+            if bodies:
+                await self._node.submit_drafts(await self._drafts(bodies))
+                await self.index.catch_up()
+        return faults
+
+    async def _new(
+        self, events: Sequence[Mapping[str, Any]]
+    ) -> tuple[list[tuple[Mapping[str, Any], bytes]], list[Fault]]:
+        """Events that are not here, with their bytes; faults of those that cannot be."""
+        found: dict[bytes, tuple[Mapping[str, Any], bytes]] = {}
+        names: dict[str, bytes] = {}
+        faults: list[Fault] = []
+        for number, event in enumerate(events):
+            if number % A_SLICE == 0:
+                await asyncio.sleep(0)
+            whole = as_json(event)
+            raw, mark, name = packed(whole), mark_of(event), str(event["eventID"])
+            declared = "errorDeclaration" in event  # that may be said several times
+            marks = {each.mark for each in self.index.known(name, declared=declared)}
+            marks |= {names[name]} if name in names and not declared else set()
+            if mark in marks or mark in found:
+                continue
+            if _is_too_long(whole, raw):
+                faults.append(Fault(f"eventList[{number}]: too long; say it in several events"))
+            elif marks and not declared:
+                faults.append(Doubled(f"eventList[{number}].eventID: another event has it"))
+            else:
+                found[mark] = (event, raw)
+                names |= {} if declared else {name: mark}
+        return list(found.values()), faults
+
+    async def _bodies(self, events: Sequence[tuple[Mapping[str, Any], bytes]]) -> list[Body]:
+        """Transactions: what an event moves, and then the event, which names them."""
+        await self._desk.catch_up()
+        movements = Movements(
+            self._desk,
+            [event for event, _ in events],
+            inside=self.index.inside,
+            lots=self._lot,
+        )
+        bodies: list[Body] = []
+        for number, (event, raw) in enumerate(events):
+            if number % A_SLICE == 0:
+                await asyncio.sleep(0)
+            acts = movements.of(event)
+            if len(acts) > ACTS_MAX:
+                raise Fault(
+                    f"eventList: {str(event['eventID'])[:128]} moves packs of more than "
+                    f"{ACTS_MAX} shipments or lots",
+                    hint="say it in several events",
+                )
+            start = len(bodies)
+            bodies += acts
+            bodies.append(_naming(raw, start, len(bodies)))
+        return bodies
+
+    async def _drafts(self, bodies: Sequence[Body]) -> list[Draft]:
+        drafts = []
+        for body in bodies:
+            refs = await references(self._node, body, b"", ()) if isinstance(body, Wire) else ()
+            drafts.append(Draft(body=body, refs=refs))
+        return drafts
+
+    def _lot(self, pack: str) -> Lot | None:
+        """What was said of a pack when somebody commissioned it."""
+        about = Condition(sql=ABOUT, values=("epc", pack))
+        for number in self.index.find(Query(conditions=(about,))):
+            event = self.index.open(number)
+            if event and (lot := lot_of(event)):
+                return lot
+        return None
+
+
+def _is_too_long(whole: bytes, raw: bytes) -> bool:
+    """Whether the ledger does not take it, in JSON or compressed."""
+    return len(whole) > EVENT_BYTES_MAX or len(raw) > PACKED_BYTES_MAX
+
+
+def _naming(raw: bytes, start: int, end: int) -> Callable[[Sequence[bytes]], Wire]:
+    return lambda ids: Captured(event=raw, acts=tuple(ids[start:end]))

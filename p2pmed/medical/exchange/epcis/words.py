@@ -1,0 +1,52 @@
+"""Answers of EPCIS as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from p2pmed.medical.exchange.epcis.answers import Seen
+from p2pmed.sentences import joined, say, say_count
+
+__all__ = ["captured", "found", "seen"]
+
+LISTS: Final = ("epcList", "childEPCs", "inputEPCList", "outputEPCList")
+QUANTITIES: Final = (
+    "quantityList",
+    "childQuantityList",
+    "inputQuantityList",
+    "outputQuantityList",
+)
+NAMED_MAX: Final = 3
+
+
+def seen(event: Mapping[str, Any]) -> Seen:
+    """An event in short."""
+    about = [event["parentID"]] if "parentID" in event else []
+    about += [each for name in LISTS for each in event.get(name, ())]
+    about += [each["epcClass"] for name in QUANTITIES for each in event.get(name, ())]
+    place = event.get("readPoint") or event.get("bizLocation") or {}
+    return Seen(
+        id=str(event["eventID"]),
+        time=str(event["eventTime"]),
+        step=str(event.get("bizStep") or event["type"]),
+        about=tuple(map(str, about)),
+        at=str(place.get("id", "")),
+    )
+
+
+def captured(answer: Mapping[str, Any]) -> list[str]:
+    """How many events there are."""
+    return [say("{0} kept", say_count(answer["events"], "event")), *answer["refused"]]
+
+
+def found(answer: Mapping[str, Any]) -> list[str]:
+    """One line for each event."""
+    lines = []
+    for each in answer["events"]:
+        about, more = each["about"][:NAMED_MAX], len(each["about"]) - NAMED_MAX
+        told = joined(", ", about) + (say(" and {0} more", more) if more > 0 else "")
+        lines.append(say("{0}  {1}  {2}", each["time"], each["step"], told))
+    if not lines:
+        return [say("no event is like that")]
+    return [*lines, *([say("and {0} more", answer["more"])] if answer["more"] else [])]

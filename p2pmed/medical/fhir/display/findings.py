@@ -1,0 +1,300 @@
+"""What was found, decided or is to be taken, for each type of resource that a record holds.
+
+Rule of this file: a table of small functions, one for each FHIR R4 resource type, that yield the
+parts of its value in order; an empty part says nothing. What a resource is *about* is in
+``record.py``, how it stands in ``standing.py``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.standing import standing_marks
+from p2pmed.medical.fhir.display.values import (
+    choice_text,
+    data_text,
+    dosage_text,
+    quantity_text,
+    undated,
+    until,
+)
+
+__all__ = ["components", "findings"]
+
+Members = Mapping[str, Any]
+
+
+def findings(members: Members) -> Iterator[str]:
+    """The parts of a resource's value, without empty ones."""
+    write = _BY_TYPE.get(str(members.get("resourceType")), _other)
+    return filter(None, write(members))
+
+
+def components(value: Any) -> Iterator[str]:
+    """Each component of an Observation with its value."""
+    for part in objects(value):
+        yield f"{concept_text(part.get('code'))} {_finding(part) or 'no value'}".strip()
+
+
+# --- tests ------------------------------------------------------------------------------------
+
+
+def _observation(members: Members) -> Iterator[str]:
+    parts = [*filter(None, (_finding(members), *components(members.get("component"))))]
+    yield from parts
+    yield until(members.get("effectivePeriod"))
+    yield data_text(members.get("note"))  # such as that the blood was haemolysed
+
+
+def _finding(members: Members) -> str:
+    """A value with what the laboratory says of it, or why there is none."""
+    value = choice_text(members, "value")
+    if not value and "dataAbsentReason" in members:
+        reason = concept_text(members["dataAbsentReason"]) or "not known"
+        typed = reason.removeprefix("typed: ")  # as a visit keeps what cannot be
+        value = f"no value: {reason}" if typed == reason else f"{typed} typed, not taken as a value"
+    ranges = objects(members.get("referenceRange"))
+    told = (concept_text(members.get("interpretation")), *map(_range, ranges[: len(ranges) == 1]))
+    remarks = ", ".join(filter(None, told))
+    return f"{value} ({remarks})" if value and remarks else value or remarks
+
+
+def _range(value: Members) -> str:
+    """A reference range; of several, each is for other people, and none is chosen."""
+    limits = {name: value[name] for name in ("low", "high") if name in value}
+    text = plain(value.get("text")) or data_text(limits)
+    kind = concept_text(value.get("type"))
+    kind = "normal" if not kind or kind.lower().startswith("normal") else kind
+    whose = ", ".join(filter(None, (concept_text(value.get("appliesTo")), _age(value.get("age")))))
+    return f"{kind}{f' for {whose}' if whose else ''}: {text}" if text else ""
+
+
+def _age(value: Any) -> str:
+    text = data_text(value)
+    return f"age {text}" if text else ""
+
+
+def _report(members: Members) -> Iterator[str]:
+    yield plain(members.get("conclusion")) or concept_text(members.get("conclusionCode"))
+    yield until(members.get("effectivePeriod"))
+
+
+def _study(members: Members) -> Iterator[str]:
+    """How it was taken, and of what part of the body."""
+    yield plain(members.get("description"))
+    for each in objects(members.get("series")):
+        yield _joined(concept_text(each.get("modality")), concept_text(each.get("bodySite")))
+        yield plain(each.get("description"))
+
+
+def _risk(members: Members) -> Iterator[str]:
+    for each in objects(members.get("prediction")):
+        chance = choice_text(each, "probability") or concept_text(each.get("qualitativeRisk"))
+        yield _joined(concept_text(each.get("outcome")), chance)
+
+
+# --- illness ----------------------------------------------------------------------------------
+
+
+def _condition(members: Members) -> Iterator[str]:
+    yield concept_text(members.get("severity"))
+    for stage in objects(members.get("stage")):
+        yield concept_text(stage.get("summary"))
+    onset = undated(members, "onset")
+    yield f"onset {onset}" if onset else ""
+    yield _abatement(members)
+
+
+def _abatement(members: Members) -> str:
+    day = plain(members.get("abatementDateTime")).partition("T")[0]
+    if day:
+        return f"until {day}"
+    period = members.get("abatementPeriod")
+    if isinstance(period, dict):
+        return until({"end": period.get("end") or period.get("start")})
+    over = undated(members, "abatement")
+    return f"over {over}" if over else "over" if members.get("abatementBoolean") is True else ""
+
+
+def _allergy(members: Members) -> Iterator[str]:
+    if members.get("criticality") == "high":
+        yield "high risk"
+    for reaction in objects(members.get("reaction")):
+        shown = concept_text(reaction.get("manifestation"))
+        more, severity = plain(reaction.get("description")), plain(reaction.get("severity"))
+        if more.casefold() not in shown.casefold():
+            shown = f"{shown}, {more}" if shown else more
+        shown = f"{shown} ({severity})" if shown and severity else shown
+        exactly = _exactly(reaction.get("substance"), members.get("code"))
+        yield f"{exactly}: {shown}" if exactly and shown else exactly or shown
+    yield data_text(members.get("note"))
+
+
+def _exactly(substance: Any, code: Any) -> str:
+    """What somebody reacted to, where the allergy's own name is wider."""
+    text = concept_text(substance)
+    same = text.casefold() == concept_text(code).casefold() or set(codes_in(substance)) & set(
+        codes_in(code)
+    )
+    return "" if same or not code else text
+
+
+def _family(members: Members) -> Iterator[str]:
+    for each in objects(members.get("condition")):
+        onset = undated(each, "onset")
+        yield _joined(concept_text(each.get("code")), f"({onset})" if onset else "")
+    died = choice_text(members, "deceased")
+    yield "" if died in ("", "no") else "died" if died == "yes" else f"died: {died}"
+
+
+def _impression(members: Members) -> Iterator[str]:
+    yield plain(members.get("summary"))
+    for each in objects(members.get("finding")):
+        yield concept_text(each.get("itemCodeableConcept"))
+
+
+# --- what is given or done --------------------------------------------------------------------
+
+
+def _drug(members: Members) -> Iterator[str]:
+    yield dosage_text(members.get("dosageInstruction") or members.get("dosage"))
+    yield quantity_text(members.get("quantity"))
+    yield until(members.get("effectivePeriod"))
+    yield from _reasons(members)
+    said = members.get("resourceType") == "MedicationStatement"
+    yield data_text(members.get("note")) if said else ""  # such as that half of it is taken
+
+
+def _vaccine(members: Members) -> Iterator[str]:
+    for each in objects(members.get("protocolApplied")):
+        number, series = choice_text(each, "doseNumber"), choice_text(each, "seriesDoses")
+        yield f"dose {number}{f' of {series}' if series else ''}" if number else ""
+    yield undated(members, "occurrence")
+    yield from _reasons(members)
+    for each in objects(members.get("reaction")):
+        detail = each.get("detail")
+        told = plain(detail.get("display")) if isinstance(detail, dict) else ""
+        yield f"reaction: {told}" if told else ""
+
+
+def _procedure(members: Members) -> Iterator[str]:
+    yield undated(members, "performed")
+    yield until(members.get("performedPeriod"))
+    yield concept_text(members.get("outcome"))
+    complication = concept_text(members.get("complication"))
+    yield f"complication: {complication}" if complication else ""
+    yield from _reasons(members)
+
+
+def _device_use(members: Members) -> Iterator[str]:
+    yield until(members.get("timingPeriod"))
+    yield from _reasons(members)
+
+
+def _reasons(members: Members) -> Iterator[str]:
+    """Why it was done, or why not."""
+    for name in ("statusReason", "statusReasonCodeableConcept", "reasonCode"):
+        yield concept_text(members.get(name))
+
+
+# --- what is planned --------------------------------------------------------------------------
+
+
+def _plan(members: Members) -> Iterator[str]:
+    yield plain(members.get("description"))
+    for activity in objects(members.get("activity")):
+        detail = activity.get("detail")
+        if isinstance(detail, dict):
+            words = concept_text(detail.get("code")) or plain(detail.get("description"))
+            marks = ", ".join(standing_marks(detail))
+            yield f"{words} ({marks})" if words and marks else words
+    yield until(members.get("period"))
+
+
+def _goal(members: Members) -> Iterator[str]:
+    for target in objects(members.get("target")):
+        yield _joined(concept_text(target.get("measure")), choice_text(target, "detail"))
+    yield concept_text(members.get("achievementStatus"))
+
+
+def _advice(members: Members) -> Iterator[str]:
+    for each in objects(members.get("recommendation")):
+        words = (concept_text(each.get(name)) for name in ("vaccineCode", "forecastStatus"))
+        days = (plain(date.get("value")) for date in objects(each.get("dateCriterion")))
+        yield _joined(*words, *(day.partition("T")[0] for day in days))
+
+
+def _consent(members: Members) -> Iterator[str]:
+    provision = members.get("provision")
+    yield plain(provision.get("type")) if isinstance(provision, dict) else ""
+    yield concept_text(members.get("category"))
+
+
+# --- all else ---------------------------------------------------------------------------------
+
+
+def _document(members: Members) -> Iterator[str]:
+    yield plain(members.get("description"))
+    for each in objects(members.get("content")):
+        attachment = each.get("attachment")
+        yield plain(attachment.get("title")) if isinstance(attachment, dict) else ""
+
+
+def _message(members: Members) -> Iterator[str]:
+    for each in objects(members.get("payload")):
+        yield plain(each.get("contentString"))
+
+
+def _answers(members: Members) -> Iterator[str]:
+    for form in objects([members.get("_questionnaire")]):
+        yield from (plain(each.get("valueString")) for each in objects(form.get("extension")))
+    waiting = objects(members.get("item"))[::-1]
+    while waiting:
+        item = waiting.pop()
+        answers = objects(item.get("answer"))
+        told = ", ".join(filter(None, (choice_text(answer, "value") for answer in answers)))
+        asked = plain(item.get("text")) or plain(item.get("linkId"))
+        yield f"{asked}{' ' if asked.endswith('?') else ': '}{told}" if told else ""
+        inner = [each for answer in answers for each in objects(answer.get("item"))]
+        waiting += (inner + objects(item.get("item")))[::-1]
+
+
+def _other(members: Members) -> Iterator[str]:
+    yield choice_text(members, "value")
+    yield concept_text(members.get("severity"))
+    yield plain(members.get("detail"))
+    yield until(members.get("period"))
+    yield from _reasons(members)
+
+
+_BY_TYPE: Final[Mapping[str, Callable[[Members], Iterator[str]]]] = {
+    "AllergyIntolerance": _allergy,
+    "CarePlan": _plan,
+    "ClinicalImpression": _impression,
+    "Communication": _message,
+    "Condition": _condition,
+    "Consent": _consent,
+    "DeviceUseStatement": _device_use,
+    "DiagnosticReport": _report,
+    "DocumentReference": _document,
+    "FamilyMemberHistory": _family,
+    "Goal": _goal,
+    "ImagingStudy": _study,
+    "Immunization": _vaccine,
+    "ImmunizationRecommendation": _advice,
+    "MedicationAdministration": _drug,
+    "MedicationDispense": _drug,
+    "MedicationRequest": _drug,
+    "MedicationStatement": _drug,
+    "Observation": _observation,
+    "Procedure": _procedure,
+    "QuestionnaireResponse": _answers,
+    "RiskAssessment": _risk,
+}
+
+
+def _joined(*words: str) -> str:
+    return " ".join(filter(None, words))

@@ -1,0 +1,117 @@
+"""Where references between the records of one person lead.
+
+Rule of this file: a reference is resolved in the document that its resource came in
+(``fhir_references.Links``): ``Medication/1`` of one file is not ``Medication/1`` of another. Beyond
+its document it leads to a record only if exactly one resource can be meant; else it leads nowhere.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Generic, Protocol, TypeVar
+
+from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.fhir.display.record import Described, Led, describe, details, named
+from p2pmed.medical.fhir.references import Links, Place
+from p2pmed.values import Discreet
+
+__all__ = ["Filed", "References", "Referred"]
+
+
+class Referred(Protocol):
+    """What resolving needs of a record."""
+
+    @property
+    def record(self) -> bytes:
+        """Its transaction's id."""
+
+    @property
+    def members(self) -> dict[str, Any]:
+        """The resource's members."""
+
+    @property
+    def url(self) -> str:
+        """The ``fullUrl`` it had in its document, or empty."""
+
+    @property
+    def document(self) -> bytes:
+        """What the records of one document have in common; empty for one that came alone."""
+
+
+class Filed(Discreet, kw_only=True):
+    """A record that can be referred to."""
+
+    record: bytes
+    members: dict[str, Any]
+    url: str = ""
+    document: bytes = b""
+
+
+RecordT = TypeVar("RecordT", bound=Referred)
+
+
+class References(Generic[RecordT]):
+    """The records of one person that stand, found by what others call them.
+
+    ``others`` do not stand: they may refer to records, and none refers to them.
+    """
+
+    def __init__(self, records: Iterable[RecordT], others: Iterable[RecordT] = ()) -> None:
+        self._others = {each.record: each for each in others}
+        together: dict[bytes, list[RecordT]] = {}
+        for each in records:
+            together.setdefault(each.document or each.record, []).append(each)
+        self._places: dict[bytes, tuple[Links, Sequence[RecordT], int]] = {}
+        self._anywhere: dict[str, list[RecordT]] = {}
+        for beside in together.values():
+            links = Links([_place(each) for each in beside])
+            for index, each in enumerate(beside):
+                self._places[each.record] = links, beside, index
+                uuid = f"urn:uuid:{each.members.get('id')}"
+                for name in dict.fromkeys((*links.names(index), uuid)):
+                    self._anywhere.setdefault(name, []).append(each)
+
+    def lead(self, name: str, source: RecordT) -> RecordT | None:
+        """The record that ``source`` means by the reference ``name``, if it can be only one."""
+        full = name
+        if source.record in self._places:
+            links, beside, index = self._places[source.record]
+            found = links.find(name, index)
+            if isinstance(found, int):
+                return beside[found]
+            full = found
+        meant = self._anywhere.get(full, [])
+        return meant[-1] if meant and all(e.members == meant[0].members for e in meant) else None
+
+    def describe(self, source: RecordT, today: str = "") -> Described:
+        """What a record says, drugs and devices that it refers to by their names."""
+        return describe(source.members, self._led(source), today=today)
+
+    def named(self, source: RecordT) -> dict[str, Any]:
+        """The members of a record, each drug and device that it refers to with its name."""
+        return named(source.members, self._led(source))
+
+    def details(self, source: RecordT) -> list[tuple[str, str]]:
+        """All that a record says, what it refers to by name."""
+        return list(details(source.members, self._led(source)))
+
+    def _led(self, source: RecordT) -> Led:
+        def led(name: str) -> Mapping[str, Any] | None:
+            found = self.lead(name, source)
+            return None if found is None else found.members
+
+        return led
+
+    def __getitem__(self, record: bytes) -> RecordT:
+        """A record by its id. Raises ``KeyError``."""
+        if record in self._others:
+            return self._others[record]
+        _, beside, index = self._places[record]
+        return beside[index]
+
+
+def _place(record: Referred) -> Place:
+    members = record.members
+    return Place(
+        url=record.url, type=plain(members.get("resourceType")), id=plain(members.get("id"))
+    )

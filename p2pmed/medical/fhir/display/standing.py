@@ -1,0 +1,188 @@
+"""How a record stands: what its statuses and other modifier elements say, in words.
+
+Rule of this file: FHIR R4 marks elements that may turn a resource's meaning round as modifiers;
+each has words here, and a code that nobody foresaw is shown as it is written rather than left out.
+Only what says "this is as it reads" has none: a final result, an active drug, a confirmed
+diagnosis. ``stands_in_summary`` says which records a summary lists.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+
+__all__ = [
+    "STATUSES",
+    "has_ended",
+    "is_of_another",
+    "is_only_planned",
+    "is_over",
+    "standing_marks",
+    "stands_in_summary",
+    "status_text",
+]
+
+STATUSES: Final = (
+    *("status", "docStatus", "lifecycleStatus", "verificationStatus", "clinicalStatus"),
+)
+AS_IT_READS: Final = frozenset(
+    {
+        *("accepted", "active", "available", "completed", "confirmed", "current", "final"),
+        *("finished", "fulfilled", "issued", "balanced", "billed", "success", "complete"),
+    }
+)
+"""Statuses that change nothing of what a record says."""
+WORDS: Final = {
+    "differential": "differential diagnosis",
+    "entered-in-error": "entered in error",
+    "health-unknown": "health not known",
+    "noshow": "did not come",
+    "onhold": "on hold",
+    "registered": "no result yet",
+    "remission": "in remission",
+    "unknown": "status unknown",
+}
+"""Codes that their own letters say badly."""
+COMPLETED: Final = {
+    "CarePlan": "completed",
+    "DeviceRequest": "completed",
+    "DeviceUseStatement": "no longer used",
+    "Goal": "completed",
+    "MedicationAdministration": "given",
+    "MedicationDispense": "handed out",
+    "MedicationRequest": "completed",
+    "MedicationStatement": "completed",
+    "NutritionOrder": "completed",
+    "ServiceRequest": "completed",
+}
+"""Types of which something that is completed no longer goes on, or was done once."""
+NOT_CONFIRMED: Final = "not confirmed"
+"""Of a number that is *preliminary*: somebody was asked to look at it again. A preliminary report
+is confirmed, and more of it will follow.
+"""
+ORDERED: Final = frozenset(
+    {"order", "original-order", "reflex-order", "filler-order", "instance-order"}
+)
+INTENTS: Final = {"plan": "planned, not ordered", "proposal": "proposed, not ordered"}
+REPORTED: Final = "reported, not ordered there"
+"""What people take by their own word is a plan too (US Core, MedicationRequest.intent)."""
+CHANGED: Final = "an extension changes its meaning: read the whole record"
+
+NOT_SO: Final = frozenset({"entered-in-error", "not-done", "refuted"})
+"""It never was."""
+NOT_TAKEN: Final = frozenset(
+    {"cancelled", "declined", "draft", "not-taken", "rejected", "revoked", "stopped"}
+)
+"""Of a drug, a plan or a test: it does not go on, or never began."""
+MAY_STOP: Final = frozenset({"MedicationAdministration", "Procedure"})
+"""Types of which a part was done before it was stopped."""
+OVER: Final = frozenset(
+    {
+        *("inactive", "remission", "resolved", "stopped"),
+        *("intended", "on-hold", "planned", "proposed"),
+    }
+)
+"""Statuses of what does not hold today."""
+
+
+def standing_marks(members: Mapping[str, Any]) -> Iterator[str]:
+    """What a reader must know before believing a resource, the gravest first."""
+    kind = str(members.get("resourceType"))
+    if members.get("doNotPerform") is True:
+        yield "not to be given" if kind == "MedicationRequest" else "not to be done"
+    if _is_extended(members) or members.get("implicitRules"):
+        yield CHANGED
+    for name in STATUSES:
+        value = members.get(name)
+        code = _code(value)
+        if code and (code not in AS_IT_READS or (code == "completed" and kind in COMPLETED)):
+            yield status_text(kind, code)
+        elif not code and isinstance(value, dict):
+            yield concept_text(value) or "status unknown"
+    intent = members.get("intent")
+    if isinstance(intent, str) and intent not in ORDERED and (kind, intent) != ("CarePlan", "plan"):
+        yield REPORTED if _is_reported(members) else INTENTS.get(intent, intent)
+    if members.get("isSubpotent") is True:
+        yield "dose too weak to count"
+    if members.get("active") is False and kind != "Patient":
+        yield "inactive"
+    if members.get("actuality") == "potential":
+        yield "did not happen, but could have"
+
+
+def status_text(kind: str, value: Any) -> str:
+    """A status of a resource of this ``kind`` in words."""
+    code = _code(value)
+    if code == "completed" and kind in COMPLETED:
+        return COMPLETED[kind]
+    if (kind, code) == ("Observation", "preliminary"):
+        return NOT_CONFIRMED
+    return WORDS.get(code, code.replace("-", " "))
+
+
+def stands_in_summary(members: Mapping[str, Any]) -> bool:
+    """Whether a summary lists a resource: not what was never so, nor what was given up.
+
+    An order *not* to give a drug is listed, with its mark: leaving it out could harm.
+    """
+    kind, codes = str(members.get("resourceType")), _statuses(members)
+    if codes & NOT_SO:
+        return False
+    given_up = codes & NOT_TAKEN
+    return not given_up or (kind in MAY_STOP and given_up == {"stopped"})
+
+
+def is_only_planned(members: Mapping[str, Any]) -> bool:
+    """Whether a drug is planned or proposed, and nobody takes it yet."""
+    return members.get("intent") in tuple(INTENTS) and not _is_reported(members)
+
+
+def _is_reported(members: Mapping[str, Any]) -> bool:
+    return members.get("reportedBoolean") is True or "reportedReference" in members
+
+
+def is_of_another(members: Mapping[str, Any]) -> bool:
+    """Whether an Observation in the patient's record was made of another: a baby, a donor."""
+    return members.get("resourceType") == "Observation" and bool(members.get("focus"))
+
+
+def has_ended(members: Mapping[str, Any]) -> bool:
+    """Whether an illness says when it ended, or that it did."""
+    ends = (value for name, value in members.items() if name.startswith("abatement"))
+    return any(value is not False for value in ends)
+
+
+def is_over(members: Mapping[str, Any]) -> bool:
+    """Whether a resource speaks of what does not hold today: where room is short, it yields."""
+    codes = _statuses(members)
+    if "clinicalStatus" not in members and has_ended(members):
+        return True
+    return bool(codes & OVER) or (
+        "completed" in codes and str(members.get("resourceType")) in COMPLETED
+    )
+
+
+def _statuses(members: Mapping[str, Any]) -> set[str]:
+    return {_code(members.get(name)) for name in STATUSES} - {""}
+
+
+def _code(value: Any) -> str:
+    """The status that a code or a CodeableConcept says."""
+    if isinstance(value, str):
+        return value
+    return next(codes_in(value), "")
+
+
+def _is_extended(value: Any) -> bool:
+    """Whether a modifier extension stands anywhere but in other resources that it carries."""
+    waiting = [value]
+    for each in waiting:  # it grows meanwhile
+        if isinstance(each, dict):
+            if each.get("modifierExtension"):
+                return True
+            waiting += [item for name, item in each.items() if name != "contained"]
+        elif isinstance(each, list):
+            waiting += each
+    return False

@@ -1,0 +1,51 @@
+"""A stored FHIR resource in a few words, for a line on a screen.
+
+Rule: pure; takes what is there and never fails on what is not. What it says, in which words, is
+``medical/fhir/display``'s. The words are a patient's: they go to the requester, never into a log.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.display import LINE_CHARS_MAX, describe, person_name
+from p2pmed.medical.fhir.display.parts import one_line, plain
+from p2pmed.medical.fhir.json import parse
+
+__all__ = ["describe_person", "describe_resource", "is_directory"]
+
+CHARS_MAX: Final = LINE_CHARS_MAX
+
+
+def describe_resource(raw: bytes) -> str:
+    """What a resource says, at most ``CHARS_MAX`` characters: words, value, how it stands."""
+    return describe(_members(raw)).line()
+
+
+def describe_person(raw: bytes, today: str = "") -> dict[str, str]:
+    """Name on ``today`` (an ISO date), birth date and gender of a FHIR Patient, and when the
+    patient ``died`` (``yes`` without a date); empty where it does not say.
+    """
+    patient = _members(raw)
+    return {
+        "name": one_line(person_name(patient.get("name"), today)),
+        "birth_date": plain(patient.get("birthDate")),
+        "gender": plain(patient.get("gender")),
+        "died": plain(patient.get("deceasedDateTime")).partition("T")[0]
+        or ("yes" if patient.get("deceasedBoolean") is True else ""),
+    }
+
+
+def is_directory(raw: bytes) -> bool:
+    """Whether a Patient is a node's directory, which is about no patient."""
+    return b'"urn:p2pmed:subject"' in raw
+
+
+def _members(raw: bytes) -> dict[str, Any]:
+    """The members of a resource, numbers as they were written; none if it is not an object."""
+    try:
+        members = parse(raw, "record")
+    except InvalidTransaction:
+        return {}
+    return members if isinstance(members, dict) else {}

@@ -1,0 +1,307 @@
+"""FHIR's data types as a person reads them: every one has words, none loses a digit or a sign.
+
+Rule of this file: numbers are shown as they were written (``fhir_json.Number``), with comparator
+and unit; a type is known by its members, because a value may stand anywhere in a resource.
+Implements FHIR R4, Data Types, and Observation.value[x] with its eleven types.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
+from p2pmed.medical.fhir.display.elements import element_words
+from p2pmed.medical.fhir.display.names import name_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.times import DAYS, OFTEN, PARTS_OF_DAY, counted
+from p2pmed.medical.fhir.json import Number
+
+__all__ = ["choice_text", "data_text", "dosage_text", "quantity_text", "undated", "until"]
+
+ABSENT: Final = "http://hl7.org/fhir/StructureDefinition/data-absent-reason"
+UCUM: Final = "http://unitsofmeasure.org"
+PRINTED: Final = {
+    "Cel": "°C",
+    "a": "years",
+    "[degF]": "°F",
+    "mm[Hg]": "mmHg",
+    "[in_i]": "in",
+    "[lb_av]": "lb",
+    "[ft_i]": "ft",
+    "[iU]": "IU",
+}
+"""UCUM's codes that are not what people print, where a sender has no other words (UCUM, tables)."""
+_ANNOTATION: Final = re.compile(r"\{([^{}]*)\}")
+"""What UCUM has in braces is words: ``{tablet}``."""
+_COUNTED: Final = re.compile(r"\d|\b(?:one|two|three|half|once|twice)\b", re.IGNORECASE)
+UNKNOWN: Final = "not known"
+AS_NEEDED: Final = ("as needed", "as required", "if needed", "when needed", "prn")
+COMPARED: Final = {"<": "< ", "<=": "<= ", ">=": ">= ", ">": "> "}
+
+
+def choice_text(members: Mapping[str, Any], start: str) -> str:
+    """The value of a choice such as ``value[x]``, whichever type it has; empty if there is none.
+
+    One that is said to be unknown reads ``not known``.
+    """
+    for name, value in members.items():
+        bare = name.removeprefix("_")
+        if bare.startswith(start) and bare[len(start) :][:1].isupper():
+            text = data_text(value) if bare == name else _absence(value)
+            if text:
+                return text
+            if bare == name:
+                return "a value that cannot be shown here"
+    return ""
+
+
+def data_text(value: Any) -> str:
+    """Any data type in words; empty where it says nothing."""
+    if value is True or value is False:
+        return "yes" if value else "no"
+    if isinstance(value, str):
+        return value.partition("T")[0] + _time_of(value) if _is_moment(value) else str(value)
+    if isinstance(value, list):
+        return ", ".join(filter(None, map(data_text, value)))
+    if not isinstance(value, dict):
+        return ""
+    for members, write in _WRITERS:
+        if not members.isdisjoint(value):
+            return write(value)
+    return _absence(value) or "; ".join(_parts(value))
+
+
+def quantity_text(value: Any) -> str:
+    """A Quantity, a Money or what looks like one: comparator, digits as written, unit."""
+    if not isinstance(value, dict):
+        return ""
+    number = value.get("value")
+    if not isinstance(number, Number):
+        return _absence(value.get("_value")) or (number if isinstance(number, str) else "")
+    unit = plain(value.get("unit")) or plain(value.get("currency"))
+    if not unit:
+        code, system = plain(value.get("code")), plain(value.get("system"))
+        if system not in ("", UCUM):
+            unit = concept_text({"system": system, "code": code})
+        elif text := counted(number, code):
+            return _compared(value, text)
+        else:
+            unit = code
+    unit = "" if unit == "1" else PRINTED.get(unit, unit)  # UCUM: 1 has no dimension
+    unit = _ANNOTATION.sub(r"\1", unit)
+    return _compared(value, f"{number} {unit}".strip())
+
+
+def _compared(quantity: Mapping[str, Any], text: str) -> str:
+    compared = plain(quantity.get("comparator"))
+    return f"{COMPARED.get(compared, compared)}{text}"
+
+
+def until(period: Any) -> str:
+    """On which day a Period ends, unless it began on that day."""
+    if not isinstance(period, dict):
+        return ""
+    start, end = (plain(period.get(at)).partition("T")[0] for at in ("start", "end"))
+    return f"until {end}" if end and end != start else ""
+
+
+def undated(members: Mapping[str, Any], start: str) -> str:
+    """When something happened, where a choice of times says it by an age or in words."""
+    if any(f"{start}{kind}" in members for kind in ("DateTime", "Period", "Boolean")):
+        return ""
+    text = choice_text(members, start)
+    if f"{start}Age" in members:
+        return f"at the age of {text}" if text else ""
+    return f"date {text}" if text.startswith(UNKNOWN) else text
+
+
+def dosage_text(dosage: Any) -> str:
+    """A Dosage, or a list of them in their order: its text, or what it is made of."""
+    if isinstance(dosage, list):
+        steps = objects(dosage)
+        if all("sequence" in each for each in steps):
+            steps.sort(key=lambda each: int(str(each["sequence"])))
+        return "; ".join(filter(None, map(dosage_text, steps)))
+    if not isinstance(dosage, dict):
+        return ""
+    text = plain(dosage.get("text"))
+    parts = [text, *([] if _COUNTED.search(text) else _dosage(dosage))]  # "as directed" is no dose
+    said = text.casefold()
+    needed = dosage.get("asNeededBoolean") is True or "asNeededCodeableConcept" in dosage
+    if needed and not any(words in said for words in AS_NEEDED):
+        reason = concept_text(dosage.get("asNeededCodeableConcept"))
+        parts.append(f"as needed for {reason}" if reason else "as needed")
+    parts += _most(dosage)
+    more = (dosage.get("additionalInstruction"), dosage.get("patientInstruction"))
+    parts += [each for each in map(concept_text, more) if each.casefold() not in said]
+    return ", ".join(filter(None, parts))
+
+
+def _dosage(dosage: Mapping[str, Any]) -> Iterator[str]:
+    """What somebody takes, how fast, when and by which way."""
+    doses = objects(dosage.get("doseAndRate"))
+    yield quantity_text(dosage.get("dose"))  # of an administration
+    # A server may say one dose in several ways, as ordered and as tablets.
+    dose, *same = dict.fromkeys(filter(None, (choice_text(each, "dose") for each in doses))) or [""]
+    yield f"{dose} ({', '.join(same)})" if same else dose
+    yield from (choice_text(each, "rate") for each in (dosage, *doses))
+    yield _timing(dosage.get("timing"))
+    yield from (concept_text(dosage.get(name)) for name in ("route", "site", "method"))
+
+
+def _most(dosage: Mapping[str, Any]) -> Iterator[str]:
+    """What nobody takes more than."""
+    ratio = dosage.get("maxDosePerPeriod")
+    if isinstance(ratio, dict):
+        most, period = (quantity_text(ratio.get(name)) for name in ("numerator", "denominator"))
+        yield f"at most {most} in {period}" if most and period else ""
+    for name, when in (("maxDosePerAdministration", "at once"), ("maxDosePerLifetime", "in all")):
+        most = quantity_text(dosage.get(name))
+        yield f"at most {most} {when}" if most else ""
+
+
+# --- each type --------------------------------------------------------------------------------
+
+
+def _range(value: Mapping[str, Any]) -> str:
+    low, high = quantity_text(value.get("low")), quantity_text(value.get("high"))
+    if low and high:
+        number, _, unit = low.partition(" ")
+        return f"{number if unit and high.endswith(f' {unit}') else low} to {high}"
+    return f"at least {low}" if low else f"at most {high}" if high else ""
+
+
+def _ratio(value: Mapping[str, Any]) -> str:
+    above, below = (quantity_text(value.get(name)) for name in ("numerator", "denominator"))
+    if above.replace(".", "").isdecimal() and below.replace(".", "").isdecimal():
+        return f"{above}:{below}"
+    if above and below == "1":
+        return above  # of one, whatever it is
+    return f"{above or '?'} / {below or '?'}"
+
+
+def _period(value: Mapping[str, Any]) -> str:
+    start, end = data_text(value.get("start")), data_text(value.get("end"))
+    return f"{start} to {end}" if start and end else f"from {start}" if start else f"until {end}"
+
+
+def _sampled(value: Mapping[str, Any]) -> str:
+    origin = quantity_text(value.get("origin"))
+    count = len(plain(value.get("data")).split())
+    return f"a series of {count} measurements" + (f" around {origin}" if origin else "")
+
+
+def _reference(value: Mapping[str, Any]) -> str:
+    named = value.get("identifier")
+    number = plain(named.get("value")) if isinstance(named, dict) else ""
+    return plain(value.get("display")) or number or plain(value.get("reference"))
+
+
+def _attachment(value: Mapping[str, Any]) -> str:
+    return plain(value.get("title")) or plain(value.get("contentType")) or "a file"
+
+
+def _address(value: Mapping[str, Any]) -> str:
+    names = ("line", "city", "district", "state", "postalCode", "country")
+    parts = filter(None, (data_text(value.get(name)) for name in names))
+    return plain(value.get("text")) or ", ".join(parts)
+
+
+def _timing(value: Any) -> str:
+    """When something is taken. A code says all of it but for how long (R4, Timing.code)."""
+    if not isinstance(value, dict):
+        return ""
+    repeat, code = value.get("repeat"), value.get("code")
+    repeat = repeat if isinstance(repeat, dict) else {}
+    words = next((OFTEN[each] for each in codes_in(code) if each in OFTEN), "")
+    words = plain(code.get("text")) or words if isinstance(code, dict) else ""
+    words = words or concept_text(code)
+    parts = [words] if words else [*filter(None, _repeated(repeat))]
+    parts = parts or [data_text(value.get("event"))]
+    return ", ".join(filter(None, (*parts, _bounds(repeat))))
+
+
+def _repeated(repeat: Mapping[str, Any]) -> Iterator[str]:
+    """How often, on which days, at what time of the day."""
+    if "periodUnit" in repeat and "period" not in repeat:
+        yield "; ".join(_parts(repeat))  # how often in which time is not said: nobody guesses
+        return
+    times = _up_to(repeat, "frequency")
+    times = "once" if times == "1" else f"{times} times" if times else ""
+    period, unit = _up_to(repeat, "period"), plain(repeat.get("periodUnit"))
+    every = counted(period, unit) if period else ""
+    every = every.partition(" ")[2] if period in ("1", "1.0") else every
+    days, hours, meals = (_words(repeat, n) for n in ("dayOfWeek", "timeOfDay", "when"))
+    before = counted(repeat["offset"], "min") if "offset" in repeat else ""
+    yield f"{times or 'once'} every {every}" if every else times
+    yield ", ".join(DAYS.get(each, each) for each in days)
+    yield ", ".join(each.removesuffix(":00") if len(each) == 8 else each for each in hours)
+    yield ", ".join(f"{before} {PARTS_OF_DAY.get(each, each)}".strip() for each in meals)
+    lasts = _up_to(repeat, "duration")
+    yield f"over {counted(lasts, plain(repeat.get('durationUnit')))}" if lasts else ""
+    count = _up_to(repeat, "count")
+    yield f"{count} times in all" if count else ""
+
+
+def _words(repeat: Mapping[str, Any], name: str) -> list[str]:
+    found = repeat.get(name)
+    return [*filter(None, map(plain, found))] if isinstance(found, list) else []
+
+
+def _up_to(repeat: Mapping[str, Any], name: str) -> str:
+    """A number, or from it to the most that it may be."""
+    least, most = repeat.get(name), repeat.get(f"{name}Max")
+    return " to ".join(str(each) for each in (least, most) if each is not None)
+
+
+def _bounds(repeat: Mapping[str, Any]) -> str:
+    """For how long, or from when to when."""
+    limits = choice_text(repeat, "bounds")
+    if "boundsPeriod" not in repeat:
+        return f"for {limits}" if limits else ""
+    return f"from {limits}" if limits[:1].isdecimal() else limits
+
+
+_WRITERS: Final = (
+    ({"numerator", "denominator"}, _ratio),
+    ({"low", "high"}, _range),
+    ({"origin"}, _sampled),
+    ({"doseAndRate", "asNeededBoolean", "asNeededCodeableConcept"}, dosage_text),
+    ({"repeat", "event"}, _timing),
+    ({"start", "end"}, _period),
+    ({"family", "given"}, name_text),
+    ({"reference"}, _reference),
+    ({"contentType"}, _attachment),
+    ({"line", "city", "postalCode"}, _address),
+    ({"value", "_value"}, quantity_text),
+    ({"coding", "text", "display", "code"}, concept_text),
+)
+"""By members that no other type has, checked in this order."""
+
+
+def _parts(value: Mapping[str, Any]) -> Iterator[str]:
+    """A part of a resource: each of its members with its name."""
+    for name, member in value.items():
+        text = data_text(member) if not name.startswith("_") and name != "extension" else ""
+        if text:
+            yield f"{element_words(name)}: {text}"
+
+
+def _absence(value: Any) -> str:
+    """Why a value is missing, where its extension says so."""
+    for each in objects(value.get("extension")) if isinstance(value, dict) else ():
+        if each.get("url") == ABSENT:
+            reason = plain(each.get("valueCode")).replace("-", " ")
+            return UNKNOWN if reason in ("", "unknown") else f"{UNKNOWN}: {reason}"
+    return ""
+
+
+def _is_moment(text: str) -> bool:
+    return len(text) > 16 and text[4:5] == text[7:8] == "-" and text[10] == "T"
+
+
+def _time_of(text: str) -> str:
+    """Hours and minutes of a moment, in its own zone."""
+    return f" {text[11:16]}"

@@ -1,0 +1,113 @@
+"""A Subscription as a client asks for it: what it waits for, and where it is told.
+
+Rule of this file: a notification says that something changed, and never what: the program then
+reads it with its own token. It goes to this machine, or to a host that the settings name.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+from urllib.parse import parse_qsl, urlsplit
+
+import msgspec
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.json import typed
+from p2pmed.medical.fhir.rest.asking import Search, read_search_asked
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.schema import check_resource
+from p2pmed.values import Discreet, field
+
+__all__ = ["Wanted", "as_resource", "check_endpoint", "read_subscription"]
+
+HOOK: Final = "rest-hook"
+LOOPBACK: Final = frozenset({"127.0.0.1", "localhost", "::1"})
+PORTS: Final = {"http": 80, "https": 443}
+
+
+class Wanted(Discreet, kw_only=True):
+    """What a client wants to be told."""
+
+    criteria: str
+    search: Search
+    endpoint: str
+    """Where a POST without a body is sent; empty: the client reads a stream."""
+    headers: dict[str, str]
+
+
+class _Channel(Discreet):
+    type: str = ""
+    endpoint: str = ""
+    payload: str = ""
+    header: list[str] = field(default_factory=list)
+
+
+class _Subscription(Discreet):
+    resourceType: str = ""  # noqa: N815 (FHIR's own name)
+    criteria: str = ""
+    channel: _Channel = field(default_factory=_Channel)
+
+
+def read_subscription(raw: bytes, hosts: frozenset[str]) -> Wanted:
+    """What a Subscription asks for; ``hosts`` are those of other machines that may be told, each as
+    ``host:port``. Raises ``InvalidTransaction`` that names the element.
+    """
+    told = typed(raw, _Subscription, "")
+    if told.resourceType != "Subscription":
+        raise InvalidTransaction("resourceType: not a Subscription")
+    check_resource(raw, "Subscription")
+    kind, _, query = told.criteria.partition("?")
+    if kind not in types():
+        raise InvalidTransaction("criteria: it begins with no type that is kept here")
+    search = read_search_asked(kind, parse_qsl(query))
+    channel = told.channel
+    if channel.type != HOOK:
+        raise InvalidTransaction(
+            "channel.type: not known here",
+            hint=f"use {HOOK}; without an endpoint it is read at Subscription/ID/$events",
+        )
+    if channel.payload:
+        raise InvalidTransaction(
+            "channel.payload: no record is sent along", hint="leave it out, and ask when you hear"
+        )
+    if channel.endpoint:
+        check_endpoint(channel.endpoint, hosts, "channel.endpoint")
+    headers = dict(_header(line) for line in channel.header)
+    return Wanted(criteria=told.criteria, search=search, endpoint=channel.endpoint, headers=headers)
+
+
+def check_endpoint(address: str, hosts: frozenset[str], at: str) -> None:
+    """Raises ``InvalidTransaction`` unless it is on this machine, or at a host that is named."""
+    try:
+        url = urlsplit(address)
+        host, port = url.hostname or "", url.port or PORTS.get(url.scheme, 0)
+    except ValueError:
+        host, port = "", 0
+    if not host or not port or url.scheme not in PORTS:
+        raise InvalidTransaction(f"{at}: not an address that can be called")
+    if host not in LOOPBACK and f"{host}:{port}" not in hosts:
+        raise InvalidTransaction(
+            f"{at}: another machine, which the settings do not name",
+            hint=f'hooks = "{host}:{port}" in p2pmed.toml',
+        )
+
+
+def _header(line: str) -> tuple[str, str]:
+    name, colon, value = line.partition(":")
+    if not colon or not name.strip().replace("-", "").isalnum() or not value.isprintable():
+        raise InvalidTransaction("channel.header: write them as Name: value")
+    return name.strip(), value.strip()
+
+
+def as_resource(name: str, wanted: Wanted, status: str, error: str = "") -> bytes:
+    """The Subscription as it is given out; its headers may be secrets, and are not."""
+    channel = {"type": HOOK, **({"endpoint": wanted.endpoint} if wanted.endpoint else {})}
+    told = {
+        "resourceType": "Subscription",
+        "id": name,
+        "status": status,
+        "reason": "asked for by a program",
+        "criteria": wanted.criteria,
+        "channel": channel,
+    }
+    return msgspec.json.encode({**told, "error": error} if error else told)

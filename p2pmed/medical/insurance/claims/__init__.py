@@ -1,0 +1,21 @@
+"""Insurance: products whose rules insurer and hospital sign, policies, and claims that every node
+calculates alike.
+
+``adjudication.py`` is the calculation, ``insurance.py`` and ``late_claims.py`` the types of
+transactions, ``service.py`` what people and programs do with them, ``words.py`` how they read it.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="claim",
+    help="insurance: products, policies, claims",
+    service="p2pmed.medical.insurance.claims.service:Claims",
+    attribute="claims",
+)

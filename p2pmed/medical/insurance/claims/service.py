@@ -1,0 +1,398 @@
+"""``node.claims``: publish products, insure people, claim care, settle.
+
+Money is in the currency's minor unit throughout, as in the ledger.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.expressions import check_rule
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.answers import Written
+from p2pmed.medical.arguments import Arguments
+from p2pmed.medical.asked import Day, DeviceKey, Patient, ReasonCode
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import built, day_text, find_row
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.insurance.claims import words
+from p2pmed.medical.insurance.claims.adjudication import (
+    CLAIMS,
+    CONDITIONS_MAX,
+    ENCOUNTERS_MAX,
+    LINES_MAX,
+    MEMBERS_MAX,
+    POLICIES,
+    PRODUCTS,
+    RULE_INPUTS,
+    ClaimAdjudicate,
+    ClaimCondition,
+    ClaimLine,
+    ClaimRow,
+    ClaimSubmit,
+    LineResult,
+    PolicyIssue,
+    PolicyRow,
+    ProductApprove,
+    ProductPublish,
+    ProductRow,
+    adjudicate,
+    claim_row,
+    ends_then,
+    policy_row,
+    product_row,
+)
+from p2pmed.medical.insurance.claims.answers import (
+    AllClaims,
+    Claim,
+    Claimed,
+    ClaimOverview,
+    InsurancePolicy,
+    InsuranceProduct,
+    Insured,
+    InsuredName,
+    Published,
+    Settled,
+    SettledLine,
+)
+from p2pmed.medical.insurance.claims.cover import cover_of
+from p2pmed.medical.insurance.claims.late_claims import WITHDRAWN, ClaimWithdraw, DatedClaim
+from p2pmed.medical.insurance.claims.nameless import (
+    insured_as,
+    insured_name,
+    look_at_visits,
+    nameless_claim,
+    visits_of,
+)
+from p2pmed.medical.record.records import RECORDS
+from p2pmed.wire.codec import Wire
+
+__all__ = ["Claims", "claim_line"]
+
+NAME: Final = re.compile(r"[0-9a-f]{32}")
+PRODUCT_FIELDS: Final = (
+    "product",
+    "version",
+    "hospital",
+    "conditions",
+    "allowed",
+    "ceiling",
+    "currency",
+    "waiting_days",
+)
+
+
+# --- what people name ----------------------------------------------------------------------
+
+
+def _one(state: Readable, table: Table[Any], text: str, what: str) -> bytes:
+    """The row of ``table`` whose id begins with ``text``."""
+    hint = "see `p2pmed patient timeline`" if what == "record" else "see `p2pmed claim show`"
+    return find_row(state, table, text, what, hint)
+
+
+def _named(table: Table[Any], what: str) -> Says:
+    return Says(
+        help=f"first digits of the {what}",
+        find=lambda desk, text: _one(desk.state(), table, text, what),
+    )
+
+
+def claim_line(text: str) -> ClaimLine:
+    """``item:quantity:amount``. Raises ``ConfigError``."""
+    item, _, rest = text.rpartition(":")
+    item, _, quantity = item.rpartition(":")
+    if not item or not quantity.isdecimal() or not rest.isdecimal():
+        raise ConfigError(
+            f"{text[:80]!r} is no line of a claim",
+            hint="write ITEM:QUANTITY:AMOUNT, the amount in minor units",
+        )
+    return ClaimLine(item=item, quantity=int(quantity), amount=int(rest))
+
+
+def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
+    """A product as its insurer writes it down; this device is the insurer."""
+    unknown = sorted(set(terms) - set(PRODUCT_FIELDS))
+    if unknown:
+        raise ConfigError(f"no field {unknown[0]!r}; there are {', '.join(PRODUCT_FIELDS)}")
+    given = Arguments(terms)
+    conditions = terms.get("conditions", [])
+    if not isinstance(conditions, list) or len(conditions) > CONDITIONS_MAX:
+        raise ConfigError(f"conditions: a list of at most {CONDITIONS_MAX} is needed")
+    checked = tuple(map(_condition, conditions))
+    check_rule(terms.get("allowed"), RULE_INPUTS)
+    hospital = desk.device(given.text("hospital"))
+    return built(
+        lambda: ProductPublish(
+            product=given.text("product"),
+            version=given.number("version", 1),
+            insurer=desk.key,
+            hospital=hospital,
+            conditions=checked,
+            allowed=terms.get("allowed"),
+            ceiling=given.number("ceiling"),
+            currency=given.text("currency"),
+            waiting_days=given.number("waiting_days", 0),
+        )
+    )
+
+
+def _condition(item: Any) -> ClaimCondition:
+    if not isinstance(item, dict) or set(item) != {"reason", "rule"}:
+        raise ConfigError('conditions: each is an object with "reason" and "rule"')
+    check_rule(item["rule"], RULE_INPUTS)
+    return ClaimCondition(reason=Arguments(item).text("reason"), rule=item["rule"])
+
+
+ProductId: TypeAlias = Annotated[bytes, _named(PRODUCTS, "product")]
+PolicyId: TypeAlias = Annotated[bytes, _named(POLICIES, "policy")]
+ClaimId: TypeAlias = Annotated[bytes, _named(CLAIMS, "claim")]
+Visits: TypeAlias = Annotated[
+    tuple[Annotated[bytes, _named(RECORDS, "record")], ...],
+    Says(help="first digits of the visit's record", items=ENCOUNTERS_MAX),
+]
+Lines: TypeAlias = Annotated[
+    tuple[ClaimLine, ...],
+    Says(
+        help="consult:1:1500, the amount for the whole line in minor units",
+        metavar="ITEM:QUANTITY:AMOUNT",
+        find=lambda desk, text: claim_line(text),
+        items=LINES_MAX,
+    ),
+]
+Terms: TypeAlias = Annotated[
+    ProductPublish, Says(help="its terms as JSON", form="json", find=_terms)
+]
+
+
+def _member(desk: Desk, text: str) -> object:
+    """A whole name is taken as it is: that by which an insurer knows somebody is no record's."""
+    digits = text.strip().lower()
+    return bytes.fromhex(digits) if NAME.fullmatch(digits) else desk.patient(text)
+
+
+Member: TypeAlias = Annotated[
+    bytes, Says(help="as `p2pmed claim name` says, or the record's first digits", find=_member)
+]
+
+
+# --- the acts ------------------------------------------------------------------------------
+
+
+class Claims:
+    """``node.claims``."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(example="basic.json", words=words.written)
+    async def product(self, terms: Terms) -> Published:
+        """Publish a product and its rules."""
+        return Published(receipt=await self._desk.submit(terms))
+
+    @act(example="91ab", words=words.written)
+    async def approve(self, product: ProductId) -> Written:
+        """Sign an insurance product for the hospital."""
+        return Written(receipt=await self._desk.submit(ProductApprove(product=product)))
+
+    @act(example="91ab --member 3f2a --start 2026-01-01 --end 2026-12-31", words=words.written)
+    async def policy(
+        self,
+        product: ProductId,
+        *,
+        members: Annotated[tuple[Member, ...], Says(items=MEMBERS_MAX)],
+        start: Annotated[Day, Says(help="the first day")],
+        end: Annotated[Day, Says(help="the last day")],
+    ) -> Insured:
+        """Insure people."""
+        days, utc = self._desk.days, start * DAY_MS
+        follows = ends_then(self._desk.state(), product, members, utc)
+        begins, ends = utc if follows else days.begins_ms(start), days.begins_ms(end + 1)
+        body = built(lambda: PolicyIssue(product=product, members=members, start=begins, end=ends))
+        return Insured(receipt=await self._desk.submit(body))
+
+    @act(example='3f2a "Good Insurance"', words=words.named, ignored=("--wait S",))
+    def name(self, patient: Patient, insurer: DeviceKey) -> InsuredName:
+        """The name by which an insurer knows a patient.
+
+        Say it to the insurer: claims under a policy with this name do not tell other members whose
+        they are.
+        """
+        if not self._desk.knows("claim.submit", 3):
+            raise ConfigError(
+                "the mesh goes by older rules, which know no claims under such a name yet",
+                hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+            )
+        return InsuredName(name=insured_name(self._desk.ring(patient), insurer))
+
+    @act(example="3f2a 5d01 --encounter 88e2 --line consult:1:1500", words=words.written)
+    async def submit(
+        self,
+        patient: Patient,
+        policy: PolicyId,
+        *,
+        encounters: Visits,
+        lines: Lines,
+        date: Annotated[
+            Day | None, Says(help="the day of the care, where it was before today")
+        ] = None,
+    ) -> Claimed:
+        """Claim what was done for a patient.
+
+        Care of an earlier day is judged by the policy as it was then.
+        """
+        given: dict[str, Any] = {"policy": policy, "encounters": encounters, "lines": lines}
+        today = self._desk.days.this_day()
+        if date is not None and date > today:
+            raise ConfigError(
+                f"date: {day_text(date)} is still to come",
+                hint=f"by the clock today is {day_text(today)}: set it if that is wrong",
+            )
+        day = today if date is None else date
+        name, readers = insured_as(self._desk, patient, policy)
+        body: Wire
+        if name != patient:
+            body = built(lambda: nameless_claim(self._desk, patient, name, readers, day, **given))
+        elif day == today:  # the ledger's own time is exact
+            body = built(lambda: ClaimSubmit(**given))
+        else:
+            body = built(lambda: DatedClaim(**given, day=day))
+        return Claimed(
+            receipt=await self._desk.submit(body, patient=name),
+            total=sum(line.amount for line in lines),
+            currency=_currency_of(self._desk.state(), policy),
+        )
+
+    @act(example="c4c4", words=words.written)
+    async def adjudicate(self, claim: ClaimId) -> Settled:
+        """Settle a claim: sign what its rule gives."""
+        state = self._desk.state()
+        right = adjudicate(state, claim)
+        row = claim_row(state, claim)
+        if right is None or row is None:
+            raise ConfigError("the claim's policy or product is not known here")
+        self._check_counts_here(row)
+        look_at_visits(self._desk, claim, row)
+        receipt = await self._desk.submit(ClaimAdjudicate(claim=claim, lines=right.lines))
+        return Settled(
+            receipt=receipt,
+            allowed=right.total,
+            currency=right.currency,
+            lines=_results(row, right.lines),
+        )
+
+    @act(example="c4c4 typing-error", words=words.written, does="Withdraw")
+    async def withdraw(self, claim: ClaimId, reason: ReasonCode) -> Written:
+        """Take back a claim that was wrong.
+
+        What was allowed returns to the ceiling.
+        """
+        row = claim_row(self._desk.state(), claim)
+        if row is not None:
+            self._check_counts_here(row)
+        body = built(lambda: ClaimWithdraw(claim=claim, reason=reason))
+        return Written(receipt=await self._desk.submit(body))
+
+    def _check_counts_here(self, row: ClaimRow) -> None:
+        """Its clinic's mesh would never hear of what a county's ledger says of a claim."""
+        if self._desk.is_judged_elsewhere(row.author):
+            raise ConfigError(
+                "this claim counts in the ledger of its clinic's mesh",
+                hint="a member of that mesh decides about it, such as the insurer",
+            )
+
+    @act(example="c4c4", words=words.shown, ignored=("--wait S",))
+    def show(self, claim: ClaimId | None = None) -> Claim | AllClaims:
+        """One claim, or all there is."""
+        state = self._desk.state()
+        if claim is None:
+            return AllClaims(
+                products=tuple(self._product(key, row) for key, row in PRODUCTS.scan(state)),
+                policies=tuple(self._policy(key, row) for key, row in POLICIES.scan(state)),
+                claims=tuple(self._overview(key, row) for key, row in CLAIMS.scan(state)),
+            )
+        row = claim_row(state, claim)
+        if row is None:
+            raise ConfigError("no such claim is known here", hint="see `p2pmed claim show`")
+        calculated = adjudicate(state, claim)
+        results = row.results if row.adjudicated else calculated.lines if calculated else ()
+        overview = self._overview(claim, row)
+        fields = {name: getattr(overview, name) for name in ClaimOverview.__struct_fields__}
+        return Claim(**fields, lines=_results(row, results))
+
+    @act(example="3f2a", reads=True, words=words.shown)
+    def cover(self, patient: Patient) -> AllClaims:
+        """A patient's policies, what is left of each, and the claims."""
+        policies, claims = cover_of(self._desk, patient)
+        products = {row.product for _, row in policies}
+        rows = ((key, product_row(self._desk.state(), key)) for key in sorted(products))
+        return AllClaims(
+            products=tuple(self._product(key, row) for key, row in rows if row is not None),
+            policies=tuple(self._policy(key, row) for key, row in policies),
+            claims=tuple(self._overview(key, row) for key, row in claims),
+        )
+
+    def _product(self, key: bytes, row: ProductRow) -> InsuranceProduct:
+        terms = row.terms
+        return InsuranceProduct(
+            product=key,
+            name=terms.product,
+            version=terms.version,
+            insurer=self._desk.describe(terms.insurer),
+            hospital=self._desk.describe(terms.hospital),
+            approved=bool(row.approved),
+            ceiling=terms.ceiling,
+            currency=terms.currency,
+        )
+
+    def _policy(self, key: bytes, row: PolicyRow) -> InsurancePolicy:
+        days = self._desk.days
+        return InsurancePolicy(
+            policy=key,
+            product=row.product,
+            members=row.members,
+            start=day_text(days.begun(row.start)),
+            end=day_text(days.begun(row.end) - 1),
+            remaining=row.remaining,
+            currency=_currency_of(self._desk.state(), key),
+        )
+
+    def _overview(self, key: bytes, row: ClaimRow) -> ClaimOverview:
+        return ClaimOverview(
+            claim=key,
+            patient=row.subject,
+            by=self._desk.describe(row.author),
+            policy=row.body.policy,
+            encounters=visits_of(self._desk, key) or row.body.encounters,
+            total=sum(line.amount for line in row.body.lines),
+            currency=_currency_of(self._desk.state(), row.body.policy),
+            adjudicated=bool(row.adjudicated),
+            allowed=row.allowed if row.adjudicated else None,
+            withdrawn=any(each.reason == WITHDRAWN for each in row.results),
+            level=self._desk.receipt(key).level if self._desk.find(key) else None,
+        )
+
+
+def _currency_of(state: Readable, policy: bytes) -> str:
+    """ISO 4217, or empty while the policy's product is not here."""
+    issued = policy_row(state, policy)
+    product = product_row(state, issued.product) if issued else None
+    return product.terms.currency if product else ""
+
+
+def _results(row: ClaimRow, results: tuple[LineResult, ...]) -> tuple[SettledLine, ...]:
+    return tuple(
+        SettledLine(
+            item=line.item,
+            quantity=line.quantity,
+            amount=line.amount,
+            allowed=result.allowed,
+            reason=result.reason or None,
+        )
+        for line, result in zip(row.body.lines, results, strict=False)
+    )

@@ -1,0 +1,1 @@
+"""Medical functions: oversight."""

@@ -1,0 +1,16 @@
+"""A case: an operation, or records, handed to reviewers as one sealed file."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="case",
+    help="hand a case to reviewers as one sealed file",
+    service="p2pmed.medical.oversight.cases.service:Cases",
+    attribute="cases",
+)

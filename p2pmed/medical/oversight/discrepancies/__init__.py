@@ -1,0 +1,19 @@
+"""Contradictions that people resolve: two facts, each fine alone, that cannot both be right.
+
+Their types of transactions are in ``discrepancies.py``, as commands and fields call them.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="discrepancies",
+    help="contradictions that people must resolve",
+    service="p2pmed.medical.oversight.discrepancies.service:Contradictions",
+    attribute="contradictions",
+)

@@ -1,0 +1,196 @@
+"""``node.contradictions``: what was written, by whom, and a person's decision."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Annotated, Any
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.columns import verdict_lines
+from p2pmed.medical.desk import Desk, Device
+from p2pmed.medical.finding import built, find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.oversight.discrepancies import words
+from p2pmed.medical.oversight.discrepancies.deciding import HAPPENED, meanings
+from p2pmed.mesh.discrepancies import (
+    Decision,
+    Discrepancy,
+    DiscrepancyResolve,
+    Ruling,
+    decided_discrepancies,
+    decision_of,
+    discrepancy_id,
+    find_discrepancy,
+)
+from p2pmed.values import Value
+
+__all__ = ["Contradiction", "Contradictions", "Fact", "Unresolved", "things_named"]
+
+
+class Fact(Value, kw_only=True):
+    """One side of a contradiction; without a writer if it is not here."""
+
+    id: bytes
+    kind: str
+    by: Device | None = None
+    wall: int | None = None
+    """By the writer's clock, in milliseconds since 1970."""
+
+
+class Contradiction(Value, kw_only=True):
+    """Two transactions that cannot both be right, the earlier one first."""
+
+    id: bytes
+    reason: str
+    meaning: str
+    first: bytes
+    second: bytes
+    told_by: str
+    """``ledger`` or ``county``."""
+    about: tuple[str, ...]
+    """What both name: the packs, or the visits that were claimed twice."""
+    facts: tuple[Fact, ...]
+    means: dict[str, str]
+    """By ruling, who does what after it."""
+    ruling: str = ""
+    """The decision that stands, or empty."""
+    decided: Device | None = None
+    """Who made it."""
+
+
+class Unresolved(Value):
+    """Contradictions that wait for a person."""
+
+    discrepancies: tuple[Contradiction, ...]
+
+
+def _name(row: Mapping[str, Any]) -> bytes:
+    return discrepancy_id(bytes.fromhex(row["first"]), bytes.fromhex(row["second"]))
+
+
+def _found(desk: Desk, text: str) -> bytes:
+    waiting = {_name(each) for each in desk.discrepancies()}
+    decided = {each.id for each in decided_discrepancies(desk.state())}
+    return find_one(waiting | decided, text, "contradiction", "see `p2pmed discrepancies`")
+
+
+def _place(fact: Fact) -> str:
+    """How people call the side of a contradiction."""
+    return (fact.by.name if fact.by else None) or "the other place"
+
+
+class Contradictions:
+    """``node.contradictions``."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(command="discrepancies", alone=True, words=words.listed)
+    def unresolved(self) -> Unresolved:
+        """Contradictions that people must resolve."""
+        return Unresolved(tuple(map(self._told, self._desk.discrepancies())))
+
+    def _told(self, row: Mapping[str, Any]) -> Contradiction:
+        first, second = bytes.fromhex(row["first"]), bytes.fromhex(row["second"])
+        facts = self._fact(first), self._fact(second)
+        return Contradiction(
+            id=_name(row),
+            reason=row["reason"],
+            meaning=HAPPENED.get(row["reason"]) or self._desk.meaning(row["reason"]),
+            first=first,
+            second=second,
+            told_by=row["told_by"],
+            about=self._about(first, second),
+            facts=facts,
+            means=meanings(row["reason"], *(_place(fact) for fact in facts)),
+            ruling=row.get("ruling", ""),
+            decided=row.get("decided"),
+        )
+
+    @act(command="decisions", alone=True, words=words.listed)
+    def decided(self) -> Unresolved:
+        """Contradictions that somebody decided; a later decision takes the earlier one's place."""
+        return Unresolved(tuple(map(self._told, self._decisions())))
+
+    def _decisions(self) -> Iterator[Mapping[str, Any]]:
+        state = self._desk.state()
+        for row in decided_discrepancies(state):
+            yield self._decision("ledger", row.first, row.second, row.reason, row)
+        for first, second, reason in self._desk.told_by_county():
+            name = discrepancy_id(first, second)
+            decision = decision_of(state, name)
+            if decision is not None and find_discrepancy(state, name) is None:
+                yield self._decision("county", first, second, reason, decision)
+
+    def _decision(
+        self, told_by: str, first: bytes, second: bytes, reason: str, made: Discrepancy | Decision
+    ) -> Mapping[str, Any]:
+        entry = self._desk.find(made.resolved_by)
+        return {
+            "reason": reason,
+            "first": first.hex(),
+            "second": second.hex(),
+            "told_by": told_by,
+            "ruling": made.ruling,
+            "decided": self._desk.describe(entry.author) if entry is not None else None,
+        }
+
+    def _about(self, *sides: bytes) -> tuple[str, ...]:
+        entries = [entry for side in sides if (entry := self._desk.find(side)) is not None]
+        if not entries:
+            return ()
+        *others, last = [things_named(self._desk.body(entry)) for entry in entries]
+        both = [each for each in last if all(each in other for other in others)]
+        return tuple(both or last[:1])
+
+    def _fact(self, entry_id: bytes) -> Fact:
+        entry = self._desk.find(entry_id)
+        if entry is None:
+            return Fact(id=entry_id, kind="not here yet")
+        by = self._desk.describe(entry.author)
+        return Fact(id=entry_id, kind=entry.kind, by=by, wall=entry.envelope.wall)
+
+    @act(example="9a31 first scanned-twice", alone=True, words=verdict_lines)
+    async def resolve(
+        self,
+        discrepancy: Annotated[bytes, Says(help="first digits of its number", find=_found)],
+        ruling: Annotated[
+            Ruling,
+            Says(
+                choices={
+                    "first": Ruling.FIRST_STANDS,
+                    "second": Ruling.SECOND_STANDS,
+                    "both": Ruling.BOTH_STAND,
+                    "neither": Ruling.NEITHER_STANDS,
+                }
+            ),
+        ],
+        reason: Annotated[str, Says(help="a code, without spaces")],
+    ) -> Written:
+        """Decide which side of a contradiction stands.
+
+        The verdicts of both stay as they are. A decision can be changed by a later one.
+        """
+        body = built(
+            lambda: DiscrepancyResolve(discrepancy=discrepancy, ruling=ruling, reason=reason)
+        )
+        return Written(receipt=await self._desk.submit(body))
+
+
+def things_named(body: Any) -> list[str]:
+    """Packs, visits, prescriptions, gifts and items that a transaction names."""
+    gtin = getattr(body, "gtin", "")
+    serials = getattr(body, "serials", (getattr(body, "serial", ""),))
+    units = getattr(body, "units", ())
+    visits = getattr(body, "encounters", ())
+    prescription = getattr(body, "prescription", b"")
+    pledge, item = getattr(body, "pledge", b""), getattr(body, "item", "")
+    return [
+        *(f"pack {gtin} {serial}" for serial in serials if gtin and serial),
+        *(f"pack {unit.gtin} {unit.serial}" for unit in units),
+        *(f"visit {visit.hex()[:12]}" for visit in visits),
+        *([f"prescription {prescription.hex()[:8]}"] if prescription and not gtin else []),
+        *([f"gift {pledge.hex()[:8]}"] if pledge else []),
+        *([f"item {item}"] if item else []),
+        *(f"GTIN {product.gtin}" for product in getattr(body, "products", ())),
+    ]

@@ -1,0 +1,207 @@
+"""Qualifications: what staff may do, as every node checks it. ``node.qualifications``.
+
+A person is named by the key that ``staff add`` and ``card person`` print, or, once something was
+issued to it or it is staff of this device, by the first digits or the name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical import medical_registry
+from p2pmed.medical.arguments import Arguments
+from p2pmed.medical.asked import Until
+from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import built, find_one, moment_ms
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.oversight.qualifications.answers import (
+    AllQualifications,
+    Issued,
+    KnownQualification,
+    StoppedWork,
+    Stops,
+)
+from p2pmed.medical.oversight.qualifications.unqualified import stopped_by_the_first
+from p2pmed.medical.oversight.qualifications.words import issued, listed, stopped
+from p2pmed.medical.record.emergency import EMERGENCY_SCOPE
+from p2pmed.medical.record.shredding import SHRED_SCOPE
+from p2pmed.medical.supply.drugs.packs import DISPENSE_SCOPE
+from p2pmed.medical.supply.supplies.rules import ALLOCATE_SCOPE
+from p2pmed.mesh.qualifications import (
+    ANY_SCOPE,
+    Qualification,
+    QualificationIssue,
+    QualificationRevoke,
+    QualificationSuspend,
+    holders,
+)
+from p2pmed.values import Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+__all__ = ["KNOWN_SCOPES", "Qualifications"]
+
+KNOWN_SCOPES: Final = tuple(
+    sorted(
+        {
+            *medical_registry().scopes.values(),
+            *SCOPE_OF_ROLE.values(),
+            *(ALLOCATE_SCOPE, DISPENSE_SCOPE, EMERGENCY_SCOPE, SHRED_SCOPE, ANY_SCOPE),
+        }
+    )
+)
+"""All that any act asks for; ``any`` stands for each of them."""
+KEY_DIGITS: Final = 64
+
+
+def _person(desk: Desk, text: str) -> bytes:
+    """Whose key it is. Raises ``ConfigError``."""
+    wanted, staff = text.strip(), desk.staff()
+    for person, name in staff.items():
+        if name.casefold() == wanted.casefold():
+            return person
+    if len(wanted) == KEY_DIGITS:
+        return Arguments({"person": wanted}).key("person")
+    known = dict.fromkeys([*staff, *(who for who, _ in holders(desk.state()))])
+    hint = "give the whole key, as `p2pmed staff add` and `p2pmed card person` print it"
+    return find_one(known, wanted, "person", hint)
+
+
+def _qualification(desk: Desk, text: str) -> bytes:
+    known = [item.id for _, item in holders(desk.state())]
+    return find_one(known, text, "qualification", "see `p2pmed qual list`")
+
+
+def _since(desk: Desk, text: str) -> int:
+    return moment_ms(desk.days, text, "since")
+
+
+Person: TypeAlias = Annotated[
+    bytes, Says(help="a name, or the key that `staff add` and `card person` print", find=_person)
+]
+Scopes: TypeAlias = Annotated[
+    Iterable[str],
+    Says(option="scope", choices={each: each for each in KNOWN_SCOPES}, items=len(KNOWN_SCOPES)),
+]
+QualificationId: TypeAlias = Annotated[
+    bytes, Says(help="its first digits: `qual list`", find=_qualification)
+]
+ReasonGiven: TypeAlias = Annotated[str, Says(help="a code, such as inquiry", limit=64)]
+
+
+class Qualifications:
+    """``node.qualifications``."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    @act(example="5d1e... --role doctor --scope record", words=issued, confirm="stops")
+    async def issue(
+        self,
+        person: Person,
+        *,
+        role: Annotated[str, Says(help="a code, such as doctor or nurse", limit=64)],
+        scopes: Scopes,
+        place: Annotated[str, Says(help="only there and below, such as shan/mu", limit=256)] = "",
+        since_ms: Annotated[
+            int | None,
+            Says(name="since", metavar="DATE", help="default: yesterday", find=_since),
+        ] = None,
+        until_ms: Annotated[Until | None, Says(name="until", help="the last day")] = None,
+        days: Annotated[int, Says(help="instead of the last day", limit=36_500)] = 365,
+    ) -> Issued:
+        """Let a person do certain acts."""
+        begin = self._node.desk.now_ms() - DAY_MS if since_ms is None else since_ms
+        body = built(
+            lambda: QualificationIssue(
+                holder=person,
+                role=role,
+                scope=tuple(dict.fromkeys(scopes)),
+                facility=place,
+                valid_from=begin,
+                valid_until=begin + days * DAY_MS if until_ms is None else until_ms,
+            )
+        )
+        stops = self.stops(person, body.scope).stops
+        return Issued(receipt=await self._node.submit(body), person=person, stops=stops)
+
+    @act(example="5d1e... --scope record", words=stopped)
+    def stops(self, person: Person, scopes: Scopes) -> Stops:
+        """Whose work would need a qualification once this person gets the first one."""
+        found = stopped_by_the_first(self._node, person, scopes)
+        return Stops(
+            tuple(
+                StoppedWork(
+                    person=each.holder, name=each.name, place=each.place, scopes=each.scopes
+                )
+                for each in found
+            )
+        )
+
+    @act(example="77c0 --until 2027-03-31 --reason inquiry", does="Suspend")
+    async def suspend(
+        self,
+        qualification: QualificationId,
+        *,
+        until_ms: Annotated[Until, Says(name="until", help="the last day")],
+        reason: ReasonGiven,
+    ) -> Receipt:
+        """Suspend a qualification for a while."""
+        return await self._node.submit(
+            built(
+                lambda: QualificationSuspend(
+                    qualification=qualification, until=until_ms, reason=reason
+                )
+            )
+        )
+
+    @act(example="77c0 --reason cleared")
+    async def lift(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
+        """End the suspension of a qualification."""
+        return await self.suspend(qualification, until_ms=0, reason=reason)
+
+    @act(example="77c0 --reason struck-off", does="Withdraw")
+    async def revoke(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
+        """Withdraw a qualification for good."""
+        return await self._node.submit(
+            built(lambda: QualificationRevoke(qualification=qualification, reason=reason))
+        )
+
+    @act(name="list", words=listed)
+    def overview(
+        self, person: Annotated[Person | None, Says(help="only this one's")] = None
+    ) -> AllQualifications:
+        """Who may do what, and whether it holds now."""
+        desk = self._node.desk
+        names, now = desk.staff(), desk.now_ms()
+        return AllQualifications(
+            tuple(
+                KnownQualification(
+                    qualification=item.id,
+                    person=who,
+                    name=names.get(who),
+                    role=item.role,
+                    scopes=item.scope,
+                    place=item.facility,
+                    since_ms=Moment(item.valid_from),
+                    until_ms=Moment(item.valid_until),
+                    standing=_standing(item, now),
+                    issuer=desk.describe(item.issuer),
+                )
+                for who, item in holders(self._node.state())
+                if person in (None, who)
+            )
+        )
+
+
+def _standing(item: Qualification, now: int) -> str:
+    if item.revoked:
+        return "revoked"
+    if not item.valid_from <= now < item.valid_until:
+        return "expired" if now >= item.valid_until else "not yet valid"
+    return "suspended" if now < item.suspended_until else "valid"

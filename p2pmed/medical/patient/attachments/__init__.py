@@ -1,0 +1,19 @@
+"""Images, tracings and documents that stand in patients' records.
+
+How they are sealed and named is in ``attachments.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="attach",
+    help="images, tracings and documents of patients",
+    service="p2pmed.medical.patient.attachments.service:PatientFiles",
+    attribute="attachments",
+)

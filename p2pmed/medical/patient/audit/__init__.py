@@ -1,0 +1,16 @@
+"""Who has read what: every reading is announced before it, and can be looked up."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="audit",
+    help="who has read what",
+    service="p2pmed.medical.patient.audit.service:Reads",
+    attribute="reads",
+)

@@ -1,0 +1,394 @@
+"""Reading is told of first: announcements of what is about to be opened, and who has read what.
+
+Rule of this file: ``announced`` is the only way to plaintext. It writes one ``audit.read`` for
+each patient of the batch, waits until all are on this disk, and lets the gateway open those
+records while the block runs. A call that reads 500 records of a patient writes one entry.
+
+One thing is not told again: what the person who reads wrote here since the node was opened. The
+entry that carries it names that person, who holds the text anyway; a colleague at the same device
+is told of. Implements ``spec/reads.md``. ``node.reads``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.identity.sealing import BoxSecret
+from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.asked import DeviceKey
+from p2pmed.medical.function import act
+from p2pmed.medical.patient.audit.answers import ReadRow, ReadsOf
+from p2pmed.medical.patient.audit.words import reads
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
+from p2pmed.medical.record.patients import patient_keys
+from p2pmed.medical.record.reads import READS_MAX, AuditRead, make_read, open_details
+from p2pmed.medical.record.searches import (
+    SEARCHED_MAX,
+    SEARCHES,
+    AuditSearch,
+    day_key,
+    is_told,
+    make_search,
+)
+from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet, Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["ReadEvent", "Reads"]
+
+AT_ONCE: Final = 256
+"""Announcements in one submission: one flush."""
+LOOKED_AT_ONCE: Final = 128
+"""Entries looked through before other tasks get their turn: some milliseconds."""
+
+
+Batch = dict[bytes, list[tuple[Category, bytes]]]
+"""Category and id of records by their patient."""
+
+
+class ReadEvent(Discreet, kw_only=True):
+    """One announcement: somebody opened ``count`` records of a patient."""
+
+    entry: bytes
+    patient: bytes
+    author: bytes
+    """The device."""
+    actor: bytes
+    """The person, or empty."""
+    time_ms: int
+    purpose: str
+    grants: tuple[bytes, ...]
+    count: int
+    """Of a search, as others see it: 0."""
+    records: tuple[tuple[Category, bytes], ...] | None
+    """Category and id of each; ``None`` unless the patient's own key is here. Of a search, the
+    categories that were opened, without ids.
+    """
+
+
+class Reads:
+    """``node.reads``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self._own_since = node.desk.logs.next_seq(node.desk.own_log)
+
+    # --- before reading ---------------------------------------------------------------------
+
+    def is_own(self, entry: Entry) -> bool:
+        """Whether whoever reads now wrote it here since the node was opened: it is not told of."""
+        sessions = self._node.sessions
+        theirs = entry.envelope.actor == sessions.actor or not sessions.is_attended
+        return theirs and self._is_recent(entry)
+
+    def _is_recent(self, entry: Entry | None) -> bool:
+        """Whether this device wrote it since the node was opened."""
+        own = self._node.desk.own_log
+        return entry is not None and entry.lane == own and entry.seq >= self._own_since
+
+    @contextlib.asynccontextmanager
+    async def announced(
+        self, entries: Iterable[Entry], *, purpose: Purpose = Purpose.TREATMENT, actor: bytes = b""
+    ) -> AsyncIterator[None]:
+        """While the block runs, ``entries`` (records, of any patients) may be opened here.
+
+        Those that this device has no key or no leave for are passed over. Raises what a
+        submission raises, and nothing is open then. Cancelling closes the batch; what was
+        announced stays announced.
+        """
+        with self._batch(entries) as batch:
+            told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
+            async with self._open(batch, list(self._drafts(told, purpose, actor))):
+                yield
+
+    def _not_recent(self, batch: Batch) -> Batch:
+        """What upkeep tells of: nobody looks, so the entry that this device wrote says enough."""
+        kept = {
+            patient: [row for row in rows if not self._is_recent(self._node.find(row[1]))]
+            for patient, rows in batch.items()
+        }
+        return {patient: rows for patient, rows in kept.items() if rows}
+
+    @contextlib.asynccontextmanager
+    async def searched(self, entries: Iterable[Entry]) -> AsyncIterator[None]:
+        """As ``announced``, for what is opened to find somebody: told to each patient, and to no
+        member which patients have in common what was asked for (``audit.search``).
+        """
+        with self._batch(entries) as batch:
+            # A reader by an emergency or a referral is always named with the patient.
+            apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
+            drafts = list(self._search_drafts(batch, apart))
+            drafts += self._drafts(apart, Purpose.TREATMENT, b"")
+            async with self._open(batch, drafts):
+                yield
+
+    def _is_apart(self, patient: bytes, rows: Sequence[tuple[Category, bytes]]) -> bool:
+        opener = self._node.opener
+        lent = opener.lent_records.under(patient, (name for _, name in rows))
+        return bool(lent) or opener.glass.row(patient) is not None
+
+    def _search_drafts(self, batch: Batch, apart: Batch) -> Iterator[Draft]:
+        keys = [
+            self._key(patient, category)
+            for patient, rows in batch.items()
+            if patient not in apart
+            for category, _ in rows
+        ]
+        for at in range(0, len(keys), SEARCHED_MAX):
+            body = make_search(
+                keys[at : at + SEARCHED_MAX],
+                purpose=Purpose.TREATMENT.value,
+                now_ms=self._node.desk.clock.wall_ms(),
+                entropy=self._node.desk.entropy,
+            )
+            yield Draft(body=body, subject=SEARCHES)
+
+    def _key(self, patient: bytes, category: Category) -> CategoryKey:
+        """The newest key of a category that is open here; the patient holds it too."""
+        ring = self._node.opener.ring(patient)
+        return [key for key in ring if key.category is category and key.key][-1]
+
+    @contextlib.asynccontextmanager
+    async def _open(self, batch: Batch, drafts: Sequence[Draft]) -> AsyncIterator[None]:
+        gate = self._node.opener.gate
+        token = gate.announce(name for rows in batch.values() for _, name in rows)
+        try:
+            for at in range(0, len(drafts), AT_ONCE):
+                await self._node.submit_drafts(drafts[at : at + AT_ONCE])
+            gate.stored(token)  # durable: a submission returns when it is
+            yield
+        finally:
+            gate.done(token)
+
+    @contextlib.contextmanager
+    def _batch(self, entries: Iterable[Entry]) -> Iterator[Batch]:
+        """What this device can open; while the block runs it is decoded no second time."""
+        batch: Batch = {}
+        held = [entry for entry in entries if not self.is_own(entry)]
+        try:
+            self._fill(batch, held)
+            yield batch
+        finally:
+            self._node.opener.bodies.drop(entry.id for entry in held)
+
+    def _fill(self, batch: Batch, entries: Iterable[Entry]) -> None:
+        opener = self._node.opener
+        rings: dict[bytes, KeyRing | None] = {}
+        for entry in entries:
+            patient = entry.envelope.subject
+            if patient not in rings:
+                try:
+                    rings[patient] = opener.ring(patient)
+                except Denied:
+                    rings[patient] = None
+            ring = rings[patient]
+            opener.bodies.keep(entry)
+            category = opener.category_of(entry, ring) if ring is not None else None
+            if category is None and opener.lent_records.key(entry):
+                category = Category.GENERAL  # who is sent one record is not told its category
+            if category is not None:
+                batch.setdefault(patient, []).append((category, entry.id))
+
+    def _drafts(self, batch: Batch, purpose: Purpose, actor: bytes) -> Iterator[Draft]:
+        state, opener = self._node.state(), self._node.opener
+        for patient, rows in batch.items():
+            grants, why = opener.leave(patient)
+            grants += opener.lent_records.under(patient, (name for _, name in rows))
+            for at in range(0, len(rows), READS_MAX):
+                body = make_read(
+                    rows[at : at + READS_MAX],
+                    purpose=(why or purpose).value,
+                    grants=grants,
+                    patient=patient,
+                    patient_key=patient_keys(state, patient)[-1].patient_key,
+                    network=self._node.network,
+                    entropy=self._node.desk.entropy,
+                )
+                refs = self._node.patients.refs(patient)
+                yield Draft(body=body, subject=patient, refs=refs, actor=actor)
+
+    # --- afterwards ---------------------------------------------------------------------------
+
+    @act(name="reads", example="'Ward 1'", words=reads)
+    async def of_device(self, device: DeviceKey) -> ReadsOf:
+        """What a device has read.
+
+        For who supervises, without contents. Raises as ``by``.
+        """
+        return self.told(await _beside_others(self._by(device)))
+
+    def told(self, events: Iterable[ReadEvent]) -> ReadsOf:
+        """Readings, each person by name where this device knows it."""
+        names = self._node.desk.staff()
+        return ReadsOf(tuple(self._row(event, names) for event in events))
+
+    def _row(self, event: ReadEvent, names: Mapping[bytes, str]) -> ReadRow:
+        categories = None
+        if event.records is not None:
+            categories = tuple(sorted({category for category, _ in event.records}))
+        return ReadRow(
+            time=Moment(event.time_ms),
+            patient=event.patient,
+            device=self._node.desk.describe(event.author).name,
+            person=event.actor,
+            name=names.get(event.actor, ""),
+            purpose=event.purpose,
+            grants=event.grants,
+            records=event.count,
+            categories=categories,
+        )
+
+    def of(self, patient: bytes) -> list[ReadEvent]:
+        """Who has read what of ``patient``, in causal order: the patient's second question.
+
+        Which records is told where the patient's own key is here: a card, or the device that
+        keeps the key of a patient without one. Looks through every search that is here: a program
+        that does other things meanwhile asks ``all_of``.
+        """
+        return _in_order(filter(None, self._of(patient, self._patients_own(patient))))
+
+    async def all_of(self, patient: bytes) -> list[ReadEvent]:
+        """The same as ``of``, while other tasks get their turn."""
+        return await _beside_others(self._of(patient, self._patients_own(patient)))
+
+    async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
+        """Who read the record and when, without the list of what was read.
+
+        ``searches``: look for searches only in that many of the newest entries of each device that
+        has written about the patient.
+        """
+        return await _beside_others(self._of(patient, {}, searches))
+
+    def _of(
+        self, patient: bytes, secrets: Mapping[bytes, bytes | BoxSecret], newest: int = 0
+    ) -> Iterator[ReadEvent | None]:
+        logs = self._node.desk.logs
+        entries = self._node.patients.entries(patient)
+        for entry in entries:
+            body = self._node.body(entry)
+            if isinstance(body, AuditRead):
+                yield self._event(entry, body, secrets)
+        ends = {entry.lane: logs.next_seq(entry.lane) for entry in entries}
+        lately = (
+            e for log, end in ends.items() for e in logs.entries(log, max(0, end - newest), end)
+        )
+        yield from self._searches(patient, lately if newest else logs.about(SEARCHES))
+
+    def _searches(self, patient: bytes, among: Iterable[Entry]) -> Iterator[ReadEvent | None]:
+        """Searches in which a record of ``patient`` was opened, where its keys are here."""
+        ring: KeyRing | None = None
+        with contextlib.suppress(Denied):
+            ring = self._node.opener.ring(patient)
+        of_day: dict[int, list[tuple[Category, bytes]]] = {}
+        for number, entry in enumerate(among if ring else ()):
+            if number % LOOKED_AT_ONCE == 0:
+                yield None
+            body = self._node.body(entry) if entry.envelope.subject == SEARCHES else None
+            if not isinstance(body, AuditSearch):
+                continue
+            if body.day not in of_day:
+                keys = [key for key in ring or () if key.key]
+                of_day[body.day] = [(key.category, day_key(key, body.day)) for key in keys]
+            told = {category for category, key in of_day[body.day] if is_told(body, key)}
+            if told:
+                found = tuple((each, b"") for each in sorted(told))
+                yield self._search(entry, body, patient, found)
+
+    def _search(
+        self,
+        entry: Entry,
+        body: AuditSearch,
+        patient: bytes,
+        records: tuple[tuple[Category, bytes], ...] | None,
+    ) -> ReadEvent:
+        return ReadEvent(
+            entry=entry.id,
+            patient=patient,
+            author=entry.author,
+            actor=entry.envelope.actor,
+            time_ms=entry.envelope.hlc >> 16,
+            purpose=body.purpose,
+            grants=(),
+            count=len(records or ()),
+            records=records,
+        )
+
+    def by(self, reader: bytes) -> list[ReadEvent]:
+        """What a device, or a person (32-byte keys), has read: for an auditor, without contents.
+
+        Raises ``Denied`` unless this device is an authority's, a county's, a regulator's, or
+        asks for itself.
+        """
+        return _in_order(filter(None, self._by(reader)))
+
+    def _by(self, reader: bytes) -> Iterator[ReadEvent | None]:
+        state = self._node.state()
+        me = member(state, self._node.key)
+        if reader != self._node.key and (me is None or OVERSEERS.isdisjoint(me.roles)):
+            raise Denied(
+                "only who supervises may ask what another reads",
+                hint="a patient asks with `p2pmed patient reads`",
+            )
+        logs = self._node.desk.logs
+        for lane, next_seq in logs.frontier():
+            for entry in logs.entries(lane, 0, next_seq):
+                if entry.seq % LOOKED_AT_ONCE == 0:
+                    yield None
+                if reader not in (entry.author, entry.envelope.actor):
+                    continue
+                if entry.kind in ("audit.read", "audit.search"):
+                    body = self._node.body(entry)
+                    if isinstance(body, AuditRead):
+                        yield self._event(entry, body, {})
+                    elif isinstance(body, AuditSearch):
+                        yield self._search(entry, body, b"", None)
+
+    def _patients_own(self, patient: bytes) -> dict[bytes, bytes | BoxSecret]:
+        held: dict[bytes, bytes | BoxSecret] = dict(self._node.opener.secrets(patient))
+        with contextlib.suppress(Denied, LocalProtocolError):
+            hand = self._node.cards.custodians.alone(patient)
+            return {**held, **hand.secrets.box_secrets()}
+        return held
+
+    def _event(
+        self, entry: Entry, body: AuditRead, secrets: Mapping[bytes, bytes | BoxSecret]
+    ) -> ReadEvent:
+        patient, records = entry.envelope.subject, None
+        with contextlib.suppress(Denied, DecodeError):
+            details = open_details(body, secrets, patient=patient, network=self._node.network)
+            records = tuple(details.records)
+        return ReadEvent(
+            entry=entry.id,
+            patient=patient,
+            author=entry.author,
+            actor=entry.envelope.actor,
+            time_ms=entry.envelope.hlc >> 16,
+            purpose=body.purpose,
+            grants=body.grants,
+            count=body.count,
+            records=records,
+        )
+
+
+def _in_order(events: Iterable[ReadEvent]) -> list[ReadEvent]:
+    return sorted(events, key=lambda event: (event.time_ms, event.entry))
+
+
+async def _beside_others(found: Iterable[ReadEvent | None]) -> list[ReadEvent]:
+    """``found`` in order; at each ``None`` other tasks get their turn."""
+    events = []
+    for each in found:
+        if each is None:
+            await asyncio.sleep(0)
+        else:
+            events.append(each)
+    return _in_order(events)

@@ -1,0 +1,19 @@
+"""Patients' cards: made, read, reported lost, and made again by custodians.
+
+What a card is, and its rules, is in ``record/cards.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="card",
+    help="patients' cards",
+    service="p2pmed.medical.patient.cards.service:CardDesk",
+    attribute="cards",
+)

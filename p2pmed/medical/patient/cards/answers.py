@@ -1,0 +1,135 @@
+"""What the acts about cards answer. A card's text is a secret: for its printer, and no log."""
+
+from __future__ import annotations
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.desk import Device
+from p2pmed.medical.patient.search import PersonFound
+from p2pmed.values import Discreet, Value
+
+__all__ = [
+    "CardFound",
+    "CardRow",
+    "CardsFound",
+    "CardsOf",
+    "EmergencyCode",
+    "Enrolled",
+    "MadeCard",
+    "PrintedCard",
+    "ScannedCard",
+    "ScannedEmergency",
+    "ShareRequest",
+    "ShareRequests",
+]
+
+
+class MadeCard(Discreet, kw_only=True):
+    """A card to be printed."""
+
+    patient: bytes
+    card: bytes
+    text: str
+    """What its QR code says."""
+    number: str
+    """Seven digits, for when the camera fails."""
+
+
+class PrintedCard(Discreet, kw_only=True):
+    """A card, without whose it is."""
+
+    card: bytes
+    text: str
+    number: str
+
+
+class Enrolled(Written, kw_only=True):
+    """A patient who was registered with a card."""
+
+    patient: bytes
+    birth_date: str
+    alike: tuple[PersonFound, ...]
+    """Who was here already and may be the same person."""
+    printed: PrintedCard
+    family: PrintedCard | None
+    """A custodian's card, for the family."""
+
+
+class CardRow(Value, kw_only=True):
+    """One card of a patient."""
+
+    card: bytes
+    number: str
+    family: bool
+    """A custodian's: it opens nothing alone."""
+    revoked: bool
+
+
+class CardsOf(Value, kw_only=True):
+    """A patient's cards."""
+
+    patient: bytes
+    cards: tuple[CardRow, ...]
+
+
+class CardFound(Value, kw_only=True):
+    """A card with the number that was typed."""
+
+    patient: bytes
+    card: bytes
+    revoked: bool
+
+
+class CardsFound(Value):
+    """One card, or some to pick from."""
+
+    cards: tuple[CardFound, ...]
+
+
+class ScannedCard(Value, kw_only=True):
+    """What a card says, checked offline. Nothing is opened."""
+
+    kind: str
+    """``patient`` or ``family``."""
+    patient: bytes
+    card: bytes
+    number: str
+    issuer: Device
+    trusted: bool
+    known: bool
+    revoked: bool | None
+    good: bool
+    """Whether it may be used."""
+    emergencies: tuple[str, ...]
+    """When the record was opened in an emergency, and what a reviewer found."""
+
+
+class ScannedEmergency(Discreet, kw_only=True):
+    """What saves a life, as somebody signed it."""
+
+    kind: str = "emergency"
+    issuer: Device
+    day: int
+    """Since 1970."""
+    date: str
+    blood: str
+    allergies: tuple[str, ...]
+    drugs: tuple[str, ...]
+
+
+class EmergencyCode(Discreet):
+    """The text of a second code, signed and without any secret."""
+
+    text: str
+
+
+class ShareRequest(Value, kw_only=True):
+    """A lost card, for which this device keeps a share that it has not given."""
+
+    patient: bytes
+    request: bytes
+
+
+class ShareRequests(Value):
+    """All of them."""
+
+    requests: tuple[ShareRequest, ...]

@@ -1,0 +1,20 @@
+"""Who may read a patient's record: asked for, given, handed on, ended, and looked up.
+
+Its commands stand among those of patients. What grants are, and their rules, is in
+``record/consent.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="patient",
+    help="who may read a patient's record",
+    service="p2pmed.medical.patient.consent.service:Sharing",
+    attribute="consent",
+)

@@ -1,0 +1,159 @@
+"""Grants that this place's own devices lack, given without anybody asking.
+
+Rule of this file: nobody reads who could not read, or was not handed the keys, before.
+
+* A patient who was registered here before the facility had a key is granted to the one that the
+  staff made at this device (``node.consent.facility.publish``), in the categories that a
+  registration wraps to a facility (``record/policy.py``). A facility that once had a grant, and
+  lost it, gets none.
+* A device that took over the keys of a lost one (``node/recovery.py``) reads with those at once.
+  To write as well it needs a grant of its own, which the patient's own key signs: the lost device
+  kept it alone until there was a card. Where a card was made, the card gives the grant.
+
+``node.consent.own_place``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Denied, LocalProtocolError, P2pmedError
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical.record.access.upkeep import PAUSE_S, Upkeep
+from p2pmed.medical.record.consent import grants
+from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.policy import Audience
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.record.access.patient_keys import Hand
+
+__all__ = ["OwnPlace"]
+
+AT_ONCE: Final = 64
+"""Patients looked at before other tasks get their turn."""
+FACILITY_KEY: Final = "facility.key"
+REGISTRATION: Final = "patient.register"
+
+
+class OwnPlace:
+    """``node.consent.own_place``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self._upkeep = Upkeep(node, FACILITY_KEY, REGISTRATION)
+        self._fresh: dict[bytes, None] | None = None
+        """Patients to look at; ``None``: all, as after a start."""
+
+    def heard(self, entries: Iterable[Entry]) -> None:
+        """Entries were stored."""
+        found = [each for each in entries if each.envelope.kind in (FACILITY_KEY, REGISTRATION)]
+        if not found:
+            return
+        self._upkeep.heard(found)
+        if any(entry.kind == FACILITY_KEY for entry in found):
+            self._fresh = None
+        elif self._fresh is not None:
+            self._fresh.update(dict.fromkeys(each.envelope.subject for each in found))
+
+    def without_facility(self, patients: Iterable[bytes] | None = None) -> list[bytes]:
+        """Those of ``patients`` (or of all) whom this place registered, and whose keys its facility
+        was never given.
+        """
+        state = self._node.state()
+        shared = {box_id(row.public) for row in self._keys()}
+        if not shared:
+            return []
+        place, found = self._node.consent.facility.place, []
+        for patient in self._node.patients.known() if patients is None else patients:
+            row = patient_row(state, patient)
+            author = member(state, row.author) if row else None
+            if author is None or author.place != place:
+                continue
+            if shared.isdisjoint(grant.row.grantee for grant in grants(state, patient)):
+                found.append(patient)
+        return found
+
+    def inherited(self, patients: Iterable[bytes] | None = None) -> list[bytes]:
+        """Those of ``patients`` (or of all) whom this device reads by the keys of a lost one only.
+
+        Raises ``Locked``.
+        """
+        own = box_id(self._node.keys.box_public)
+        former = self._node.sessions.boxes().keys() - {own}
+        if not former:
+            return []
+        found = []
+        for patient in self._node.patients.known() if patients is None else patients:
+            rows = [grant.row for grant in grants(self._node.state(), patient)]
+            standing = {row.grantee for row in rows if not row.revoked}
+            if not former.isdisjoint(standing) and own not in {row.grantee for row in rows}:
+                found.append(patient)
+        return found
+
+    def hand(self, patient: bytes) -> Hand | None:
+        """The patient's own key, if a lost device alone kept it, and this one has taken over."""
+        if len(self._node.sessions.boxes()) < 2:
+            return None
+        try:
+            return self._node.cards.custodians.alone(patient)
+        except (Denied, LocalProtocolError):
+            return None
+
+    async def run(self) -> int:
+        """Give the missing keys; to how many patients' records. Raises ``Locked``.
+
+        May be cancelled: what was given stays, and the rest is given the next time.
+        """
+        if len(self._node.sessions.boxes()) < 2 and not self._keys():
+            return 0
+        waiting = self._node.patients.known() if self._fresh is None else list(self._fresh)
+        done = 0
+        for at in range(0, len(waiting), AT_ONCE):
+            done += await self._give(waiting[at : at + AT_ONCE])
+            await asyncio.sleep(0)
+        self._fresh = {}
+        return done
+
+    async def keep(self, *, pause_s: float = PAUSE_S) -> None:
+        """Whenever patients or a facility's key came; runs until the node closes."""
+        async for _ in self._upkeep.turns(pause_s):
+            try:
+                await self.run()
+            except P2pmedError:  # locked, or a full disk: the next news is another chance
+                self._upkeep.stir()
+
+    async def _give(self, patients: Sequence[bytes]) -> int:
+        own, everything = self._node.keys.box_public, tuple(Category)
+        wanted = {(patient, own): everything for patient in self.inherited(patients)}
+        if alone := self.without_facility(patients):
+            policy = self._node.consent.facility.policy()
+            scope = tuple(each for each in Category if Audience.FACILITY in policy[each])
+            wanted |= {(patient, self._keys()[-1].public): scope for patient in alone}
+        drafts = []
+        for (patient, reader), scope in wanted.items():
+            hand = self.hand(patient)
+            if hand is None and reader == own:
+                continue  # the patient's card gives it
+            with contextlib.suppress(Denied):  # closed here: another device of the place gives it
+                grant = self._node.consent.grant_draft
+                drafts.append(grant(patient, reader, categories=scope, by=hand))
+        if drafts:
+            await self._node.submit_drafts(drafts)
+        return len({draft.subject for draft in drafts})
+
+    def _keys(self) -> Sequence[FacilityKeyRow]:
+        """The facility's, if the newest was made at this very device: any device of the place may
+        make one, and the staff here have not agreed to that one.
+        """
+        state = self._node.state()
+        me = member(state, self._node.key)
+        found = facility_keys(state, me.place) if me and me.place and not me.revoked else []
+        return found if found and found[-1].author == self._node.key else ()

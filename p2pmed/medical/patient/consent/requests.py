@@ -1,0 +1,174 @@
+"""Asking a patient for leave to read, and answering. ``node.consent.requests``.
+
+Rule of this file: what is asked for is sealed to the patient and to the clinic that registered:
+that somebody asks for the category *HIV* is nobody else's business.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.identity import sealing
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.access.patient_keys import Hand
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.delegation import REQUEST_PURPOSE, REQUESTS, AccessRequest, AskedOf
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.patients import patient_keys, patient_row
+from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.ports import Records
+
+__all__ = ["Asked", "Requests"]
+
+WORDS_CHARS_MAX: Final = 256
+PAD_BYTES: Final = 512
+DOMAIN: Final = "request"
+
+
+class _Content(Wire):
+    categories: Annotated[tuple[Category, ...], msgspec.Meta(max_length=len(Category))]
+    words: Annotated[str, msgspec.Meta(max_length=WORDS_CHARS_MAX)]
+
+
+class Asked(Discreet, kw_only=True):
+    """A request, as those see it who may answer."""
+
+    request: bytes
+    author: bytes
+    """The device that asks."""
+    requester_key: bytes
+    purpose: str
+    until_ms: int
+    categories: tuple[Category, ...] | None
+    """``None``: it was not told to this device."""
+    words: str
+    answered: bool
+
+
+class Requests:
+    """``node.consent.requests``."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    async def ask(
+        self,
+        patient: bytes,
+        categories: Iterable[Category],
+        *,
+        purpose: Purpose = Purpose.TREATMENT,
+        until_ms: int = 0,
+        words: str = "",
+    ) -> Receipt:
+        """Ask to read ``categories``; its receipt's id is the request.
+
+        Raises ``LocalProtocolError`` if the patient is not known here, ``DecodeError`` if the
+        words are too long.
+        """
+        state, network = self._node.state(), self._node.network
+        row = patient_row(state, patient)
+        if row is None:
+            raise LocalProtocolError("no such patient is known here")
+        content = _Content(tuple(dict.fromkeys(categories)), words)
+        codec.convert(codec.plain(content), _Content)
+        registrar = member(state, row.author)
+        keys = [patient_keys(state, patient)[-1].patient_key]
+        if registrar is not None:
+            keys.append(registrar.box_key)
+        wraps = tuple(
+            AskedOf(
+                grantee=sealing.box_id(key),
+                wrapped=sealing.wrap(
+                    key,
+                    sealing.pad(codec.encode(content), PAD_BYTES),
+                    domain=DOMAIN,
+                    context=(network, patient, REQUEST_PURPOSE),
+                ),
+            )
+            for key in dict.fromkeys(keys)
+        )
+        body = AccessRequest(
+            requester_key=self._node.keys.box_public,
+            purpose=purpose.value,
+            until=until_ms,
+            wraps=wraps,
+        )
+        draft = Draft(body=body, subject=patient, refs=self._node.consent.refs(patient))
+        return (await self._node.submit_drafts([draft]))[-1]
+
+    def of(self, patient: bytes) -> list[Asked]:
+        """Every request about ``patient``, answered ones too."""
+        found = []
+        for request, row in REQUESTS.scan(self._node.state(), patient):
+            content = self._told(patient, request)
+            asked = Asked(
+                request=request,
+                author=row.author,
+                requester_key=row.requester_key,
+                purpose=row.purpose,
+                until_ms=row.until,
+                categories=content.categories if content else None,
+                words=content.words if content else "",
+                answered=bool(row.answer),
+            )
+            found.append(asked)
+        return found
+
+    def _told(self, patient: bytes, request: bytes) -> _Content | None:
+        entry = self._node.find(request)
+        body = self._node.body(entry) if entry else None
+        secrets = self._node.opener.secrets(patient)
+        for wrapped in body.wraps if isinstance(body, AccessRequest) else ():
+            with contextlib.suppress(KeyError, Denied, DecodeError):
+                padded = sealing.unwrap(
+                    secrets[wrapped.grantee],
+                    wrapped.wrapped,
+                    domain=DOMAIN,
+                    context=(self._node.network, patient, REQUEST_PURPOSE),
+                )
+                return codec.decode(sealing.unpad(padded), _Content)
+        return None
+
+    async def answer(
+        self,
+        patient: bytes,
+        request: bytes,
+        *,
+        categories: Iterable[Category] | None = None,
+        until_ms: int = 0,
+        by: Hand | None = None,
+    ) -> Receipt:
+        """Grant what was asked for, or ``categories`` instead; ``until_ms`` instead of its end.
+
+        Raises ``LocalProtocolError`` if there is no such request, or it was not told here.
+        """
+        asked = next((each for each in self.of(patient) if each.request == request), None)
+        if asked is None:
+            raise LocalProtocolError("no such request is known here")
+        if asked.categories is None and categories is None:
+            raise LocalProtocolError(
+                "what it asks for is sealed to the patient and the clinic that registered",
+                hint="name the categories, or use the patient's card",
+            )
+        if asked.purpose not in {each.value for each in Purpose}:
+            raise LocalProtocolError("it asks for a purpose that is not known here")
+        return await self._node.consent.grant(
+            patient,
+            asked.requester_key,
+            categories=tuple(categories if categories is not None else asked.categories or ()),
+            purpose=Purpose(asked.purpose),
+            until_ms=until_ms or asked.until_ms,
+            by=by,
+            answers=request,
+        )

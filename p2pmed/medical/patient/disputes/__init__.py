@@ -1,0 +1,19 @@
+"""What patients say is wrong in their records, and what was answered.
+
+Its commands stand among those of patients. The rules are in ``record/disputes.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="patient",
+    help="what patients say is wrong in their records",
+    service="p2pmed.medical.patient.disputes.service:Disputes",
+    attribute="disputes",
+)

@@ -1,0 +1,19 @@
+"""A record opened by two people's word, for hours, and looked at afterwards.
+
+The rules are in ``record/emergency.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="emergency",
+    help="open a record by two people's word",
+    service="p2pmed.medical.patient.emergencies.service:Emergencies",
+    attribute="emergency",
+)

@@ -1,0 +1,257 @@
+"""An emergency whose second signer is at another device: asked, seconded there, opened here.
+
+Rule of this file: who seconds sees who asks, for whom, why and until when, before anything of the
+share leaves their vault; and what leaves opens this patient's keys only, for the device that asked.
+Two devices on one switch are enough: no quorum, no server. A hospital that has never seen the
+patient asks where the patient is at home: who seconds there lends it the keys for that time.
+Implements ``spec/emergency.md``, clauses 12 to 17. ``node.emergency.asks``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.identity import sealing
+from p2pmed.identity.persons import Countersignature, PersonKeys
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, grants
+from p2pmed.medical.record.drafts import wraps_in
+from p2pmed.medical.record.emergency import OPEN_PURPOSE, EmergencyOpen, Reason, open_digest
+from p2pmed.medical.record.emergency_asks import (
+    ASKS,
+    PARTIAL_DOMAIN,
+    PARTIALS_MAX,
+    EmergencyAsk,
+    EmergencyAskRow,
+    EmergencySecond,
+    Given,
+)
+from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.standing import MANAGING
+from p2pmed.medical.record.vault.face import ephemeral_of
+from p2pmed.medical.record.vault.messages import OwnShare
+from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet
+from p2pmed.wire import codec
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.patient.emergencies.opening import EmergencyEvent
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Asked", "EmergencyAsks"]
+
+DEFAULT_MS: Final = 3_600_000
+PAD_BYTES: Final = 512
+NAME_CHARS_MAX: Final = 64
+
+
+class Asked(Discreet, kw_only=True):
+    """A request, as a colleague sees it before seconding."""
+
+    ask: bytes
+    patient: bytes
+    row: EmergencyAskRow
+
+
+class EmergencyAsks:
+    """``node.emergency.asks``. Without key files it is whoever is unlocked who speaks."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    async def ask(
+        self,
+        patient: bytes,
+        *,
+        reason: Reason,
+        by: PersonKeys | None = None,
+        categories: Iterable[Category] = EVERY_CATEGORY,
+        for_ms: int = DEFAULT_MS,
+    ) -> Receipt:
+        """Ask for a second person to open a patient's record here; the receipt's id is the request.
+
+        Raises ``InvalidTransaction`` for a longer time, ``Denied`` if a rule says no, ``Locked``.
+        """
+        await self._node.catch_up()
+        wanted, until = self._node.emergency.terms(categories, for_ms)
+        message = open_digest(patient, self._node.key, reason, wanted, until)
+        body = EmergencyAsk(
+            reason=reason,
+            categories=wanted,
+            until=until,
+            name=(self._node.sessions.status()["staff"] or "")[:NAME_CHARS_MAX],
+            first=self._word(by, message),
+        )
+        draft = Draft(
+            body=body,
+            subject=patient,
+            refs=self._node.consent.refs(patient),
+            actor=body.first.signer,
+        )
+        return await self._written(draft)
+
+    def waiting(self) -> list[Asked]:
+        """Requests that nobody has seconded yet, the newest first: of this place, and of others
+        about patients whose keys this device manages.
+        """
+        now, place = self._node.opener.now_ms(), self._node.consent.facility.place
+        found = [
+            Asked(ask=name[16:], patient=name[:16], row=row)
+            for name, row in ASKS.scan(self._node.state())
+            if not row.second
+            and now < row.until
+            and (row.place == place or self._manages(name[:16]))
+        ]
+        return sorted(found, key=lambda each: (-each.row.asked, each.ask))
+
+    async def seconded(self, ask: bytes, *, wait_s: float = 0) -> bool:
+        """Whether a colleague has agreed, within ``wait_s`` seconds. May be cancelled."""
+        try:
+            async with asyncio.timeout(wait_s):
+                while True:
+                    heard = self._node.heard
+                    await self._node.catch_up()
+                    if self._find(ask).row.second:
+                        return True
+                    if not await self._node.news(heard):
+                        return False
+        except TimeoutError:
+            return bool(self._find(ask).row.second)
+
+    async def second(self, ask: bytes, *, by: PersonKeys | None = None) -> Receipt:
+        """Agree to a request: with this person's word, and what their share gives for it.
+
+        Raises ``LocalProtocolError`` if there is no such request, ``Denied`` if this person holds
+        no share of the emergency key or a rule says no, ``Locked``.
+        """
+        await self._node.catch_up()
+        asked, node = self._find(ask), self._node
+        row, patient = asked.row, asked.patient
+        asker = member(node.state(), row.author)
+        if asker is None or node.opener.now_ms() >= row.until:
+            raise LocalProtocolError("that request is over", hint="let them ask again")
+        with node.emergency.lending([by] if by else []) as lent:
+            boxes = lent or (sealing.box_id(node.sessions.person_box),)
+            given = list(self._given(patient, frozenset(boxes)))
+        if by is not None:
+            node.sessions.vault.take_back(lent)
+        lending = self._lending(asked) if asker.place != node.consent.facility.place else []
+        if not given and not lending:
+            raise Denied("this person holds no share that opens this patient's keys")
+        message = open_digest(patient, row.author, row.reason, row.categories, row.until)
+        padded = sealing.pad(codec.encode(given[-PARTIALS_MAX:]), PAD_BYTES)
+        body = EmergencySecond(
+            ask=ask,
+            second=self._word(by, message),
+            given=sealing.wrap(
+                asker.box_key, padded, domain=PARTIAL_DOMAIN, context=(node.network, patient, ask)
+            ),
+        )
+        refs = node.consent.refs(patient, ask)
+        draft = Draft(body=body, subject=patient, refs=refs, actor=body.second.signer)
+        return await self._written(*lending, draft)
+
+    def _manages(self, patient: bytes) -> bool:
+        grants = self._node.opener.grants(patient)
+        return any(grant.row.purpose in MANAGING for grant in grants)
+
+    def _lending(self, asked: Asked) -> list[Draft]:
+        """The patient's keys for the device of another place that asked, until it is over."""
+        asker = member(self._node.state(), asked.row.author)
+        if asker is None or not self._manages(asked.patient):
+            return []
+        return [
+            self._node.consent.grant_draft(
+                asked.patient,
+                asker.box_key,
+                categories=asked.row.categories,
+                purpose=Purpose.EMERGENCY,
+                period=(0, asked.row.until),
+            )
+        ]
+
+    async def open(self, ask: bytes, *, by: PersonKeys | None = None) -> EmergencyEvent:
+        """Open what was asked for here and seconded elsewhere; ``by`` is the requester.
+
+        Raises ``LocalProtocolError`` if nobody has seconded it yet, else as ``emergency.open``.
+        """
+        await self._node.catch_up()
+        asked, node = self._find(ask), self._node
+        entries = [node.find(name) for name in (ask, asked.row.second) if name]
+        bodies = [node.body(entry) for entry in entries if entry is not None]
+        match bodies:
+            case [EmergencyAsk(first=first), EmergencySecond(second=second, given=wrapped)]:
+                pass
+            case _:
+                raise LocalProtocolError(
+                    "nobody has seconded it yet", hint="a colleague: `p2pmed emergency second`"
+                )
+        own = node.sessions.boxes()[sealing.box_id(node.keys.box_public)]
+        context = (node.network, asked.patient, ask)
+        padded = own.unwrap(wrapped, domain=PARTIAL_DOMAIN, context=context)
+        given = codec.decode(sealing.unpad(padded), list[Given])
+        row = asked.row
+        body = EmergencyOpen(
+            reason=row.reason,
+            categories=row.categories,
+            until=row.until,
+            first=first,
+            second=second,
+        )
+        with node.emergency.lending([by] if by else []) as lent:
+            boxes = lent or (sealing.box_id(node.sessions.person_box),)
+            # Where the patient is at home, the keys themselves were lent instead.
+            keys = node.emergency.shares(boxes, given) if given else {}
+            return await node.emergency.begin(asked.patient, body, keys, lent)
+
+    # --- parts ------------------------------------------------------------------------------
+
+    def _find(self, ask: bytes) -> Asked:
+        for name, row in ASKS.scan(self._node.state()):
+            if name[16:] == ask:
+                return Asked(ask=ask, patient=name[:16], row=row)
+        raise LocalProtocolError("no such request is known here", hint="see `emergency asked`")
+
+    def _word(self, by: PersonKeys | None, message: bytes) -> Countersignature:
+        if by is not None:
+            return by.countersign(self._node.network, OPEN_PURPOSE, message)
+        return self._node.sessions.countersign(OPEN_PURPOSE, message)
+
+    async def _written(self, *drafts: Draft) -> Receipt:
+        receipt = (await self._node.submit_drafts(drafts))[-1]
+        if not receipt.verdict.applied:
+            raise Denied(f"refused: {receipt.verdict.code}", hint="it stays on record")
+        return receipt
+
+    def _given(self, patient: bytes, boxes: frozenset[bytes]) -> Iterator[Given]:
+        """What the shares in ``boxes`` give for each of the patient's wraps to this place."""
+        vault, network = self._node.sessions.vault, self._node.network
+        for key in self._node.emergency.published():
+            name = sealing.box_id(key.public)
+            ephemerals = [ephemeral_of(wrapped) for wrapped in self.wraps(patient, name)][
+                -PARTIALS_MAX:
+            ]
+            for holder in key.holders:
+                if holder.grantee in boxes and ephemerals:
+                    share = OwnShare(holder.grantee, holder.point, holder.wrapped)
+                    partials = vault.give_partials(key.public, share, network, ephemerals)
+                    for ephemeral, partial in zip(ephemerals, partials, strict=True):
+                        yield Given(ephemeral=ephemeral, point=holder.point, partial=partial)
+
+    def wraps(self, patient: bytes, grantee: bytes) -> Iterator[bytes]:
+        """Everything wrapped to ``grantee`` of a patient's keys, by grants in force and epochs."""
+        state = self._node.state()
+        row = patient_row(state, patient)
+        granted = [each.row.entry for each in grants(state, patient) if not each.row.revoked]
+        epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
+        first = [row.entry] if row else []
+        for name in dict.fromkeys([*first, *granted, *epochs]):
+            entry = self._node.find(name)
+            for who, wrapped, _ in wraps_in(self._node.body(entry)) if entry else ():
+                if who == grantee:
+                    yield wrapped

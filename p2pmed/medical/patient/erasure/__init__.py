@@ -1,0 +1,16 @@
+"""Erasing a patient, or single records, at every replica; and who has done it."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="erase",
+    help="destroy what opens a record, everywhere",
+    service="p2pmed.medical.patient.erasure.service:Erasure",
+    attribute="erasure",
+)

@@ -1,0 +1,338 @@
+"""Erasing a patient's record, and who has done it: ``node.erasure``.
+
+Rule of this file: what is asked for here is carried out by ``node/core/shredding.py`` on every
+replica, this one included; here it is signed for, and counted who has answered. A record goes
+with all its versions: an amendment mostly repeats what it amends. Implements ``spec/erasure.md``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
+
+import msgspec
+
+from p2pmed.errors import ConfigError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.identity.persons import Countersignature
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.asked import Patient, People
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import find_row, moment_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.erasure.answers import AllErasures, ErasureRow, ReplicaRow
+from p2pmed.medical.patient.erasure.words import erased, listed
+from p2pmed.medical.record.access.medicine_names import secrets_used, with_card
+from p2pmed.medical.record.access.patient_keys import Hand, speaking_for
+from p2pmed.medical.record.access.rewritten import first_writings
+from p2pmed.medical.record.name_shredding import NAMES
+from p2pmed.medical.record.proofs import said
+from p2pmed.medical.record.records import RECORDS, RecordAmend, amendments, record_row
+from p2pmed.medical.record.shredding import (
+    RECORDS_MAX,
+    SHRED_PURPOSE,
+    SIGNERS,
+    ReceiptRow,
+    RecordShred,
+    ShredReason,
+    ShredRow,
+    receipts,
+    shred_digest,
+    shreds,
+)
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Erasing", "Erasure", "Replica", "Speaker"]
+
+
+WRITTEN: Final = frozenset({"record.add", "record.amend"})
+"""Kinds of which one is a record, even if it was refused."""
+WAIT_S: Final = 60
+"""A backup that reads the file holds up the last flush; it is finished without the caller."""
+
+
+class Speaker(Protocol):
+    """Who can say it: a person's keys, or the vault of the open session."""
+
+    def countersign(self, network: bytes, purpose: str, digest: bytes) -> Countersignature:
+        """The person's word for ``digest`` (32 bytes)."""
+
+
+class Replica(Discreet, kw_only=True):
+    """A device that has, or may have, a copy."""
+
+    device: bytes
+    name: str
+    place: str
+    revoked: bool
+    """It is no member any more: what it kept it keeps, unless it comes back."""
+    receipt: ReceiptRow | None
+    """What it signed; ``None``: not yet heard from."""
+
+
+class Erasing(Discreet, kw_only=True):
+    """One erasure, as the ledger knows it."""
+
+    shred: bytes
+    patient: bytes
+    row: ShredRow
+    replicas: tuple[Replica, ...]
+
+    @property
+    def waiting(self) -> list[Replica]:
+        """Devices that have not answered yet, members first."""
+        silent = [replica for replica in self.replicas if replica.receipt is None]
+        return sorted(silent, key=lambda replica: replica.revoked)
+
+
+def _record(desk: Desk, text: str) -> bytes:
+    return find_row(desk.state(), RECORDS, text, "record", "see `p2pmed patient timeline`")
+
+
+ForGood: TypeAlias = Annotated[bool, Says(help="it cannot be taken back")]
+Spoken: TypeAlias = Annotated[Hand | None, Says(name="card", form="card")]
+Two: TypeAlias = Annotated[People, Says(help="two who say it, where the patient does not")]
+
+
+class Erasure:
+    """``node.erasure``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self.at_erasure: list[Callable[[], None]] = []
+        """What else is destroyed then: copies of what records say, however sealed."""
+
+    @act(
+        name="patient",
+        example="3f2a --reason patient-wish --card wang.txt --for-good",
+        words=erased,
+        does="Delete",
+    )
+    async def erase_patient(
+        self,
+        patient: Patient,
+        *,
+        reason: ShredReason,
+        for_good: ForGood = False,
+        by: Spoken = None,
+        people: Two = (),
+    ) -> ErasureRow:
+        """Delete everything about a patient, for good.
+
+        The patient's card says it, or a guardian's; else two people do, of whom one may be who is
+        unlocked. Raises as ``shred``, and ``ConfigError`` unless it is ``for_good``.
+        """
+        return await self._erase(patient, (), reason, for_good, by, people)
+
+    @act(
+        name="records",
+        command="record",
+        example="77c0 --reason unlawful --person nurse.keys --person doctor.keys --for-good",
+        words=erased,
+        does="Delete",
+    )
+    async def erase_records(
+        self,
+        records: Annotated[
+            tuple[bytes, ...],
+            Says(help="first digits of the record", items=RECORDS_MAX, find=_record),
+        ],
+        *,
+        reason: ShredReason,
+        for_good: ForGood = False,
+        by: Spoken = None,
+        people: Two = (),
+    ) -> ErasureRow:
+        """Delete single records with all their versions, for good.
+
+        As ``erase_patient``.
+        """
+        rows = [record_row(self._node.state(), record) for record in records]
+        patients = {row.subject for row in rows if row is not None}
+        if len(patients) != 1:
+            raise ConfigError(
+                "records of one patient are needed", hint="see `p2pmed patient timeline`"
+            )
+        return await self._erase(patients.pop(), records, reason, for_good, by, people)
+
+    async def _erase(
+        self,
+        patient: bytes,
+        records: Sequence[bytes],
+        reason: ShredReason,
+        for_good: bool,
+        by: Hand | None,
+        people: Sequence[Speaker],
+    ) -> ErasureRow:
+        if not for_good:
+            raise ConfigError(
+                "erasing cannot be undone", hint="confirm that you know it (--for-good)"
+            )
+        node, staff = self._node, list(people)
+        if by is not None:
+            by, staff = speaking_for(by, patient, node.state(), node.desk.now_ms()), []
+        elif len(staff) < SIGNERS and node.sessions.status()["person"]:
+            staff.append(node.sessions.vault)
+        if by is None and len(staff) != SIGNERS:
+            raise ConfigError(
+                "the patient says it, or two people do",
+                hint="give --card, or --person for each who is not unlocked here",
+            )
+        receipt = await self.shred(patient, records, reason=reason, by=by, staff=staff)
+        return _row(next(each for each in self.known(patient) if each.shred == receipt.id))
+
+    @act(name="list", words=listed)
+    def overview(
+        self, patient: Annotated[Patient, Says(help="of one patient")] = b""
+    ) -> AllErasures:
+        """What was erased, and who has not answered yet."""
+        return AllErasures(tuple(_row(each) for each in self.known(patient)))
+
+    async def shred(
+        self,
+        patient: bytes,
+        records: Iterable[bytes] = (),
+        *,
+        reason: ShredReason,
+        by: Hand | None = None,
+        staff: Sequence[Speaker] = (),
+    ) -> Receipt:
+        """Let ``records`` of ``patient``, or without any everything, be readable nowhere again.
+
+        The patient or a guardian says it (``by``, a card on the table), or two people of ``staff``
+        do, on a device that manages the patient's consent. On return it is done on this node; the
+        others do it when they hear of it, and ``known`` tells who has. Cancelled, it may be done
+        anyhow. It cannot be taken back. Raises ``InvalidTransaction`` for neither or too few,
+        ``LocalProtocolError`` for what is no record of the patient, ``Denied`` if a rule says no.
+        """
+        await self._node.catch_up()
+        spoken = by is not None and by.patient == patient
+        if not spoken and len(staff) != SIGNERS:
+            raise InvalidTransaction(
+                "the patient says it, or two people do", hint="present the card, or two key files"
+            )
+        named = tuple(sorted(self._versions(patient, records)))
+        body = RecordShred(reason=reason, records=named, words=(), proof=b"")
+        if by is not None and spoken:
+            message = said("shred", self._node.network, patient, body.said_words)
+            body = msgspec.structs.replace(body, proof=by.secrets.sign(message))
+        else:
+            told = shred_digest(patient, self._node.key, reason, named)
+            network = self._node.network
+            words = tuple(person.countersign(network, SHRED_PURPOSE, told) for person in staff)
+            body = msgspec.structs.replace(body, words=words)
+        files = await self._node.attachments.of(patient)
+        standing = (by.under,) if by and by.under else self._node.consent.standing(patient)
+        draft = Draft(body=body, subject=patient, refs=self._node.consent.refs(patient, *standing))
+        with with_card(self._node, by if spoken else None):
+            secrets = b"" if named else b"".join(secrets_used(self._node, patient))
+        rows = [(NAMES, secrets)] if secrets else []
+        (receipt,) = await self._node.submit_drafts(
+            [draft], local=lambda ids: [(key + ids[-1], value) for key, value in rows]
+        )
+        if not receipt.verdict.applied:
+            raise Denied(f"refused: {receipt.verdict.code}", hint="nothing was erased")
+        for record, attached in files:
+            if not named or record in named:
+                with contextlib.suppress(LocalProtocolError):  # another's: closed, if not deleted
+                    await self._node.attachments.drop(attached.link)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(WAIT_S):
+                await self._done_here(receipt.id)
+        return receipt
+
+    async def _done_here(self, shred: bytes) -> None:
+        """Wait until this node has answered for it."""
+        while True:
+            heard = self._node.heard
+            if self._node.key in receipts(self._node.state(), shred):
+                return
+            if not await self._node.news(heard):
+                return
+
+    def _versions(self, patient: bytes, records: Iterable[bytes]) -> set[bytes]:
+        """``records`` and whatever amends them, or is amended by them; refused ones, too."""
+        state, found = self._node.state(), set[bytes]()
+        waiting = list(records)
+        while waiting:
+            name = waiting.pop()
+            row, entry = record_row(state, name), self._node.find(name)
+            subject = row.subject if row else b""
+            if row is None and entry is not None and entry.kind in WRITTEN:
+                subject = entry.envelope.subject
+            if subject != patient:
+                raise LocalProtocolError("that is no record of this patient")
+            if name not in found:
+                found.add(name)
+                waiting += first_writings(self._node, entry) if entry else []
+                body = self._node.body(entry) if entry else None
+                waiting += [body.supersedes] if isinstance(body, RecordAmend) else []
+                waiting += amendments(state, name)
+        return found
+
+    def known(self, patient: bytes = b"") -> list[Erasing]:
+        """Every erasure, or one patient's, the newest first, each with who has answered."""
+        state, found = self._node.state(), []
+        members = list(MEMBERS.scan(state))
+        for shred, row in shreds(state, patient).items():
+            entry = self._node.find(shred)
+            if entry is None or entry.kind != SHRED_PURPOSE:
+                continue
+            answered = receipts(state, shred)
+            replicas = tuple(
+                Replica(
+                    device=device,
+                    name=who.name,
+                    place=who.place,
+                    revoked=who.revoked,
+                    receipt=answered.get(device),
+                )
+                for device, who in members
+            )
+            found.append(
+                Erasing(shred=shred, patient=entry.envelope.subject, row=row, replicas=replicas)
+            )
+        return sorted(found, key=lambda erasing: (-erasing.row.at, erasing.shred))
+
+    def heard(self, entries: Iterable[Entry]) -> None:
+        """Entries were stored: keys of a patient who is being erased are not kept open."""
+        for entry in entries:
+            if entry.kind == SHRED_PURPOSE:
+                self._node.opener.forget(entry.envelope.subject)
+                for drop in self.at_erasure:
+                    drop()
+
+
+def _row(erasing: Erasing) -> ErasureRow:
+    row = erasing.row
+    return ErasureRow(
+        erasure=erasing.shred,
+        patient=erasing.patient,
+        time=moment_text(row.at),
+        reason=row.reason,
+        records=row.records or None,
+        people=row.people,
+        by_patient=not row.people,
+        answered=tuple(_replica(each) for each in erasing.replicas if each.receipt is not None),
+        waiting=tuple(map(_replica, erasing.waiting)),
+    )
+
+
+def _replica(replica: Replica) -> ReplicaRow:
+    receipt = replica.receipt
+    return ReplicaRow(
+        device=replica.device,
+        name=replica.name,
+        place=replica.place,
+        revoked=replica.revoked,
+        time=moment_text(receipt.at) if receipt else None,
+        erased=receipt.erased if receipt else None,
+        left=receipt.left if receipt else None,
+    )

@@ -1,0 +1,42 @@
+"""People whom the place that a file is from holds for one person since: who they are here."""
+
+from __future__ import annotations
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.patient.importing.documents import Document
+from p2pmed.medical.patient.importing.journal import Journal
+from p2pmed.medical.patient.importing.mentions import Person
+
+__all__ = ["Question", "going_by", "merged_and_unlike", "two_were_merged"]
+
+
+class Question(InvalidTransaction):
+    """It is not clear who somebody in a file is."""
+
+
+def going_by(journal: Journal, person: Person) -> set[bytes]:
+    """Who is known here by an address or UUID of ``person``."""
+    return {one for name in person.names for one in journal.referred(name)}
+
+
+def merged_and_unlike(document: Document, person: Person) -> Question:
+    """What is asked where the details of the two speak against it."""
+    return Question(
+        f"{_place(document, person)}: it was merged into another patient, who has other details",
+        hint="import the file with --new; if they are one person all the same, join them then by "
+        "`p2pmed link join`",
+    )
+
+
+def two_were_merged(document: Document, person: Person, patients: tuple[bytes, bytes]) -> Question:
+    """What is asked where both are here and nobody has linked them."""
+    names = " ".join(patient.hex()[:8] for patient in patients)
+    return Question(
+        f"{_place(document, person)}: two patients here were merged where the file is from",
+        hint=f"if they are one person, join them first: `p2pmed link join {names}`; if not, "
+        "import the file with --new",
+    )
+
+
+def _place(document: Document, person: Person) -> str:
+    return document.bundle.entries[person.index].path or "Patient"

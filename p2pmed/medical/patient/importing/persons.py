@@ -1,0 +1,396 @@
+"""Who the people of a file are: who is known here already, and whom a reference means.
+
+Rule: a person is known by an address at a server, by a UUID, or by a number with its system against
+which nothing speaks. Where it is not clear, the person who imports is asked (``Question``), and the
+answer is an argument of the next import (``Answers``); nothing is guessed. ``Patient/1`` without a
+server means somebody within one export only: the files of one folder.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.alike import agreement, is_relative, name_words, who
+from p2pmed.medical.fhir.json import canonical_json
+from p2pmed.medical.fhir.references import names_of, read_pointer
+from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.patient.importing.documents import Document
+from p2pmed.medical.patient.importing.journal import Journal, Row
+from p2pmed.medical.patient.importing.mentions import Outside, Person, own_name
+from p2pmed.medical.patient.importing.merging import (
+    Question,
+    going_by,
+    merged_and_unlike,
+    two_were_merged,
+)
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.values import Value
+from p2pmed.world import Space
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+__all__ = ["Answers", "Persons", "UnknownPatient"]
+
+SEEN_AT_ONCE: Final = 64
+"""Patients whose names are read at once, the first time that a file may mean them."""
+SAY_WHO: Final = "--patient WHO"
+
+
+class UnknownPatient(InvalidTransaction):
+    """Resources are about patients who are neither in their document nor known here (yet)."""
+
+    def __init__(self, outside: list[Outside], told: list[str], hint: str) -> None:
+        super().__init__("about a patient who is not in the file and is not known here", hint=hint)
+        self.outside = outside
+        self.told = told
+        """For each, where it stands and what it says: for the person who has the file, and for no
+        log."""
+
+
+class Answers(Value, kw_only=True):
+    """What the person who imports says beforehand."""
+
+    patient: bytes = b""
+    """Whoever is not clear is this patient."""
+    new: bool = False
+    """Whoever may be somebody known is not."""
+    server: str = ""
+    """Where files are from that do not say it."""
+
+
+class Persons:
+    """Tells who the patients of one import are."""
+
+    def __init__(self, node: Records, journal: Journal, answers: Answers) -> None:
+        self._node = node
+        self._journal = journal
+        self._answers = answers
+        self._exports: dict[tuple[str, str], tuple[bytes, ...]] = {}
+        """By folder and bare name: who is called so."""
+        self._ids: dict[tuple[str, bytes], str] = {}
+        """By folder and pseudonym: the bare name."""
+        self._servers: dict[str, frozenset[str]] = {}
+        """By folder: the servers that its files name."""
+        self.whole = False
+        """All files were read once: it is known which servers each folder names."""
+        self._asked: tuple[str, str] | None = None
+        """Whom ``Answers.patient`` speaks of: the first who was not clear."""
+        self._seen = False
+
+    # --- the patients of a file ---------------------------------------------------------------
+
+    async def find(
+        self,
+        key: bytes,
+        document: Document,
+        person: Person,
+        folder: str,
+        others: frozenset[bytes] = frozenset(),
+    ) -> bytes | None:
+        """Whom the ledger knows as ``person``; ``None`` for somebody new. Raises ``Question``.
+
+        ``key`` is the document's; ``others`` of its patients are other people, whatever number they
+        share.
+        """
+        raw = document.resources[person.index].raw
+        own = next(filter(None, map(own_name, (*person.bare, *person.names))), None)
+        if own and self._node.patients.is_known(own):  # this network's own export
+            return own
+        if person.doubt and not self._answers.new:
+            raise merged_and_unlike(document, person)
+        patient = json_of(raw)
+        names = (*person.names, _place(key, person))
+        named = {one for name in names for one in self._journal.referred(name)}
+        named = named or {one for each in person.former for one in going_by(self._journal, each)}
+        if len(named) == 1:
+            return await self._checked(named.pop(), patient, document, person)
+        former = self._journal.named(person.identity)
+        if former and (person.proven or await self._is_said(former, raw)):
+            return former
+        await self._see_all()
+        alike = [
+            one
+            for one in self._journal.referred(person.alike)
+            if person.alike and not self._is_elsewhere(one, person, folder)
+        ]
+        numbered = [
+            one
+            for number in person.numbers
+            for one in self._journal.referred(by_number(number))
+            if one not in others and not self._is_elsewhere(one, person, folder)
+        ]
+        found = await self._by_number(document, person, patient, [*sorted(named), *numbered])
+        return found or (alike[0] if len(alike) == 1 and alike[0] not in others else None)
+
+    def merged(self, document: Document, person: Person, into: bytes) -> bytes:
+        """In whose record ``person`` is, who was merged ``into`` somebody. Raises ``Question``."""
+        known = going_by(self._journal, person) - {into}
+        if not known or self._answers.new or min(known) in person_of(self._node.state(), into):
+            return min(known, default=into)
+        raise two_were_merged(document, person, (min(known), into))
+
+    async def _by_number(
+        self, document: Document, person: Person, patient: Any, candidates: list[bytes]
+    ) -> bytes | None:
+        """Who has one of the numbers, if nothing speaks against it."""
+        unclear = []
+        for one in dict.fromkeys(candidates):
+            known = await self.known(one)
+            agrees = agreement(patient, known) if known else "same"
+            if agrees == "same":
+                return one
+            if agrees == "unclear":
+                unclear.append(one)
+        return self._ask(document, person, unclear, "has a number of") if unclear else None
+
+    async def _checked(
+        self, found: bytes, patient: Any, document: Document, person: Person
+    ) -> bytes | None:
+        """Who goes by the same address, unless it is clearly somebody else: two clinics may have
+        given their servers one name.
+        """
+        known = await self.known(found)
+        if known is None or set(numbers_of(known)) & set(person.numbers):
+            return found
+        if agreement(patient, known) == "other":
+            return self._ask(document, person, [found], "has the address of")
+        return found
+
+    def _ask(
+        self, document: Document, person: Person, maybe: list[bytes], why: str
+    ) -> bytes | None:
+        if self._answers.new:
+            return None
+        if self._answers.patient in maybe:
+            return self._answers.patient
+        name = maybe[0].hex()[:8]
+        path = document.bundle.entries[person.index].path or "Patient"
+        raise Question(
+            f"{path}: {why} {name}, who is known here, and other details",
+            hint=f"if it is the same person, import the file with --patient {name}; if not, "
+            "with --new",
+        )
+
+    def _is_elsewhere(self, patient: bytes, person: Person, folder: str) -> bool:
+        """Whether the person's own server knows ``patient`` by another id: it has two people."""
+        if not person.server:
+            bare = self._ids.get((folder, patient))
+            return bare is not None and bare not in person.bare
+        known = self._journal.id_at(patient, person.server)
+        return known not in (None, self._journal.id_row(patient, person.server, person.id)[1])
+
+    async def numbered(self, numbers: Iterable[str]) -> list[bytes]:
+        """Who is known here by one of ``numbers``, each ``system|value``."""
+        await self._see_all()
+        found = [one for number in numbers for one in self._journal.referred(by_number(number))]
+        return list(dict.fromkeys(found))
+
+    async def known(self, patient: bytes) -> Any:
+        """Who ``patient`` is, as members; ``None`` if that is closed here."""
+        life = self._node.people.versions(patient)
+        entries = [entry for _, entry in life]
+        async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
+            raw = self._node.people.read(life)
+        return json_of(raw) if raw else None
+
+    async def _is_said(self, patient: bytes, raw: bytes) -> bool:
+        """Whether ``raw`` is, word for word, what is known of ``patient``, who has a name."""
+        known = await self.known(patient)
+        said = known and canonical_json(msgspec.json.encode(known))
+        same = said == canonical_json(msgspec.json.encode(json_of(raw)))
+        return bool(same and name_words(known))
+
+    # --- references ---------------------------------------------------------------------------
+
+    async def referred(
+        self, document: Document, folder: str, *, settled: bool, last: bool
+    ) -> dict[tuple[str, ...], bytes]:
+        """Whom references out of the document mean, by their keys.
+
+        Raises ``UnknownPatient``, which names all that lead nowhere. Until the ``folder`` is
+        ``settled`` a bare name waits: another file may have a second person of that name. ``last``:
+        nobody comes in any more, and what has only a number that nobody has is about nobody.
+        """
+        found: dict[tuple[str, ...], bytes] = {}
+        unclear: list[tuple[Outside, tuple[bytes, ...]]] = []
+        for outside in document.outside():
+            people = await self._meant(outside, folder if settled else "")
+            if len(people) == 1:
+                found[outside.key] = people[0]
+            elif outside.must or not last:
+                unclear.append((outside, people))
+        if len(unclear) == 1 and self._is_answered(unclear[0][0], folder):
+            return {**found, unclear[0][0].key: self._answers.patient}
+        if any(one.must for one, _ in unclear) or (unclear and not document.persons):
+            told = [(document.where(one), *self._why(one, people)) for one, people in unclear]
+            hint = "; ".join(dict.fromkeys(hint for _, _, hint in told))
+            raise UnknownPatient(
+                [one for one, _ in unclear], [f"{where}: {why}" for where, why, _ in told], hint
+            )
+        return found
+
+    def _is_answered(self, outside: Outside, folder: str) -> bool:
+        """Whether the person who imports said who that is: one word cannot speak of two people."""
+        said = (outside.name or "|".join(outside.numbers), folder)
+        self._asked = self._asked or said
+        return bool(self._answers.patient) and said == self._asked
+
+    async def _meant(self, outside: Outside, folder: str) -> tuple[bytes, ...]:
+        own = own_name(outside.name)
+        if own is not None and self._node.patients.is_known(own):
+            return (own,)
+        names = names_of(outside.name)
+        people = dict.fromkeys(one for name in names for one in self._journal.referred(name))
+        people = people or dict.fromkeys(await self._beside(outside, folder))
+        if outside.numbers:
+            numbered = dict.fromkeys(await self.numbered(outside.numbers))
+            if people and numbered and not set(people) & set(numbered):
+                return (*people, *numbered)
+            if people and not numbered:
+                return await self._without_others(tuple(people), outside)
+            people = people or numbered
+        if outside.name or not outside.display:
+            return tuple(people)
+        # A newborn's sample has the mother's number.
+        found = [(one, await self.known(one) or {}) for one in people]
+        return tuple(o for o, who in found if not is_relative(outside.display, who, outside.day))
+
+    async def _beside(self, outside: Outside, folder: str) -> tuple[bytes, ...]:
+        """Who is called so in the files of the same export. Some of these may name the server that
+        they are from, and others not; if they name one, all are from there.
+        """
+        people = self._exports.get((folder, outside.name), ())
+        servers = self._servers.get(folder, frozenset())
+        pointer = read_pointer(outside.name)
+        if people or not pointer or not self.whole or len(servers) != 1:
+            return people
+        (server,) = servers
+        if pointer.base:
+            name = pointer.name.removeprefix(server)
+            people = self._exports.get((folder, name), ()) if pointer.base == server else ()
+        else:
+            people = self._journal.referred(server + pointer.name)
+        return tuple([one for one in people if await self._may_be_called(one, outside.display)])
+
+    async def _may_be_called(self, patient: bytes, display: str) -> bool:
+        """Whether the words beside a bare reference fit, as far as one script tells."""
+        said = frozenset(display.casefold().replace(",", " ").split())
+        called = name_words(await self.known(patient) or {}) if said else said
+        told = said and called and "".join((*said, *called)).isascii()
+        return not (told and said.isdisjoint(called))
+
+    async def _without_others(
+        self, people: tuple[bytes, ...], outside: Outside
+    ) -> tuple[bytes, ...]:
+        """``people`` without those who have another number of the same system."""
+        systems = {number.rpartition("|")[0] for number in outside.numbers}
+        found = []
+        for one in people:
+            numbers = numbers_of(await self.known(one) or {})
+            if not any(number.rpartition("|")[0] in systems for number in numbers):
+                found.append(one)
+        return tuple(found)
+
+    def _why(self, outside: Outside, people: tuple[bytes, ...]) -> tuple[str, str]:
+        # An identifier may be somebody's national number: its place says enough.
+        who_ = outside.name or "a patient by a number"
+        if people:
+            return f"about {who_}, the name of several patients here", f"say which: {SAY_WHO}"
+        if outside.name and not names_of(outside.name):
+            return (
+                f"about {who_}, who is in no file beside it; it does not say at which server",
+                f"import it in one folder with the Patient's file, or say whose it is: {SAY_WHO}, "
+                "or where it is from: --from SERVER",
+            )
+        return (
+            f"about {who_}, who is not in the file and is not known here",
+            f"import the Patient's file first or together with it, or say whose it is: {SAY_WHO}",
+        )
+
+    # --- remembering --------------------------------------------------------------------------
+
+    def visit(self, document: Document, folder: str) -> None:
+        """``document`` was read, in ``folder``."""
+        known = self._servers.get(folder, frozenset())
+        self._servers[folder] = known.union(document.links.servers)
+
+    def meet(self, person: Person, patient: bytes, folder: str) -> None:
+        """``person`` of a file in ``folder`` is ``patient``."""
+        for name in person.bare:
+            others = self._exports.get((folder, name), ())
+            self._exports[folder, name] = tuple(dict.fromkeys((*others, patient)))
+            self._ids[folder, patient] = name
+
+    def names(self, key: bytes, person: Person, patient: bytes) -> Iterable[tuple[bytes, bytes]]:
+        """What is to be added to the journal of ``person`` of a document, who is ``patient``."""
+        names = [*person.names, *map(by_number, person.numbers), *filter(None, [person.alike])]
+        for each in person.former:
+            if not going_by(self._journal, each):
+                names += [*each.names, *map(by_number, each.numbers)]
+        return self._journal.leads(names or [_place(key, person)], patient)
+
+    async def _see_all(self) -> None:
+        """Read by which numbers those are known who were registered by hand, received from others
+        or corrected since the last import.
+        """
+        if self._seen:
+            return
+        self._seen = True
+        waiting = [
+            patient
+            for patient, _ in PATIENTS.scan(self._node.state())
+            if (life := self._node.people.versions(patient))
+            and self._journal.known_version(patient) != life[-1][1].id
+        ]
+        for at in range(0, len(waiting), SEEN_AT_ONCE):
+            await self._see(waiting[at : at + SEEN_AT_ONCE])
+
+    async def _see(self, patients: list[bytes]) -> None:
+        lives = self._node.people.lives(patients)
+        async with self._node.reads.announced(entries_in(lives), purpose=Purpose.UPKEEP):
+            for patient, life in lives.items():
+                raw = self._node.people.read(life)
+                if raw is None or not life:
+                    continue
+                before = {
+                    name
+                    for _, entry in life
+                    if (opened := self._node.patients.open(entry))
+                    for name in _names(json_of(opened[1]))
+                }
+                now = _names(json_of(raw))
+                wrong = [name for name in sorted(before) if name not in now]
+                self._stage(self._journal.no_longer_leads(wrong, patient))
+                self._stage(self._journal.added(self._journal.leads(now, patient)).items())
+                self._stage([self._journal.is_known(patient, life[-1][1].id)])
+
+    def _stage(self, rows: Iterable[Row]) -> None:
+        for key, value in rows:
+            self._node.desk.disk.stage(Space.LOCAL, key, value)
+
+
+def _place(key: bytes, person: Person) -> str:
+    """What means somebody in one document, for an import that goes on after a power cut."""
+    return f"{key.hex()} {person.index}"
+
+
+def _names(patient: Any) -> list[str]:
+    return [*map(by_number, numbers_of(patient)), *filter(None, [who(patient)])]
+
+
+def by_number(number: str) -> str:
+    """The name by which a journal knows who has ``system|value``."""
+    return f"Patient?identifier={number}"
+
+
+def json_of(raw: bytes) -> Any:
+    """A resource's members."""
+    return msgspec.json.decode(raw)

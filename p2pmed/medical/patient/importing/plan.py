@@ -1,0 +1,321 @@
+"""The plan for one document: whose each resource is, and what it changes in the records here.
+
+Rule: nothing of a document is written before all of it has its place. A patient whom this node
+knows keeps the pseudonym; a new one gets a random one, and keys that the import can seal with at
+once, before anything is on the disk. Who people are is found by ``persons``, what is in already by
+``known``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.medical.fhir.categories import amended_category
+from p2pmed.medical.fhir.json import canonical_json
+from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.patient.importing.documents import Document
+from p2pmed.medical.patient.importing.journal import Journal, Row
+from p2pmed.medical.patient.importing.known import FORMER_TYPE, Item, Known, Step
+from p2pmed.medical.patient.importing.mentions import Person, own_name
+from p2pmed.medical.patient.importing.persons import Persons
+from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.records import all_versions, record_row
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.ports import Records
+
+__all__ = ["Plan", "Planner", "directory"]
+
+_DIRECTORY: Final = (
+    b'{"resourceType":"Patient","meta":{"tag":[{"system":"urn:p2pmed:subject","code":"directory"'
+    b'}]},"active":false,"name":[{"text":"directory: about no patient"}]}'
+)
+
+
+@cache
+def directory() -> Resource:
+    """What the node's own directory is registered with.
+
+    Read when it is asked for: a program that starts need not learn all of FHIR for it.
+    """
+    return read_resource(_DIRECTORY)
+
+
+@dataclass(slots=True, kw_only=True, repr=False)
+class Plan:
+    """What is to be done with each resource of a document."""
+
+    key: bytes
+    """The document in the journal."""
+    document: Document
+    resources: list[Resource]
+    """As they are to be sealed."""
+    subjects: list[bytes]
+    rings: dict[bytes, KeyRing]
+    refs: dict[bytes, tuple[bytes, ...]]
+    people: dict[int, Person]
+    """The document's patients by their place, each once."""
+    new: dict[int, Person]
+    """Those of them who are to be registered."""
+    steps: list[Step]
+    """What is to be done with each resource."""
+    withdrawn: list[tuple[bytes, bytes]]
+    """Patient and transaction of records that were entered in error or deleted."""
+    about_nobody: int
+    """Resources that go to the directory."""
+    home: bytes
+    """Whose the skeleton is: the document's only subject, or the directory."""
+    ids: dict[int, bytes] = field(default_factory=dict)
+    """Records by the place of their resource, as far as they are durable."""
+
+    @property
+    def places(self) -> list[int]:
+        """Places of the resources that are to be written, people first."""
+        steps = self.steps
+        return [i for i in self.document.order if not steps[i].record and steps[i].like < 0]
+
+
+class Planner:
+    """Makes plans for one node. ``count`` is told what had to be written for one."""
+
+    def __init__(
+        self,
+        node: Records,
+        journal: Journal,
+        persons: Persons,
+        count: Callable[[Sequence[Receipt]], None],
+    ) -> None:
+        self._node = node
+        self._journal = journal
+        self._persons = persons
+        self._known = Known(node, journal)
+        self._count = count
+        self.all_are_in = False
+        """All patients are in: a number that leads to none of them is nobody's."""
+
+    async def plan(
+        self, key: bytes, document: Document, folder: str, *, settled: bool = True
+    ) -> Plan:
+        """The plan of ``document``, which the journal knows by ``key``; ``folder`` is its export,
+        and ``settled`` says that all people of that were met.
+
+        Registers the node's directory if it is the first time that it is needed. Raises
+        ``UnknownPatient``, ``Question``, or ``Denied`` where a known patient's keys are not this
+        device's.
+        """
+        await self._node.catch_up()
+        self._persons.visit(document, folder)
+        people = {person.index: person for person in document.persons}
+        pseudonyms, new = await self._who(key, document, folder)
+        known = await self._persons.referred(
+            document, folder, settled=settled, last=self.all_are_in
+        )
+        found = document.subjects(pseudonyms, known)
+        patients = dict.fromkeys(one for one in found if one is not None)
+        one = next(iter(patients)) if len(patients) == 1 else None
+        rings: dict[bytes, KeyRing] = {
+            pseudonyms[index]: self._node.patients.new_ring(pseudonyms[index]) for index in new
+        }
+        for patient in rings:
+            self._known.begin(patient)
+        directory = b""
+        if one is None or None in found:
+            directory = self._journal.directory() or await self._open_directory(rings)
+        subjects = [subject or directory for subject in found]
+        refs: dict[bytes, tuple[bytes, ...]] = dict.fromkeys(rings, ())
+        home = one or directory
+        for subject in dict.fromkeys([*subjects, home]):
+            if subject not in rings:
+                rings[subject] = self._node.patients.ring(subject)
+                refs[subject] = self._node.patients.refs(subject)
+            await self._known.learn(subject)
+        for person in document.persons:
+            self._persons.meet(person, pseudonyms[person.index], folder)
+        steps = await self._steps(document, subjects, pseudonyms, new)
+        return Plan(
+            key=key,
+            document=document,
+            resources=self._sealed_as(document, subjects, pseudonyms, steps),
+            subjects=subjects,
+            rings=rings,
+            refs=refs,
+            people={index: one for index, one in people.items() if one.first == index},
+            new=new,
+            steps=steps,
+            withdrawn=self._withdrawn(document, subjects, steps),
+            about_nobody=found.count(None),
+            home=home,
+        )
+
+    async def _who(
+        self, key: bytes, document: Document, folder: str
+    ) -> tuple[dict[int, bytes], dict[int, Person]]:
+        """Pseudonyms of the document's patients by their places, and who of them is new."""
+        pseudonyms: dict[int, bytes] = {}
+        new: dict[int, Person] = {}
+        same: dict[tuple[bytes, ...], bytes] = {}
+        merged = {person.index for person in document.persons if person.former}
+        for person in document.persons:
+            found = pseudonyms.get(person.first) or same.get(person.identity)
+            if found is not None and person.first in merged and person.index != person.first:
+                found = self._persons.merged(document, person, found)
+            if found is None:
+                others = frozenset(pseudonyms.values())
+                found = await self._persons.find(key, document, person, folder, others)
+            if found is None:
+                found = self._node.patients.new_pseudonym()
+                new[person.index] = person
+            pseudonyms[person.index] = found
+            if person.proven:
+                same[person.identity] = found
+        return pseudonyms, new
+
+    async def learn_people(self, key: bytes, document: Document, folder: str) -> None:
+        """Remember by which names the patients of a complete document go in their export."""
+        self._persons.visit(document, folder)
+        for person in document.persons:
+            if found := await self._persons.find(key, document, person, folder):
+                self._persons.meet(person, found, folder)
+
+    def in_directory(self, document: Document) -> list[tuple[int, bytes]]:
+        """Places and records of what a complete document has that is about nobody."""
+        directory = self._journal.directory()
+        if directory is None:
+            return []
+        items = self._items(document, [directory] * len(document.bundle.entries))
+        held = ((index, self._known.held(item)) for index, item in enumerate(items))
+        return [(index, record) for index, record in held if record]
+
+    # --- what is in already -------------------------------------------------------------------
+
+    async def _steps(
+        self,
+        document: Document,
+        subjects: Sequence[bytes],
+        pseudonyms: Mapping[int, bytes],
+        new: Mapping[int, Person],
+    ) -> list[Step]:
+        items = self._items(document, subjects)
+        steps = await self._known.steps(items, document.bundle)
+        for index, patient in pseudonyms.items():
+            step = steps[index]
+            if index in new or step.record or step.like >= 0:
+                continue
+            steps[index] = await self._corrected(patient, items[index], step)
+        return steps
+
+    @staticmethod
+    def _items(document: Document, subjects: Sequence[bytes]) -> list[Item]:
+        return [
+            Item(
+                patient=subject,
+                resource=entry.resource,
+                url=entry.full_url or "",
+                server=document.links.server(index),
+            )
+            for index, (entry, subject) in enumerate(
+                zip(document.bundle.entries, subjects, strict=True)
+            )
+        ]
+
+    async def _corrected(self, patient: bytes, item: Item, step: Step) -> Step:
+        """What a Patient does who says something else than before: it changes what *it* changed, so
+        that a correction made here since holds; what another hospital says of somebody known is
+        kept and corrects nobody.
+        """
+        people = self._node.people
+        if own_name(f"Patient/{item.resource.id}") == patient:  # taken out, put right, brought back
+            known = await people.known(patient)
+            if known and canonical_json(known) == canonical_json(item.resource.raw):
+                return replace(step, record=people.newest(patient))
+            step = replace(step, supersedes=people.newest(patient))
+        if step.supersedes and people.can_be_corrected():
+            return step
+        return replace(step, supersedes=b"", former=True)
+
+    def _sealed_as(
+        self,
+        document: Document,
+        subjects: Sequence[bytes],
+        people: Mapping[int, bytes],
+        steps: Sequence[Step],
+    ) -> list[Resource]:
+        """The resources, each of the type and in the category in which it is kept."""
+        found = document.resources
+        for index, step in enumerate(steps):
+            if step.former:
+                found[index] = replace(found[index], type=FORMER_TYPE)
+            elif step.supersedes and index in people:
+                category = self._node.people.category(subjects[index])
+                found[index] = replace(found[index], category=category)
+            elif step.supersedes:
+                kept = self._node.patients.category_of(self._node.find(step.supersedes))
+                category = amended_category(kept, found[index].category)
+                found[index] = replace(found[index], category=category)
+        return found
+
+    def _withdrawn(
+        self, document: Document, subjects: Sequence[bytes], steps: Sequence[Step]
+    ) -> list[tuple[bytes, bytes]]:
+        patients = list(dict.fromkeys(subjects))
+        found = [
+            record
+            for deleted in document.bundle.deleted
+            for record in self._known.deleted(deleted.name, patients)
+        ]
+        found += [(subjects[i], step.retracts) for i, step in enumerate(steps) if step.retracts]
+        found += [step.moved for step in steps if step.moved]
+        state = self._node.state()
+        return [
+            (patient, version)
+            for patient, record in dict.fromkeys(found)
+            for version in all_versions(state, record)
+            if (row := record_row(state, version)) is not None and not row.retracted
+        ]
+
+    # --- what the journal is to remember --------------------------------------------------------
+
+    def written(self, plan: Plan, done: Mapping[int, bytes]) -> list[Row]:
+        """Rows of the resources that were written, by their places, as these transactions."""
+        added: list[tuple[bytes, bytes]] = []
+        rows: list[Row] = []
+        for index, record in done.items():
+            step = plan.steps[index]
+            added.append((step.row, step.imported(record).pack()))
+            if step.place and not step.former:
+                rows.append((step.place, plan.subjects[index]))
+            if index in plan.people and not step.former:
+                patient = plan.subjects[index]
+                added += self._persons.names(plan.key, plan.people[index], patient)
+                rows.append(self._journal.is_known(patient, record))
+        return [self._journal.begun(plan.key), *rows, *self._journal.added(added).items()]
+
+    def complete(self, plan: Plan, made: Sequence[bytes]) -> list[Row]:
+        """Rows of a document that is complete with ``made``: its skeleton and its file record."""
+        added = [self._known.frame(plan.home, record) for record in made]
+        rows: list[Row] = []
+        for index, person in plan.people.items():
+            patient = plan.subjects[index]
+            added += self._persons.names(plan.key, person, patient)
+            rows += [(self._journal.place(name), patient) for name in person.names]
+            if person.server and person.id:
+                rows.append(self._journal.id_row(patient, person.server, person.id))
+        faults = bool(plan.document.bundle.faults)
+        rows += self._journal.complete(plan.key, made[-1], faults=faults)
+        return [*rows, *self._journal.added(added).items()]
+
+    async def _open_directory(self, rings: dict[bytes, KeyRing]) -> bytes:
+        """Register the node's own directory, once."""
+        pseudonym = self._node.patients.new_pseudonym()
+        ring = rings[pseudonym] = self._node.patients.new_ring(pseudonym)
+        drafts = self._node.patients.registration(directory(), pseudonym, ring=ring)
+        row = self._journal.opened_directory(pseudonym)
+        receipts = await self._node.submit_drafts(drafts, local=lambda ids: [row])
+        self._count(receipts)
+        self._known.begin(pseudonym)
+        return pseudonym

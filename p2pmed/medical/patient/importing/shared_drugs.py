@@ -1,0 +1,64 @@
+"""Drugs and devices that an import filed under nobody, because several patients' records name them.
+
+A hospital's export has each drug once, as a ``Medication`` that is about no patient; this node
+keeps it in its directory (``spec/fhir-files.md``, clause 7). Rule of this file: a record gets the
+name of the very thing that came with it, as the import noted; two hospitals each have a
+``Medication/1``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.medical.fhir.display import describe
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.importing.journal import Journal, journal_key
+from p2pmed.medical.patient.importing.things import POINTERS
+from p2pmed.medical.record.records import record_row
+
+if TYPE_CHECKING:
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["with_shared_drugs"]
+
+
+async def with_shared_drugs(
+    node: Clinic, records: Mapping[bytes, dict[str, Any]]
+) -> dict[bytes, dict[str, Any]]:
+    """The members of ``records``, each reference to a drug in this node's directory with its name
+    beside it.
+    """
+    journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
+    wanted: dict[bytes, Entry] = {}
+    for record, members in records.items():
+        entry = node.find(record) if not set(POINTERS).isdisjoint(members) else None
+        thing = entry and journal.named_thing(entry.envelope.subject, record)
+        if thing and (newest := _newest(node, thing)):
+            wanted[record] = newest
+    things = {entry.id: entry for entry in wanted.values()}
+    async with node.reads.announced(things.values()):
+        opened = {id_: node.patients.open(entry) for id_, entry in things.items()}
+    names = {
+        id_: describe(parse(found[1], "record")).what for id_, found in opened.items() if found
+    }
+    made = dict(records)
+    for record, entry in wanted.items():
+        if name := names.get(entry.id):
+            made[record] = _called(records[record], name)
+    return made
+
+
+def _newest(node: Clinic, thing: bytes) -> Entry | None:
+    """The version that stands; none if it was taken back."""
+    row = record_row(node.state(), thing)
+    while row is not None and row.superseded_by:
+        thing = row.superseded_by
+        row = record_row(node.state(), thing)
+    return None if row is None or row.retracted else node.find(thing)
+
+
+def _called(members: dict[str, Any], name: str) -> dict[str, Any]:
+    pointers = {each: members[each] for each in POINTERS if isinstance(members.get(each), dict)}
+    return {**members, **{each: {"display": name, **old} for each, old in pointers.items()}}

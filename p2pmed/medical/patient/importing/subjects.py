@@ -1,0 +1,144 @@
+"""Whether a file fits the patient to whose record it is put: every door asks here.
+
+Rule of this file: what speaks for somebody else, or for another day, is a question to whoever
+files it, never a guess; ``Sure`` is the answer to it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Annotated, Final, TypedDict
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.references import names_of
+from p2pmed.medical.fhir.subject import numbers_of
+from p2pmed.medical.function import Says
+from p2pmed.medical.patient.importing.journal import Journal, journal_key
+from p2pmed.medical.patient.importing.persons import Answers, Persons
+from p2pmed.medical.record.lived import check_lived
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.subject import Subject, differences, subject_of
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.fhir.resources import BundleEntry, Resource
+    from p2pmed.medical.ports import Clinic, Records
+
+__all__ = ["Sure", "check_days", "check_entries", "check_record"]
+
+HINT: Final = "compare it with the patient; if it is the same person, say so (--same-person)"
+DIGITS_MIN: Final = 4
+"""Of a pseudonym: as many as commands take."""
+COMPARED: Final = ("identifier", "name", "birthDate")
+
+
+class Sure(TypedDict, total=False):
+    """What somebody has looked at, where a file seems to be wrong."""
+
+    same_person: Annotated[
+        bool,
+        Says(help="compared with the patient, though the file names somebody otherwise"),
+    ]
+    """It is about this patient, though it names somebody otherwise."""
+    clock_behind: Annotated[bool, Says(help="the date is right, and this machine's clock is wrong")]
+    """Its dates are right, and the machine's clock is not."""
+
+
+def check_days(node: Records, resource: Resource, sure: Sure, path: str = "") -> None:
+    """Refuse what has happened on a day to come. Raises ``InvalidTransaction``."""
+    if not sure.get("clock_behind"):
+        now_ms = node.opener.now_ms()
+        check_lived(resource.raw, today=today(node), now_ms=now_ms, path=path)
+
+
+async def check_record(
+    node: Clinic, patient: bytes, resource: Resource, sure: Sure, *, amends: bool = False
+) -> None:
+    """Refuse a resource that says it is about another than ``patient``, or of a day to come.
+
+    What is about no person at all is refused in any case. A Patient that ``amends`` one may say
+    anything of that person. Raises ``InvalidTransaction`` that names the place in the resource.
+    """
+    check_days(node, resource, sure)
+    subject = None if amends and resource.type == "Patient" else subject_of(resource.raw)
+    await _check(node, patient, [subject] if subject else [], sure)
+
+
+async def check_entries(
+    node: Clinic, patient: bytes, entries: Iterable[BundleEntry], sure: Sure
+) -> None:
+    """The same for a whole bundle: its Patients, and what refers to somebody who is not in it."""
+    found: list[Subject] = []
+    inside: set[str] = set()
+    for entry in entries:
+        check_days(node, entry.resource, sure, entry.path)
+        subject = subject_of(entry.resource.raw)
+        if subject is not None:
+            path = ".".join(filter(None, (entry.path, subject.path)))
+            found.append(replace(subject, path=path))
+        if entry.resource.type == "Patient":
+            inside |= {entry.full_url or "", f"Patient/{entry.resource.id}"}
+    found = [subject for subject in found if subject.reference not in inside - {""}]
+    await _check(node, patient, found, sure)
+
+
+async def _check(node: Clinic, patient: bytes, subjects: Iterable[Subject], sure: Sure) -> None:
+    known: bytes | None = None
+    for subject in subjects:
+        if subject.type != "Patient":
+            raise InvalidTransaction(
+                f"{subject.path}: it is about a {subject.type}, not about a patient",
+                hint="`p2pmed import fhir` keeps it outside the patients' records",
+            )
+        if sure.get("same_person"):
+            continue
+        if other := _other(node, patient, subject.reference):
+            raise _somebody_else(f"{subject.path}.reference", other)
+        if any(subject.person.get(member) for member in COMPARED):
+            known = known or await node.people.known(patient)
+            if known and (found := differences(subject, known)):
+                raise InvalidTransaction(
+                    f"{', '.join(found)}: not as this patient's record has it, so it may be about "
+                    "somebody else",
+                    hint=HINT,
+                )
+            if other := await _numbered(node, patient, subject, known or b"{}"):
+                raise _somebody_else(f"{subject.path}.identifier".removeprefix("."), other)
+
+
+def _somebody_else(path: str, other: bytes) -> InvalidTransaction:
+    return InvalidTransaction(
+        f"{path}: it is about another patient who is registered here, {other.hex()[:12]}",
+        hint=HINT,
+    )
+
+
+async def _numbered(node: Clinic, patient: bytes, subject: Subject, known: bytes) -> bytes | None:
+    """Another patient of this device who has a number of the subject, which ``patient`` has not."""
+    numbers = numbers_of(subject.person)
+    if not numbers or set(numbers) & set(numbers_of(parse(known, "Patient"))):
+        return None
+    journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
+    people = await Persons(node, journal, Answers()).numbered(numbers)
+    return (
+        None if not people or {patient, *node.linking.person(patient)} & set(people) else people[0]
+    )
+
+
+def _other(node: Clinic, patient: bytes, reference: str) -> bytes | None:
+    """Another patient of this device whom ``reference`` means: by pseudonym, or by an import."""
+    if not reference:
+        return None
+    person = node.linking.person(patient)
+    name = reference.partition("/_history/")[0].rpartition("/")[2]
+    if len(name) >= DIGITS_MIN and set(name) <= set("0123456789abcdef"):
+        start = bytes.fromhex(name[: len(name) // 2 * 2])
+        known = [start + rest for rest, _ in PATIENTS.scan(node.state(), start)]
+        meant = [found for found in known if found.hex().startswith(name)]
+        if meant:
+            return None if set(meant) & {patient, *person} else meant[0]
+    journal = Journal(node.desk.disk, journal_key(node.keys.signing_seed))
+    people = [one for name in names_of(reference) for one in journal.referred(name)]
+    return None if not people or set(people) & {patient, *person} else people[0]

@@ -1,0 +1,16 @@
+"""Patients who are registered twice: proposed, decided by people, and taken back."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="link",
+    help="patients who are registered twice",
+    service="p2pmed.medical.patient.linking.service:Linking",
+    attribute="linking",
+)

@@ -1,0 +1,272 @@
+"""Duplicate patients on a node: ``node.linking``.
+
+Rule of this file: it proposes, people decide, and every decision can be taken back. Encodings
+are sealed to holders of the linkage key; candidates are worked out on this machine and stay
+on it. Implements ``spec/search.md``, clauses 21 to 39.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Annotated
+
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.asked import Patient, ReasonCode
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.linking.answers import Candidate, Candidates, LinkRow, LinksOf
+from p2pmed.medical.patient.linking.words import proposed, shown
+from p2pmed.medical.record.access.people import sources_of
+from p2pmed.medical.record.blind_index import IndexUse, may_begin, scope_id, scope_row
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.keyring import Category, CategoryKey
+from p2pmed.medical.record.links import LINKS, Link, PatientLink, PatientUnlink, links_of, person_of
+from p2pmed.medical.record.matching import (
+    CANDIDATE_SCORE_MIN,
+    Encoding,
+    Match,
+    MatchEntry,
+    candidates,
+    encode_person,
+    open_encoding,
+    seal_encoding,
+)
+from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.pseudonyms import purpose_pseudonym
+from p2pmed.medical.record.terms import person_of_resource
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.registration.records import TimelineItem
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Linking"]
+
+SLICE = 16
+SUBMIT_AT_ONCE = 128
+
+
+class Linking:
+    """``node.linking``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    @act(name="candidates", words=proposed)
+    async def propose(
+        self,
+        *,
+        score: Annotated[int, Says(help="the least, of 100", limit=100)] = CANDIDATE_SCORE_MIN,
+    ) -> Candidates:
+        """Pairs that may be one person.
+
+        Whomever this device may open is made comparable first. Raises as ``candidates``.
+        """
+        encoded = await self.encode()
+        return Candidates(
+            candidates=tuple(
+                Candidate(one=each.one, other=each.other, score=each.score, why=each.reasons)
+                for each in await self.candidates(score_min=max(1, score))
+            ),
+            encoded=encoded,
+            waiting=self.waiting(),
+        )
+
+    # --- deciding -----------------------------------------------------------------------------
+
+    @act(name="join", example="3f2a 77c0 --reason same-card", wrote="link")
+    async def link(
+        self,
+        one: Patient,
+        other: Patient,
+        *,
+        reason: ReasonCode,
+        score: Annotated[int, Says(help="what the match said", limit=100)] = 0,
+    ) -> Receipt:
+        """Link two registrations of one person.
+
+        ``reason`` is a code such as ``same-card``. Raises ``LocalProtocolError`` if one is unknown
+        here, or they are one already.
+        """
+        await self._node.catch_up()
+        state = self._node.state()
+        rows = [patient_row(state, patient) for patient in (one, other)]
+        if None in rows or one == other:
+            raise LocalProtocolError("two patients that are registered are needed")
+        if other in person_of(state, one):
+            raise LocalProtocolError("these are linked already", hint="see `p2pmed link show`")
+        refs = tuple(dict.fromkeys((*self._refs(one), *self._refs(other))))
+        body = PatientLink(other=other, reason=reason, score=score)
+        return (await self._node.submit_drafts([Draft(body=body, subject=one, refs=refs)]))[-1]
+
+    @act(example="3f2a 90ab --reason mistake")
+    async def undo(
+        self,
+        patient: Patient,
+        link: Annotated[str, Says(help="first digits of the link")],
+        *,
+        reason: ReasonCode,
+    ) -> Receipt:
+        """Take a link back."""
+        held = [each.id for each in self.links(patient) if each.in_force]
+        return await self.unlink(
+            find_one(held, link, "link", "see `p2pmed link show`"), reason=reason
+        )
+
+    async def unlink(self, link: bytes, *, reason: str) -> Receipt:
+        """Take a link back. Raises ``LocalProtocolError`` if it is unknown or taken back."""
+        await self._node.catch_up()
+        row = LINKS.get(self._node.state(), link)
+        if row is None or row.undone_by:
+            raise LocalProtocolError("no such link in force", hint="see `p2pmed link show`")
+        refs = tuple(dict.fromkeys((*self._refs(row.one), link)))
+        draft = Draft(body=PatientUnlink(link=link, reason=reason), subject=row.one, refs=refs)
+        return (await self._node.submit_drafts([draft]))[-1]
+
+    @act(example="3f2a", reads=True, words=shown)
+    def show(self, patient: Patient) -> LinksOf:
+        """Links of a patient."""
+        return LinksOf(
+            patient=patient,
+            person=self.person(patient),
+            links=tuple(
+                LinkRow(
+                    link=each.id,
+                    other=each.row.other if each.row.one == patient else each.row.one,
+                    reason=each.row.reason,
+                    score=each.row.score,
+                    by=self._node.desk.describe(each.row.author).name,
+                    in_force=each.in_force,
+                )
+                for each in self.links(patient)
+            ),
+        )
+
+    def links(self, patient: bytes) -> list[Link]:
+        """Every link of a patient, those taken back too."""
+        return links_of(self._node.state(), patient)
+
+    def person(self, patient: bytes) -> tuple[bytes, ...]:
+        """All pseudonyms that are this person by links in force, itself included."""
+        return person_of(self._node.state(), patient)
+
+    async def timeline(self, patient: bytes) -> list[tuple[bytes, TimelineItem]]:
+        """The records of all pseudonyms of a person together, by when they were written.
+
+        Each comes with its pseudonym. What this device may not open is marked, as in
+        ``node.patients.timeline``.
+        """
+        await self._node.catch_up()
+        items: list[tuple[bytes, TimelineItem]] = []
+        for pseudonym in self.person(patient):
+            items += [(pseudonym, item) for item in await self._node.patients.timeline(pseudonym)]
+        return sorted(items, key=lambda pair: (pair[1].recorded_ms, pair[1].id))
+
+    # --- proposing ----------------------------------------------------------------------------
+
+    async def encode(self, count_max: int = 2**31) -> int:
+        """Write the encodings of patients whom this device may open and nobody encoded; how many.
+
+        Raises ``Denied`` if this device holds no linkage key.
+        """
+        place, key = await self._key()
+        scope = scope_id(IndexUse.LINKAGE, place)
+        drafts: list[Draft] = []
+        reads, waiting = self._node.reads, list(self._unencoded(place, key))
+        for at, patient in enumerate(waiting):
+            if len(drafts) >= count_max:
+                break
+            if at % SLICE == SLICE - 1:
+                await asyncio.sleep(0)
+            life = self._node.people.versions(patient)
+            async with reads.announced((entry for _, entry in life), purpose=Purpose.UPKEEP):
+                raw = self._node.people.read(life)
+            if raw is None:
+                continue
+            encoding = encode_person(key, person_of_resource(raw))
+            sealed = seal_encoding(key, encoding, patient, self._node.desk.entropy)
+            body = MatchEntry(scope=scope, epoch=key.epoch, sealed=sealed)
+            refs = (*self._refs(patient), *sources_of(life))
+            drafts.append(Draft(body=body, subject=patient, refs=refs))
+        for at in range(0, len(drafts), SUBMIT_AT_ONCE):
+            await self._node.submit_drafts(drafts[at : at + SUBMIT_AT_ONCE])
+        await self._node.search.table.refresh()
+        return len(drafts)
+
+    async def candidates(self, *, score_min: int = CANDIDATE_SCORE_MIN) -> list[Match]:
+        """Pairs that may be one person and are not linked, the surest first, with reasons.
+
+        Only pseudonyms: whom this device may open it can show. Raises ``Denied`` without the
+        linkage key. Works in a thread; cancelling leaves it to its end.
+        """
+        _, key = await self._key()
+        encodings: dict[bytes, Encoding] = {}
+        for number, (patient, entry_id) in enumerate(list(self._node.search.table.matches())):
+            if number % SLICE == SLICE - 1:
+                await asyncio.sleep(0)
+            entry = self._node.find(entry_id)
+            body = self._node.body(entry) if entry else None
+            if isinstance(body, MatchEntry):
+                with contextlib.suppress(DecodeError):  # another epoch's, or nobody's
+                    encodings[patient] = open_encoding(key, body.sealed, patient)
+        found = await asyncio.to_thread(candidates, encodings, score_min=score_min)
+        state = self._node.state()
+        return [match for match in found if match.other not in person_of(state, match.one)]
+
+    def waiting(self) -> int:
+        """Patients whom nobody has encoded: no candidate names them yet."""
+        encoded = frozenset(patient for patient, _ in self._node.search.table.matches())
+        rest = [row for patient, row in PATIENTS.scan(self._node.state()) if patient not in encoded]
+        return sum(
+            bool((entry := self._node.find(row.entry)) and not entry.is_blank) for row in rest
+        )
+
+    async def _key(self) -> tuple[str, CategoryKey]:
+        """The linkage key that this device holds, and its place."""
+        await self._node.catch_up()
+        await self._node.search.table.refresh()
+        keys = self._node.search.keys
+        found = keys.for_place(IndexUse.LINKAGE, keys.own_place())
+        if found is None:
+            raise Denied(
+                "this device holds no linkage key",
+                hint="`p2pmed find begin --linkage` makes one, or another device shares its own",
+            )
+        return found[0], found[1].current(Category.DEMOGRAPHICS)
+
+    def _unencoded(self, place: str, key: CategoryKey) -> Iterator[bytes]:
+        """Patients without an encoding that serves ``place``, or with one of former details."""
+        for patient, _ in list(PATIENTS.scan(self._node.state())):
+            entry_id = self._node.search.table.match_of(patient)
+            entry = self._node.find(entry_id) if entry_id else None
+            body = self._node.body(entry) if entry else None
+            made = isinstance(body, MatchEntry) and self._serves(body, place, key)
+            if not made or not self._node.people.is_current(patient, entry):
+                yield patient
+
+    def _serves(self, made: MatchEntry, place: str, key: CategoryKey) -> bool:
+        """Whether an encoding stays: of the newest epoch, or of an index that is not below ours.
+
+        Only ever replaced by a wider one, it is not written again and again by turns.
+        """
+        if made.scope == scope_id(IndexUse.LINKAGE, place):
+            return made.epoch >= key.epoch
+        row = scope_row(self._node.state(), made.scope)
+        return row is not None and not may_begin(place, row.place)
+
+    # --- pseudonyms ---------------------------------------------------------------------------
+
+    def pseudonym(self, patient: bytes, purpose: Purpose, audience: str) -> bytes:
+        """Under which ``audience`` (an insurer, a study) knows a patient; 16 bytes.
+
+        Raises ``Denied`` if this device lacks the key that makes it.
+        """
+        return purpose_pseudonym(self._node.patients.ring(patient), purpose, audience)
+
+    # --- parts --------------------------------------------------------------------------------
+
+    def _refs(self, patient: bytes) -> tuple[bytes, ...]:
+        return self._node.patients.refs(patient)

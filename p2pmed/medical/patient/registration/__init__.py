@@ -1,0 +1,19 @@
+"""Patients at the desk: registered, put right, listed; and what is written in their records.
+
+What a registration is, and its rules, is in ``record/patients.py``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="patient",
+    help="register, read, share",
+    service="p2pmed.medical.patient.registration.service:Reception",
+    attribute="patients",
+)

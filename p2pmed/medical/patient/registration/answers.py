@@ -1,0 +1,82 @@
+"""What the acts about patients answer: for the requester, and for nobody's log."""
+
+from __future__ import annotations
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.patient.search import PersonFound
+from p2pmed.values import Discreet
+
+__all__ = [
+    "Added",
+    "Alike",
+    "Amended",
+    "Corrected",
+    "PatientRow",
+    "Patients",
+    "Registered",
+]
+
+
+class Registered(Written, kw_only=True):
+    """A patient who was registered."""
+
+    patient: bytes
+    birth_date: str
+    """As it was understood: what was typed may be of another calendar, or an age."""
+    recoverable: bool
+    """Whether a new device could read this one's patients if this one were lost."""
+    alike: tuple[PersonFound, ...]
+    """Who was here already and may be the same person."""
+
+
+class Alike(Discreet):
+    """Who is here already and may be the person who is to be registered."""
+
+    alike: tuple[PersonFound, ...]
+
+
+class Corrected(Written, kw_only=True):
+    """Who a patient is from now on."""
+
+    patient: bytes
+    name: str
+    birth_date: str
+    gender: str
+    died: str
+
+
+class PatientRow(Discreet, kw_only=True):
+    """A patient who is known here."""
+
+    patient: bytes
+    readable: bool
+    """Whether this device may read who it is; else the rest is empty."""
+    name: str
+    birth_date: str
+    gender: str
+    died: str
+    """A date, or ``yes``; empty where nothing says so."""
+    catchment: str
+
+
+class Patients(Discreet):
+    """Patients, in the order of their pseudonyms."""
+
+    patients: tuple[PatientRow, ...]
+
+
+class Added(Written, kw_only=True):
+    """What was added to a record."""
+
+    category: str | None
+    """Under whose keys it is kept; of a Bundle, all of them."""
+    records: tuple[bytes, ...]
+    referral: bytes
+    """With which it was sent back to whoever referred the patient; else empty."""
+
+
+class Amended(Written, kw_only=True):
+    """A new version of a record."""
+
+    rivals: tuple[bytes, ...]
+    """Other versions made of the same record: each stands until somebody retracts it."""

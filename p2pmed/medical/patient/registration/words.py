@@ -1,0 +1,64 @@
+"""Answers about patients as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.medical.columns import columns, death, sex, verdict_lines
+from p2pmed.medical.patient.search import alike
+from p2pmed.sentences import joined, say, say_code
+
+__all__ = ["added", "amended", "corrected", "listed", "registered"]
+
+
+def registered(answer: Mapping[str, Any]) -> list[str]:
+    """Who was registered, and who may be the same person."""
+    born = [say("born {0}", answer["birth_date"])] if answer["birth_date"] else []
+    return [say("patient {0}", answer["patient"]), *born, *alike(answer), *verdict_lines(answer)]
+
+
+def corrected(answer: Mapping[str, Any]) -> list[str]:
+    """Who the patient is now."""
+    said = (answer["name"], answer["birth_date"], sex(answer), death(answer))
+    return [say("now: {0}", joined("  ", filter(None, said))), *verdict_lines(answer)]
+
+
+def listed(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each patient."""
+    rows = [
+        (
+            row["patient"],
+            row["name"] if row["readable"] else say("(closed)"),
+            row["birth_date"],
+            sex(row),
+            row["catchment"],
+            death(row),
+        )
+        for row in answer["patients"]
+    ]
+    shown = rows if any(row[-1] for row in rows) else [row[:-1] for row in rows]
+    return columns(shown, empty=say("no patient is known here"))
+
+
+def added(answer: Mapping[str, Any]) -> list[str]:
+    """Under whose keys it is kept, or whom it was sent back to."""
+    kept = say("kept under {0}", say_code(answer["category"]))
+    if answer["referral"]:
+        kept = say(
+            "sent back with referral {0}: who sent the patient reads it too",
+            answer["referral"][:16],
+        )
+    return [*verdict_lines(answer), kept]
+
+
+def amended(answer: Mapping[str, Any]) -> list[str]:
+    """What became of it, and of other versions."""
+    if not answer["rivals"]:
+        return verdict_lines(answer)
+    others = joined(", ", (rival[:12] for rival in answer["rivals"]))
+    return [
+        *verdict_lines(answer),
+        say("CHECK: that record was amended before, by {0}, and both versions stand now", others),
+        say("retract the wrong one: `p2pmed patient retract`; next time amend the newest version"),
+    ]

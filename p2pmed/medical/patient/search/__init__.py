@@ -1,0 +1,18 @@
+"""Finding people and records by what sealed records say."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+from p2pmed.medical.patient.search.answers import PersonFound
+from p2pmed.medical.patient.search.words import alike
+
+__all__ = ["FUNCTION", "PersonFound", "alike"]
+
+FUNCTION: Final = Function(
+    name="find",
+    help="search sealed records",
+    service="p2pmed.medical.patient.search.service:Finding",
+    attribute="search",
+)

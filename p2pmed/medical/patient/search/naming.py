@@ -1,0 +1,177 @@
+"""A patient as people name one: by the first digits, by the number on the card, or by name.
+
+Rule of this file: one patient or a question. Whatever several fit is refused with their digits, and
+nobody is chosen for being likelier. Part of a name opens the only record that it fits, and says
+whose it is; it writes into none, for the person may not be registered yet. Names are looked up
+among those whom this device may read, and told like any search (``audit.search``); no message holds
+a name.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, counted
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.fhir.display.names import name_text
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.finding import DIGITS_MIN
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.values import Discreet
+from p2pmed.wire.text import composed
+from p2pmed.wire.typed_codes import read_digits, read_hex
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["begins_so", "has_words", "named_patient", "telling_whom"]
+
+HEX: Final = frozenset("0123456789abcdef")
+SHOWN_MAX: Final = 5
+LISTED_MAX: Final = 20
+"""Of those who fit, by name: for the person who has to choose."""
+LOOKED_THROUGH_MAX: Final = 5_000
+"""Patients of a village, all of whose names are compared: an index may lack the newest. In a
+larger place the index proposes them, or says that there is none.
+"""
+INDEXED_MAX: Final = 100
+WORD_CHARS_MAX: Final = 7
+"""Letters alone are a name up to here, though Adel, Alice and Leila can be read as digits, too: in
+a large place some patient's number begins so. Longer ones name nobody by luck.
+"""
+HINT: Final = "`p2pmed patient list` shows everybody here"
+
+
+_FOUND: ContextVar[list[dict[str, str]]] = ContextVar("found")
+"""Whom the operation that runs has found by part of a name."""
+
+
+class _Named(Discreet, kw_only=True):
+    raw: bytes
+    whole: bool
+
+
+@contextlib.contextmanager
+def telling_whom() -> Iterator[list[dict[str, str]]]:
+    """While the block runs, which only reads, part of a name is enough: whoever asks is told by the
+    list whom it found.
+    """
+    found: list[dict[str, str]] = []
+    token = _FOUND.set(found)
+    try:
+        yield found
+    finally:
+        _FOUND.reset(token)
+
+
+async def named_patient(node: Clinic, text: str) -> bytes:
+    """The pseudonym of the patient whom ``text`` names. Raises ``ConfigError``."""
+    digits = read_hex(text)
+    is_number = len(digits) > WORD_CHARS_MAX or any(map(str.isdecimal, text))
+    numbered = dict.fromkeys(
+        [*_by_digits(node.desk, digits), *_by_card(node, text)] if is_number else ()
+    )
+    named: dict[bytes, _Named] = {}
+    if not numbered and any(char.isalpha() for char in text):
+        named = await _by_name(node, text)
+    found = list(numbered or named)
+    is_whole = all(each.whole for each in named.values())
+    if len({frozenset(node.linking.person(patient)) for patient in found}) == 1:
+        if is_whole:
+            return found[0]
+        if (told := _FOUND.get(None)) is not None:
+            who = describe_person(named[found[0]].raw, today(node).isoformat())
+            told.append({"patient": found[0].hex(), **who})
+            return found[0]
+    if found:
+        several = [patient.hex()[:12] for patient in found]
+        more = ", ..." if len(several) > SHOWN_MAX else ""
+        raise ConfigError(
+            f"that {'names' if is_whole else 'is part of the name of'} "
+            f"{counted(len(found), 'patient')}: {', '.join(several[:SHOWN_MAX])}{more}",
+            hint=f"give the first digits of the one you mean; {HINT}",
+            patients=found[:LISTED_MAX],
+        )
+    if len(digits) < DIGITS_MIN and set(digits) <= HEX:
+        raise ConfigError(
+            f"patient: at least {DIGITS_MIN} digits of its number are needed", hint=HINT
+        )
+    raise ConfigError(
+        f"{'no number of a patient begins so, and ' * (is_number and set(digits) <= HEX)}"
+        "nobody whom this device may read is called so",
+        hint=f"give the first digits of the patient, the card's number, or the whole name; {HINT}",
+    )
+
+
+def _by_digits(desk: Desk, digits: str) -> list[bytes]:
+    if len(digits) < DIGITS_MIN or not set(digits) <= HEX or len(digits) > 32:
+        return []
+    start = bytes.fromhex(digits[: len(digits) // 2 * 2])
+    known = (start + rest for rest, _ in PATIENTS.scan(desk.state(), start))
+    return [patient for patient in known if patient.hex().startswith(digits)]
+
+
+def _by_card(node: Clinic, text: str) -> list[bytes]:
+    with contextlib.suppress(DecodeError):
+        return [row.patient for _, row in node.cards.by_number(read_digits(text))]
+    return []
+
+
+async def _by_name(node: Clinic, text: str) -> dict[bytes, _Named]:
+    """Patients whose name has all these words, in any order."""
+    known = node.patients.known()
+    if len(known) > LOOKED_THROUGH_MAX:
+        searched = await node.search.patients(name=text, limit=INDEXED_MAX, beginnings=False)
+        if searched.more:
+            raise ConfigError("too many patients are called so", hint=HINT)
+        known = [each.patient for each in searched.patients]
+    lives = node.people.lives(known)
+    found: dict[bytes, _Named] = {}
+    async with node.reads.searched(entries_in(lives)):
+        for patient, life in lives.items():
+            raw = node.people.read(life)
+            for name in _names(raw):
+                whole = _is_whole(name, text)
+                if raw and has_words(name, text):
+                    before = patient in found and found[patient].whole
+                    found[patient] = _Named(raw=raw, whole=whole or before)
+    return found
+
+
+def _names(raw: bytes | None) -> Iterable[str]:
+    try:
+        known = parse(raw or b"{}", "Patient")
+    except InvalidTransaction:
+        return
+    names = known.get("name") if isinstance(known, dict) else None
+    yield from map(name_text, names if isinstance(names, list) else ())
+
+
+def has_words(name: str, text: str) -> bool:
+    """Whether ``text`` is ``name`` or some of its words, as they are written."""
+    return _is_whole(name, text) or _words(text) <= _words(name)
+
+
+def begins_so(name: str, text: str) -> bool:
+    """Whether each word of ``text`` begins one of ``name``, as they are written."""
+    return all(any(word.startswith(each) for word in _words(name)) for each in _words(text))
+
+
+def _is_whole(name: str, text: str) -> bool:
+    return _words(text) == _words(name) or _joined(text) == _joined(name)
+
+
+def _words(name: str) -> frozenset[str]:
+    """In any order: some write the family's name first."""
+    return frozenset(composed(name).casefold().split())
+
+
+def _joined(name: str) -> str:
+    """Without spaces, which Chinese names have in no record and some keyboards type."""
+    return "".join(composed(name).casefold().split())

@@ -1,0 +1,16 @@
+"""A patient's summary: as a document (IPS), on paper, and as a signed code."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="patient",
+    help="a patient's summary",
+    service="p2pmed.medical.patient.summaries.service:Summaries",
+    attribute="summaries",
+)

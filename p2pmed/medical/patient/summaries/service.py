@@ -1,0 +1,178 @@
+"""Patient summaries on a node: put together from what this device may open, printed, signed.
+
+Rule of this file: a summary says how many records its author could not open. What is retracted
+or superseded is not in it; what is disputed, in conflict or provisional is, and says so.
+``node.summaries``. Implements
+``spec/summary.md``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Annotated, Final
+
+from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.medical.asked import Patient
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.stored import describe_person, is_directory
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
+from p2pmed.medical.patient.summaries.answers import CodeSaid, HeadingSaid, SummarySaid
+from p2pmed.medical.patient.summaries.ips_profile import profile_faults
+from p2pmed.medical.patient.summaries.summary import Summary, assemble
+from p2pmed.medical.patient.summaries.summary_code import code_of, described, parse_code, print_code
+from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
+from p2pmed.medical.patient.summaries.words import code, summary
+from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.wording import ALONE, came_with
+from p2pmed.medical.record.access.deaths import died
+from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet, replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["PrintedSummary", "Summaries"]
+
+SHOWN: Final = (
+    Mark.AHEAD,
+    Mark.DISPUTED,
+    Mark.CONFLICT,
+    Mark.CONTESTED,
+    Mark.ELSEWHERE,
+    Mark.UNQUALIFIED,
+)
+"""Marks that a summary tells beside a line."""
+GONE: Final = (Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED)
+"""Marks of what is in no summary."""
+
+
+class PrintedSummary(Discreet, kw_only=True):
+    """A summary, and the signed text of its QR code."""
+
+    summary: Summary
+    code: str
+    person: dict[str, str]
+    """``name``, ``birth_date`` and ``gender``."""
+    maker: Maker
+
+
+class Summaries:
+    """``node.summaries``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    @act(name="summary", example="3f2a --ips wang.json --pdf wang.pdf", reads=True, words=summary)
+    async def make(self, patient: Patient) -> SummarySaid:
+        """The patient's summary, as FHIR and on paper."""
+        made = await self.printed(patient)
+        found = made.summary
+        return SummarySaid(
+            patient=patient,
+            person={**made.person, "died": await died(self._node, patient)},
+            made_ms=found.made_ms,
+            maker=", ".join(filter(None, (made.maker.name, made.maker.place))),
+            document=found.document.decode(),
+            faults=tuple(profile_faults(found.document)),
+            headings=tuple(
+                HeadingSaid(
+                    title=heading.section.title,
+                    code=heading.section.loinc,
+                    lines=tuple(heading.lines),
+                    left_out=heading.left_out,
+                )
+                for heading in found.headings
+            ),
+            closed=found.closed,
+            code=made.code,
+        )
+
+    @act(name="read_summary", typed=False, words=code)
+    def check(self, code: Annotated[str, Says(help="its text, as scanned")]) -> CodeSaid:
+        """What a printed code says, and whether a member signed it."""
+        try:
+            found = parse_code(code)
+        except DecodeError as error:
+            raise ConfigError(str(error), hint="scan the code again") from None
+        signer = member(self._node.state(), found.signer)
+        ours = found.code.network == self._node.network
+        return CodeSaid(
+            **described(found.code),
+            network=found.code.network,
+            signer=self._node.desk.describe(found.signer),
+            trusted=ours and signer is not None and not signer.revoked,
+        )
+
+    async def assemble(self, patient: bytes, *, made_ms: int | None = None) -> Summary:
+        """The International Patient Summary of a person, linked pseudonyms together.
+
+        The same records, opened by the same device, give the same bytes. Raises
+        ``InvalidTransaction`` if the demographics are closed to this device. May be cancelled at
+        any time.
+        """
+        items = await self._node.timelines.of(patient, person=True, bundles=True)
+        return await self._assembled(patient, items, made_ms)
+
+    async def _assembled(
+        self, patient: bytes, items: Sequence[TimelineItem], made_ms: int | None = None
+    ) -> Summary:
+        closed = sum(item.resource is None for item in items)
+        opened = {item.id: item.resource for item in items}
+        people = self._node.people
+        known = people.put_together(patient, lambda entry: opened.get(entry.id))
+        who = people.newest(patient) if known else b""
+        if known:
+            opened[who] = known
+        kept = list(self._kept(items, opened))
+        named = await with_shared_drugs(self._node, {each.record: each.members for each in kept})
+        kept = [replace(each, members=named[each.record]) for each in kept]
+        return assemble(patient, kept, maker=self.maker(), closed=closed, made_ms=made_ms, who=who)
+
+    async def printed(
+        self, patient: bytes, *, items: Sequence[TimelineItem] = ()
+    ) -> PrintedSummary:
+        """The summary with the signed text of its QR code. Raises as ``assemble``.
+
+        ``items``: the person's whole timeline with bundles, if the caller has just opened it.
+        """
+        summary = await (self._assembled(patient, items) if items else self.assemble(patient))
+        person = describe_person(spelled(summary.patient), today(self._node).isoformat())
+        code = code_of(summary, network=self._node.network, person=person)
+        text = print_code(code, seed=self._node.keys.signing_seed, signer=self._node.key)
+        return PrintedSummary(summary=summary, code=text, person=person, maker=self.maker())
+
+    def _kept(
+        self, items: Sequence[TimelineItem], opened: Mapping[bytes, bytes | None]
+    ) -> Iterable[Kept]:
+        origins, category_of = came_with(items), self._node.patients.category_of
+        for item in items:
+            raw = opened[item.id]
+            if raw is None or "/" in item.kind or is_directory(raw):
+                continue
+            if any(mark in item.marks for mark in GONE):
+                continue
+            origin = origins.get(item.id, ALONE)
+            yield Kept(
+                record=item.id,
+                members=parse(raw, "record"),
+                occurred_ms=item.occurred_ms,
+                recorded_ms=item.recorded_ms,
+                url=origin.url,
+                document=origin.document,
+                identifier=origin.identifier,
+                category=category_of(self._node.find(item.id)) or Category.GENERAL,
+                marks=tuple(mark.value for mark in item.marks if mark in SHOWN),
+            )
+
+    def maker(self) -> Maker:
+        """This device, by the name that its credential gives it."""
+        me = member(self._node.state(), self._node.key)
+        return Maker(
+            device=self._node.key,
+            name=me.name if me else self._node.key.hex()[:12],
+            place=me.place if me else "",
+        )

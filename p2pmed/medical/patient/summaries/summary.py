@@ -1,0 +1,190 @@
+"""The International Patient Summary of a record: one FHIR document, made of what the ledger has.
+
+Rule of this file: resources go in as they are; only references are rewritten, so that all of
+them lead to entries of the document, and what IPS demands and a record does not say is said to
+be unknown. What a heading takes, and all that it leads to, is in the document; bills are not, nor
+the heads of other documents. What a line says is what ``medical/fhir/display`` says everywhere.
+The same records give the same bytes. Pure. Implements
+``spec/summary.md``, clauses 1 to 9.
+
+What it does not do: judge. An old diagnosis that nobody closed is a problem in the list.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.bundles import urls_of
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.references import References
+from p2pmed.medical.fhir.display.sections import SECTIONS, newest_of_each, section_of
+from p2pmed.medical.fhir.display.standing import is_over
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import occurred_day, read_skeleton
+from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
+from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
+from p2pmed.values import Discreet, Mutable, field
+
+__all__ = ["Heading", "Kept", "Maker", "Summary", "assemble", "skeleton_head", "skeleton_urls"]
+
+LEFT_OUT: Final = frozenset(
+    {
+        *("Account", "Bundle", "ChargeItem", "Claim", "ClaimResponse", "Composition", "Coverage"),
+        *("ExplanationOfBenefit", "Invoice", "PaymentNotice", "PaymentReconciliation"),
+    }
+)
+"""Types that are never drawn in by a reference: bills, and other documents. An IPS has one
+Composition (``bdl-ips-1``)."""
+
+
+class Summary(Discreet, kw_only=True):
+    """A patient summary."""
+
+    document: bytes
+    """The FHIR document, a Bundle in its one spelling."""
+    made_ms: int
+    """As of when: the newest record in it, unless the caller said otherwise."""
+    patient: dict[str, Any]
+    headings: tuple[Heading, ...]
+    closed: int
+    """Records that the maker may not open."""
+
+
+def skeleton_urls(raw: bytes) -> dict[bytes, str]:
+    """By record: the ``fullUrl`` in the document that an import took apart.
+
+    Raises ``InvalidTransaction`` if it is no skeleton.
+    """
+    return skeleton_head(raw)[0]
+
+
+def skeleton_head(raw: bytes) -> tuple[dict[bytes, str], dict[str, Any] | None]:
+    """The same, and the document's own identifier."""
+    skeleton = read_skeleton(raw)
+    urls = [url for url, _ in urls_of(skeleton.pieces)]
+    document: Any = None
+    with contextlib.suppress(InvalidTransaction):  # lines are no document with an identifier
+        document = parse("null".join(skeleton.pieces).removeprefix("\ufeff"), "skeleton")
+    identifier = document.get("identifier") if isinstance(document, dict) else None
+    return (
+        dict(zip(skeleton.record_ids, urls, strict=False)),
+        identifier if isinstance(identifier, dict) else None,
+    )
+
+
+def assemble(
+    pseudonym: bytes,
+    kept: Sequence[Kept],
+    *,
+    maker: Maker,
+    closed: int = 0,
+    made_ms: int | None = None,
+    who: bytes = b"",
+) -> Summary:
+    """The summary of a person: ``kept`` in causal order, with a Patient among them.
+
+    ``who`` is the record that says who it is about; without it, the last Patient does. Raises
+    ``InvalidTransaction`` if there is no Patient.
+    """
+    patients = [each for each in kept if each.type == "Patient"]
+    if not patients:
+        raise InvalidTransaction(
+            "a summary needs the patient's demographics", hint="ask the patient for a grant of them"
+        )
+    patient = next((each for each in patients if each.record == who), patients[-1])
+    document = _Document(pseudonym, patient, kept, maker, closed, References(kept))
+    headings = tuple(document.headings())
+    newest = max(each.recorded_ms for each in kept)
+    made = newest if made_ms is None else made_ms
+    return Summary(
+        document=document.written(headings, made),
+        made_ms=made,
+        patient=patient.members,
+        headings=headings,
+        closed=closed,
+    )
+
+
+class _Document(Mutable):
+    """One summary being put together."""
+
+    pseudonym: bytes
+    patient: Kept
+    kept: Sequence[Kept]
+    maker: Maker
+    closed: int
+    references: References[Kept]
+    told: dict[bytes, Described] = field(default_factory=dict)
+
+    def headings(self) -> Iterator[Heading]:
+        """Every section that has something, or must stand."""
+        placed: dict[str, list[Kept]] = {}
+        for each in self.kept:
+            placed.setdefault(section_of(each.members), []).append(each)
+        for section in SECTIONS:
+            listed = placed.get(section.name, [])
+            for each in listed:
+                self.told[each.record] = self._described(each)
+            found, left_out = newest_of_each(
+                listed, lambda each: self.told[each.record].what, lambda each: each.moment_ms
+            )
+            # What does not hold today comes last; stable: then causal.
+            found.sort(key=lambda each: (is_over(each.members), -each.moment_ms))
+            if found or section.required:
+                yield Heading(
+                    section=section,
+                    lines=tuple(self._line(each) for each in found),
+                    briefs=tuple(self._line(each, BRIEF_CHARS_MAX) for each in found),
+                    records=tuple(each.record for each in found),
+                    left_out=left_out,
+                )
+
+    def _described(self, each: Kept) -> Described:
+        told = self.references.describe(each)
+        if each.words:
+            return Described(what=each.words, marks=told.marks)
+        return told if told.what or told.value else Described(what=each.type, marks=told.marks)
+
+    def _line(self, each: Kept, length: int | None = None) -> str:
+        told, date = self.told[each.record], occurred_day(each.members)
+        if length is None:
+            return told.line(before=date, more=each.marks)
+        return told.line(length, before=date, more=each.marks)
+
+    def lead(self, name: str, source: Kept) -> Kept | None:
+        """Where a reference leads; every Patient of the record is the summary's."""
+        if name in (f"Patient/{self.pseudonym.hex()}", f"urn:p2pmed:{self.pseudonym.hex()}"):
+            return self.patient
+        found = self.references.lead(name, source)
+        return self.patient if found is not None and found.type == "Patient" else found
+
+    def _drawn_in(self, headings: Sequence[Heading]) -> list[Kept]:
+        """What the headings name and all that it leads to, in causal order."""
+        by_record = {each.record: each for each in self.kept}
+        chosen = {self.patient.record: None}
+        chosen |= dict.fromkeys(record for heading in headings for record in heading.records)
+        reached = list(chosen)
+        for record in reached:  # it grows meanwhile
+            source = by_record[record]
+            for name in references_in(source.members):
+                found = self.lead(name, source)
+                if found is not None and found.record not in chosen and found.type not in LEFT_OUT:
+                    chosen[found.record] = None
+                    reached.append(found.record)
+        return [each for each in self.kept if each.record in chosen]
+
+    def written(self, headings: Sequence[Heading], made_ms: int) -> bytes:
+        """The document."""
+        writer = Writer(
+            pseudonym=self.pseudonym,
+            patient=self.patient,
+            lead=self.lead,
+            about=lambda each: self.references.describe(each).what,
+            maker=self.maker,
+            closed=self.closed,
+            earlier=[each for each in self.kept if is_earlier(each)],
+        )
+        return writer.document(headings, self._drawn_in(headings), made_ms)

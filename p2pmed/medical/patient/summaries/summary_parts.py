@@ -1,0 +1,90 @@
+"""What patient summaries are made of: resources that stand, headings, and who put them together.
+
+Rule of this file: values, and how a moment and a name of an entry are spelled. Pure.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.sections import Section
+from p2pmed.medical.record.category_keys import Category
+from p2pmed.values import Discreet, Value
+from p2pmed.wire.hashing import digest
+
+__all__ = [
+    "BRIEF_CHARS_MAX",
+    "Heading",
+    "Kept",
+    "Maker",
+    "entry_url",
+    "uuid_of",
+]
+
+BRIEF_CHARS_MAX: Final = 60
+
+
+class Kept(Discreet, kw_only=True):
+    """A resource of the record that stands: neither retracted nor superseded."""
+
+    record: bytes
+    """Its transaction's id."""
+    members: dict[str, Any]
+    """As ``fhir_json.parse`` reads it: numbers keep their digits."""
+    words: str = ""
+    """What it says, instead of what ``medical/fhir/display`` says of it."""
+    occurred_ms: int | None
+    recorded_ms: int
+    url: str = ""
+    """The ``fullUrl`` it had in the document it came in, or empty."""
+    document: bytes = b""
+    """That document, if it came in one: references are resolved in it."""
+    identifier: dict[str, Any] | None = None
+    """The document's own identifier."""
+    category: Category = Category.GENERAL
+    """Under which keys it is kept."""
+    marks: tuple[str, ...] = ()
+    """What a reader must know of it."""
+
+    @property
+    def type(self) -> str:
+        """The resource's type."""
+        return str(self.members.get("resourceType", ""))
+
+    @property
+    def moment_ms(self) -> int:
+        """When it happened, or was written down."""
+        return self.recorded_ms if self.occurred_ms is None else self.occurred_ms
+
+
+class Maker(Value, kw_only=True):
+    """Who put the summary together."""
+
+    device: bytes
+    name: str
+    place: str
+
+
+class Heading(Discreet, kw_only=True):
+    """A section as people read it."""
+
+    section: Section
+    lines: tuple[str, ...]
+    records: tuple[bytes, ...]
+    left_out: int
+    """Older ones that are not in it."""
+    briefs: tuple[str, ...] = ()
+    """The lines in ``BRIEF_CHARS_MAX`` characters each, for a printed code."""
+
+
+def entry_url(where: bytes, what: bytes) -> str:
+    """The ``fullUrl`` of an entry, from what it is and whose."""
+    return f"urn:uuid:{uuid_of(digest('summary entry', where + what))}"
+
+
+def uuid_of(found: bytes) -> str:
+    """A UUID of version 8 (RFC 9562, 5.8) from a hash."""
+    raw = bytearray(found[:16])
+    raw[6], raw[8] = raw[6] & 0x0F | 0x80, raw[8] & 0x3F | 0x80
+    text = raw.hex()
+    return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))

@@ -1,0 +1,16 @@
+"""A patient's records by date, and all that one of them says."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="patient",
+    help="a patient's records by date",
+    service="p2pmed.medical.patient.timelines.service:Reading",
+    attribute="timelines",
+)

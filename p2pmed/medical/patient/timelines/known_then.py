@@ -1,0 +1,87 @@
+"""What had become of a record's entries at a moment, as this device knew it: replaced, disputed.
+
+Rule of this file: only what had come by then counts, and it counts as it did then. A correction
+that was itself withdrawn later was in force until that came.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.medical.record.dispute_rows import disputes_of
+from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["Then"]
+
+ENDING: Final = frozenset({"record.amend", "record.retract"})
+LATER: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.CONFLICT, Mark.DISPUTED})
+"""What somebody else's entry makes of a record."""
+
+
+class Then:
+    """One person's record, under all ``names``, as it was known at ``known_ms``."""
+
+    def __init__(self, node: Clinic, names: Iterable[bytes], known_ms: int) -> None:
+        self._node = node
+        self._known_ms = known_ms
+        self._retracted: set[bytes] = set()
+        self._amended: dict[bytes, list[bytes]] = {}
+        """Versions by the record whose place they took."""
+        self._people: dict[bytes, bool] = {}
+        """What says who the person is, and whether a later version stood in its place."""
+        self._disputes: dict[bytes, bytes] = {}
+        """Objections, and what answered each."""
+        for name in names:
+            self._look_at(name)
+
+    def _look_at(self, patient: bytes) -> None:
+        node, state = self._node, self._node.state()
+        for entry in node.desk.logs.about(patient):
+            if entry.kind in ENDING and self._had(entry.id):
+                body = node.body(entry)
+                if isinstance(body, RecordRetract):
+                    self._retracted.add(body.record)
+                elif isinstance(body, RecordAmend) and record_row(state, entry.id) is not None:
+                    self._amended.setdefault(body.supersedes, []).append(entry.id)
+        life = [each.id for each, _ in node.people.versions(patient) if self._had(each.id)]
+        standing = [each for each in life if each not in self._retracted]
+        self._people.update((each, each in standing[:-1]) for each in life)
+        self._disputes.update(
+            (name, row.answer) for name, row in disputes_of(state, patient).items()
+        )
+
+    def _had(self, name: bytes) -> bool:
+        """Whether this transaction had come."""
+        entry = self._node.find(name) if name else None
+        return entry is not None and self._node.arrivals.came_ms(entry) <= self._known_ms
+
+    def _versions(self, record: bytes) -> list[bytes]:
+        """What stood in the place of a record."""
+        return [each for each in self._amended.get(record, ()) if each not in self._retracted]
+
+    def item(self, item: TimelineItem) -> TimelineItem:
+        """``item``, which had come, with the marks that it had."""
+        is_person = item.id in self._people
+        rivals = [] if is_person else self._versions(item.supersedes)
+        disputes = tuple(filter(self._had, item.disputes))
+        marks = {
+            Mark.RETRACTED: item.retracted and item.id in self._retracted,
+            Mark.SUPERSEDED: self._people[item.id] if is_person else bool(self._versions(item.id)),
+            Mark.CONFLICT: item.id in rivals and len(rivals) > 1,
+            Mark.DISPUTED: any(not self._had(self._disputes[each]) for each in disputes),
+        }
+        return replace(
+            item,
+            retracted=marks[Mark.RETRACTED],
+            superseded=marks[Mark.SUPERSEDED],
+            marks=tuple(each for each in Mark if marks.get(each, each in item.marks)),
+            rivals=tuple(each for each in rivals if each != item.id) if len(rivals) > 1 else (),
+            disputes=disputes,
+        )

@@ -1,0 +1,329 @@
+"""A patient's records as they follow from each other, each with what is odd about it.
+
+Rule of this file: what is here is shown, opened where this device may, closed where it may not,
+and marked where a reader must know something first. Of a log whose author signed two stories the
+one that a block orders is shown as the others are, the other one marked. Implements
+``spec/records.md``, clauses 20.1 and 20.2.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.ledger.state import Readable
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.patient.timelines.apart import (
+    NAMED_APART,
+    OPENED_APART,
+    entries_apart,
+    opened_apart,
+)
+from p2pmed.medical.patient.timelines.known_then import Then
+from p2pmed.medical.record.access.bodies import keys_of
+from p2pmed.medical.record.access.pieces import is_erased
+from p2pmed.medical.record.access.rewritten import first_writings
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.dispute_rows import disputes_of
+from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.lived import has_happened
+from p2pmed.medical.record.records import RecordAmend, record_row
+from p2pmed.medical.record.timeline import Mark, causal_order, is_ahead, is_late, rivals_of
+from p2pmed.medical.record.typed_reading import as_typed
+from p2pmed.mesh.competence import flag_of
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.record.access.referred import Result
+    from p2pmed.medical.record.typed import Clinical
+
+__all__ = ["TimelineItem", "Timelines"]
+
+ENTRIES_A_SLICE: Final = 64
+"""Records opened before other tasks get their turn: some milliseconds."""
+APPLIED: Final = "applied"
+NO_REFUSAL: Final = frozenset({"", Rejection.AUTHOR_REVOKED, Rejection.CARRIED})
+"""Standings with a mark of their own: no rule says no to what was done."""
+AMENDED: Final = "record.amend"
+RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED, *OPENED_APART}) - NAMED_APART
+
+
+class TimelineItem(Discreet, kw_only=True):
+    """One record of a patient, opened."""
+
+    id: bytes
+    patient: bytes
+    """The pseudonym it was written under: of linked ones, which."""
+    kind: str
+    """FHIR resource type; empty if this device may not read it."""
+    resource: bytes | None
+    """The FHIR JSON as it came in; ``None`` if this device may not read it."""
+    occurred_ms: int | None
+    recorded_ms: int
+    author: bytes
+    final: bool
+    retracted: bool
+    superseded: bool
+    supersedes: bytes = b""
+    """The record whose place it takes, or empty."""
+    marks: tuple[Mark, ...] = ()
+    """What a reader must know before trusting it, in a fixed order."""
+    rivals: tuple[bytes, ...] = ()
+    """Other amendments of the same record, made apart."""
+    disputes: tuple[bytes, ...] = ()
+    """Every objection of the patient, answered ones too: ``node.disputes`` opens them."""
+    refusal: str = ""
+    """Name of the ``Rejection``, or of what was lacking in who did it; usually empty."""
+
+    @property
+    def typed(self) -> Clinical | None:
+        """The ``Encounter``, ``Observation`` or other typed value that says exactly this; ``None``
+        where the resource says more, is closed, or is of a type that has none.
+        """
+        return as_typed(self.resource) if self.resource else None
+
+
+class Timelines:
+    """``node.timelines``."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    async def of(
+        self,
+        patient: bytes,
+        *,
+        as_of_ms: int | None = None,
+        known_ms: int | None = None,
+        person: bool = False,
+        bundles: bool = False,
+        only: Container[bytes] | None = None,
+        purpose: Purpose | None = Purpose.TREATMENT,
+    ) -> list[TimelineItem]:
+        """The patient's records, causes first; ``as_of_ms``: those that were recorded up to then.
+
+        ``known_ms``: as this device had them then, by when they came; raises ``ConfigError`` for a
+        moment before it noted that.
+        With ``person``, those of all pseudonyms that links in force join to this one. What an
+        import notes beside the records (types with a slash) comes only with ``bundles``. ``only``
+        these records are opened, and announced; without a ``purpose`` the caller announced them.
+        May be cancelled at any time.
+        """
+        await self._node.catch_up()
+        names = person_of(self._node.state(), patient) if person else (patient,)
+        if known_ms is not None:
+            self._node.arrivals.must_know(known_ms)
+        story = _Story()
+        for name in names:
+            self._gather(name, story)
+        entries = [
+            entry
+            for entry in causal_order(story.entries)
+            if (as_of_ms is None or entry.envelope.hlc >> 16 <= as_of_ms)
+            and (known_ms is None or self._node.arrivals.came_ms(entry) <= known_ms)
+            and (only is None or entry.id in only)
+        ]
+        for name in names:
+            own = [e for e in entries if story.packs.get(e.id, e.envelope.subject) == name]
+            results = await opened_apart(self._node, name, own)
+            story.returned.update((result.id, result) for result in results)
+        own_keys = (entry for entry in entries if entry.kind not in OPENED_APART)
+        reads = self._node.reads
+        async with reads.announced(own_keys, purpose=purpose) if purpose else nullcontext():
+            items = await self._items(entries, names, story)
+        if known_ms is not None:
+            items = list(map(Then(self._node, names, known_ms).item, items))
+        told = {name for entry in entries for name in first_writings(self._node, entry)}
+        return [i for i in items if i.id not in told and (bundles or "/" not in i.kind)]
+
+    def entries(self, patient: bytes) -> Iterator[Entry]:
+        """What ``of`` opens by a patient's own keys, unless a log is forked: for callers that tell
+        of the records of many.
+        """
+        return (each for each in self._node.desk.logs.about(patient) if each.kind in RECORDS)
+
+    def names(self, patient: bytes) -> list[bytes]:
+        """Ids of all records of the person, opened or not."""
+        story = _Story()
+        for name in person_of(self._node.state(), patient):
+            self._gather(name, story)
+        return [entry.id for entry in story.entries]
+
+    async def _items(
+        self, entries: Sequence[Entry], names: Sequence[bytes], story: _Story
+    ) -> list[TimelineItem]:
+        state = self._node.state()
+        readers = {name: _Reader(self._node, state, name, story.returned) for name in names}
+        items = []
+        for start in range(0, len(entries), ENTRIES_A_SLICE):
+            if start:
+                await asyncio.sleep(0)  # a long life must not hold the loop
+            some = entries[start : start + ENTRIES_A_SLICE]
+            for reader in readers.values():
+                reader.renew(some)
+            for entry in some:
+                forked = entry.id in story.lost
+                owner = story.packs.get(entry.id, entry.envelope.subject)
+                items.append(readers[owner].item(entry, forked=forked))
+        return items
+
+    def _gather(self, patient: bytes, story: _Story) -> None:
+        """Add a patient's records; of a forked log, what a block orders and what none does."""
+        logs = self._node.desk.logs
+        forked = {
+            lane.key: self._node.desk.ordered_since(lane.key, lane.forked_at or 0)
+            for lane in logs
+            if lane.frozen
+        }
+        for entry in entries_apart(self._node, patient):
+            story.entries.append(entry)
+            story.packs[entry.id] = patient
+        known = set()
+        for entry in logs.about(patient):
+            if entry.kind not in RECORDS:
+                continue
+            known.add(entry.id)
+            story.entries.append(entry)
+            lane = logs.lane(entry.lane) if entry.lane in forked else None
+            if lane is not None and entry.seq >= (lane.forked_at or 0):
+                story.lost.update({entry.id} - forked[entry.lane].keys())
+        for branch in forked.values():
+            story.entries += [
+                entry
+                for entry in branch.values()
+                if entry.envelope.subject == patient
+                and entry.id not in known
+                and entry.kind in RECORDS
+            ]
+
+
+@dataclass(slots=True, repr=False)
+class _Story:
+    """Entries to be told, and which of them are in a branch that no block orders."""
+
+    entries: list[Entry] = field(default_factory=list)
+    lost: set[bytes] = field(default_factory=set)
+    returned: dict[bytes, Result] = field(default_factory=dict)
+    """What this device may open by other keys than the record's, by the entry that has it."""
+    packs: dict[bytes, bytes] = field(default_factory=dict)
+    """The patient, by an entry about a medicine: its envelope names nobody."""
+
+
+class _Reader:
+    """One patient's entries made into items: keys, rows and disputes looked up once."""
+
+    def __init__(
+        self, node: Records, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
+    ) -> None:
+        self._returned = returned
+        self._node = node
+        self._state = state
+        self._patient = patient
+        self._former = node.people.former(patient)
+        self._disputes: dict[bytes, list[bytes]] = {}
+        self._open: set[bytes] = set()
+        for name, row in disputes_of(state, patient).items():
+            self._disputes.setdefault(row.record, []).append(name)
+            if not row.answer:
+                self._open.add(row.record)
+
+    def renew(self, entries: Iterable[Entry]) -> None:
+        """Ask again for keys, of ``entries``: leave may have ended while others had their turn."""
+        try:
+            self._ring = self._node.patients.ring(self._patient)
+        except Denied:
+            self._ring = KeyRing(self._patient)
+        own = (entry for entry in entries if entry.envelope.subject == self._patient)
+        self._keys = keys_of(self._node.opener, own, self._ring)
+
+    def item(self, entry: Entry, *, forked: bool) -> TimelineItem:
+        """What a record is in a timeline."""
+        body = self._node.body(entry) if entry.kind == AMENDED else None
+        kind, resource, occurred = self._opened(entry)
+        recorded = entry.envelope.hlc >> 16
+        row = None if forked else record_row(self._state, entry.id)
+        target = body.supersedes if isinstance(body, RecordAmend) else b""
+        final, refusal = self._standing(entry, row is not None, forked)
+        corrects = kind == "Patient" and self._node.people.is_about(entry)
+        # Corrections made apart do not contradict each other: ``medical/record/person.py``.
+        rivals = () if not row or not target or corrects else rivals_of(self._state, target)
+        superseded = entry.id in self._former or (
+            bool(row and row.superseded_by and rivals_of(self._state, entry.id)) and not corrects
+        )
+        flag = flag_of(self._state, entry.id)
+        marks = {
+            Mark.PROVISIONAL: not final and not forked,
+            Mark.LATE: is_late(occurred, recorded) and kind != "Patient",
+            Mark.AHEAD: resource is not None
+            and is_ahead(occurred, recorded)
+            and has_happened(resource),
+            Mark.RETRACTED: row is not None and row.retracted,
+            Mark.SUPERSEDED: superseded,
+            Mark.CONFLICT: entry.id in rivals and len(rivals) > 1,
+            Mark.DISPUTED: entry.id in self._open,
+            Mark.CONTESTED: refusal == Rejection.AUTHOR_REVOKED
+            or self._node.desk.is_doubtful(entry),
+            Mark.ELSEWHERE: refusal == Rejection.CARRIED,
+            Mark.REFUSED: refusal not in NO_REFUSAL,
+            Mark.UNQUALIFIED: flag is not None,
+            Mark.FORKED: forked,
+            Mark.ERASED: is_erased(self._node.desk, entry),
+        }
+        return TimelineItem(
+            id=entry.id,
+            patient=self._patient,
+            kind=kind,
+            resource=resource,
+            occurred_ms=occurred,
+            recorded_ms=recorded,
+            author=entry.author,
+            final=final,
+            retracted=marks[Mark.RETRACTED],
+            superseded=superseded,
+            supersedes=target,
+            marks=_set(marks.items()),
+            rivals=tuple(name for name in rivals if name != entry.id) if len(rivals) > 1 else (),
+            disputes=tuple(self._disputes.get(entry.id, ())),
+            refusal=refusal or (flag.reason if flag is not None else ""),
+        )
+
+    def _standing(self, entry: Entry, applied: bool, forked: bool) -> tuple[bool, str]:
+        """Whether it is final, and why a rule says no to it, if one does; of what has a row in the
+        state nobody need ask for the verdict.
+        """
+        if applied:
+            return self._node.final_height(entry) is not None, ""
+        place = self._node.final_place(entry)
+        if place is not None:
+            return True, "" if place.verdict.applied else place.verdict.code
+        if forked:
+            return False, ""
+        code = self._node.desk.verdict_of(entry).code
+        return False, "" if code == APPLIED else code
+
+    def _opened(self, entry: Entry) -> tuple[str, bytes | None, int | None]:
+        if entry.kind in OPENED_APART:
+            result = self._returned.get(entry.id)
+            return (
+                (result.kind, result.resource, result.occurred_ms) if result else ("", None, None)
+            )
+        try:
+            opened = self._node.opener.read(
+                entry, ring=self._ring, key=self._keys.get(entry.id, b"")
+            )
+        except (Denied, DecodeError, LocalProtocolError):
+            opened = None
+        if opened is None:
+            return "", None, None
+        return opened.type, opened.resource, opened.occurred_ms
+
+
+def _set(marks: Iterable[tuple[Mark, bool]]) -> tuple[Mark, ...]:
+    return tuple(mark for mark, is_set in marks if is_set)

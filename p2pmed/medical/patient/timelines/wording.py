@@ -1,0 +1,117 @@
+"""What a patient's records say when they are read together: each may name a drug that another is.
+
+Rule of this file: records that came in one document belong together, and an import's skeleton says
+which did; what was retracted or superseded explains nothing. The words are
+``medical/fhir/display``'s.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.display import Described
+from p2pmed.medical.fhir.display.references import Filed, References
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import SKELETON_TYPE
+from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
+from p2pmed.medical.patient.summaries.summary import skeleton_head
+from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["ALONE", "Origin", "came_with", "describe_items", "describe_together", "read_together"]
+
+
+DESCRIBED_AT_ONCE: Final = 64
+
+
+class Origin(Discreet, kw_only=True):
+    """The document that a record came in."""
+
+    document: bytes = b""
+    """Id of its skeleton; empty for a record that came alone."""
+    url: str = ""
+    """The record's ``fullUrl`` there."""
+    identifier: dict[str, Any] | None = None
+    """The document's own."""
+
+
+ALONE: Final = Origin()
+
+
+def came_with(items: Iterable[TimelineItem]) -> dict[bytes, Origin]:
+    """By record: where it came from. ``items`` are a timeline's with its ``bundles``."""
+    found: dict[bytes, Origin] = {}
+    for item in items:
+        if item.kind == SKELETON_TYPE and item.resource is not None:
+            with contextlib.suppress(InvalidTransaction):  # another version's
+                urls, identifier = skeleton_head(item.resource)
+                for record, url in urls.items():
+                    found[record] = Origin(document=item.id, url=url, identifier=identifier)
+    return found
+
+
+async def describe_items(
+    node: Clinic, items: Sequence[TimelineItem], today: str
+) -> dict[bytes, tuple[Described, dict[str, Any]]]:
+    """By record: what it says on ``today``, and its members, for all that is open here."""
+    references = await read_together(node, items)
+    found = {}
+    for number, item in enumerate(filter(_is_read, items)):
+        if not number % DESCRIBED_AT_ONCE:
+            await asyncio.sleep(0)  # a long life must not hold the loop
+        filed = references[item.id]
+        found[item.id] = references.describe(filed, today), references.named(filed)
+    return found
+
+
+async def read_together(node: Clinic, items: Sequence[TimelineItem]) -> References[Filed]:
+    """All of ``items`` that is open here, each with what it refers to."""
+    documents = came_with(items)
+    read = {item.id: _members(item.resource or b"") for item in items if _is_read(item)}
+    read = await with_shared_drugs(node, read)
+    standing: list[Filed] = []
+    others: list[Filed] = []
+    for item in items:
+        if not _is_read(item):
+            continue
+        origin = documents.get(item.id, ALONE)
+        filed = Filed(
+            record=item.id,
+            members=read[item.id],
+            url=origin.url,
+            document=origin.document,
+        )
+        (others if item.retracted or item.superseded else standing).append(filed)
+    await node.codes.name(filed.members for filed in (*standing, *others))
+    return References(standing, others)
+
+
+def _is_read(item: TimelineItem) -> bool:
+    """Whether it is a FHIR resource that this device may read."""
+    return item.resource is not None and "/" not in item.kind
+
+
+def describe_together(resources: Sequence[bytes]) -> list[tuple[Described, dict[str, Any]]]:
+    """The same of resources that somebody sent together, in their order."""
+    filed = [
+        Filed(record=b"%d" % number, members=_members(raw), document=b"sent")
+        for number, raw in enumerate(resources)
+    ]
+    references = References(filed)
+    return [(references.describe(each), each.members) for each in filed]
+
+
+def _members(raw: bytes) -> dict[str, Any]:
+    """The members of a resource; none if it was taken in by the rules of another day."""
+    try:
+        members = parse(raw, "record")
+    except InvalidTransaction:
+        return {}
+    return members if isinstance(members, dict) else {}

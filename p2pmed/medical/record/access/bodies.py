@@ -1,0 +1,96 @@
+"""Typed bodies of what is being read, and the keys of many at once.
+
+Rule of this file: bodies are decoded once, stay sealed, and stay no longer than the reading that
+was announced. A vault in a process of its own is a trip away, so keys are asked for together, and
+only where ``Opener.admit`` lets a body be opened now; ``Opener.read`` looks again at each.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.disputes import DisputeAnswer, RecordDispute
+from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
+from p2pmed.medical.record.patients import PatientRegister
+from p2pmed.medical.record.records import RecordAdd, RecordAmend, Sealed
+from p2pmed.medical.record.sealed import body_keys
+
+if TYPE_CHECKING:
+    from p2pmed.medical.record.access.opening import Opener
+
+__all__ = ["RECORDS", "Bodies", "keys_of", "open_all"]
+
+
+RECORDS = (PatientRegister, RecordAdd, RecordAmend, RecordDispute, DisputeAnswer)
+"""Kinds with a body that is sealed for the patient's readers: records, and words beside them."""
+
+
+class Bodies:
+    """``node.opener.bodies``; ``decode`` gives the typed body of a transaction."""
+
+    def __init__(self, decode: Callable[[Entry], Any]) -> None:
+        self._decode = decode
+        self._kept: dict[bytes, Any] = {}
+
+    def __repr__(self) -> str:
+        return f"<Bodies {len(self._kept)} kept>"
+
+    def of(self, entry: Entry) -> Any:
+        """The typed body of ``entry``; ``None`` if its type is not known here."""
+        return self._kept.get(entry.id) or self._decode(entry)
+
+    def keep(self, entry: Entry) -> None:
+        """Decode ``entry`` no second time until ``drop``."""
+        self._kept[entry.id] = self.of(entry)
+
+    def drop(self, entries: Iterable[bytes]) -> None:
+        """These transactions were read."""
+        for name in entries:
+            self._kept.pop(name, None)
+
+
+def keys_of(opener: Opener, entries: Iterable[Entry], ring: KeyRing) -> dict[bytes, bytes]:
+    """For ``Opener.read``: keys of the bodies of one patient's ``entries``, by transaction.
+
+    There is none of what does not open now; ``Opener.read`` says why.
+    """
+    keys: dict[bytes, CategoryKey] = {}
+    asked: dict[bytes, dict[bytes, Sealed]] = {}
+    for entry in entries if len(ring) else ():
+        body = opener.bodies.of(entry)
+        if not isinstance(body, RECORDS) or entry.is_blank:
+            continue
+        name = body.sealed.key_id
+        with contextlib.suppress(Denied):
+            keys[name] = opener.admit(entry, entry.envelope.subject, ring).find(name)
+            asked.setdefault(name, {})[entry.id] = body.sealed
+    found: dict[bytes, bytes] = {}
+    for name, bodies in asked.items():
+        found.update(zip(bodies, body_keys([*bodies.values()], keys[name]), strict=True))
+    return found
+
+
+def open_all(
+    opener: Opener, patient: bytes, entries: Sequence[Entry]
+) -> dict[bytes, tuple[str, bytes, Category]]:
+    """Type, bytes and category of those of a patient's records that this device can read now, by
+    transaction. Within ``node.reads.announced`` only.
+    """
+    found: dict[bytes, tuple[str, bytes, Category]] = {}
+    ring: KeyRing | None = None
+    with contextlib.suppress(Denied):
+        ring = opener.ring(patient)
+    for entry in entries:
+        opener.bodies.keep(entry)
+    keys = keys_of(opener, entries, ring) if ring else {}
+    for entry in entries:
+        with contextlib.suppress(Denied, DecodeError, LocalProtocolError):
+            if opened := opener.read(entry, ring=ring, key=keys.get(entry.id, b"")):
+                category = opener.category_of(entry, ring) if ring else None
+                found[entry.id] = opened.type, opened.resource, category or Category.GENERAL
+    opener.bodies.drop(entry.id for entry in entries)
+    return found

@@ -1,0 +1,144 @@
+"""Single records that go along with a referral, and the keys that open them where they arrive.
+
+Rule of this file: the gateway (``opening.py``) asks here where the patient's own keys do not open a
+record, so a record that came along is read wherever records are: in the timeline, in the question
+what was examined already, in the patient's name. It opens while the referral does, and at the
+receiver only. Implements ``spec/care.md``, section 3.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections import OrderedDict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.identity.credentials import covers
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.referrals.rules import (
+    REFERRAL_PURPOSE,
+    REFERRALS,
+    ReferralRow,
+    ReferralSend,
+)
+from p2pmed.medical.record.case_keys import RecordKey, open_case, record_key
+from p2pmed.medical.record.patients import PatientRegister
+from p2pmed.medical.record.records import RecordAdd, RecordAmend
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+__all__ = ["LentRecords", "person_keys", "record_keys"]
+
+REFERRALS_HELD_MAX: Final = 512
+"""Referrals whose records' keys are kept open in a session."""
+
+
+class LentRecords:
+    """``node.opener.lent_records``."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._held: OrderedDict[bytes, Mapping[bytes, bytes]] = OrderedDict()
+
+    def __repr__(self) -> str:
+        return f"<LentRecords of {len(self._held)} referrals>"
+
+    def forget(self) -> None:
+        """Drop all keys: the session is over."""
+        self._held.clear()
+
+    def key(self, entry: Entry) -> bytes:
+        """What opens the body of ``entry`` now (``body_key``), or nothing."""
+        return next((key for _, key in self._found(entry.envelope.subject, entry.id)), b"")
+
+    def under(self, patient: bytes, records: Iterable[bytes]) -> tuple[bytes, ...]:
+        """The referrals without which this device could not read ``records`` of ``patient``."""
+        if not self.received(patient):
+            return ()
+        category_of, find = self._node.patients.category_of, self._node.find
+        closed = [record for record in records if category_of(find(record)) is None]
+        found = (name for record in closed for name, _ in self._found(patient, record))
+        return tuple(dict.fromkeys(found))
+
+    def received(self, patient: bytes) -> list[bytes]:
+        """Referrals of ``patient`` to this place that are open now."""
+        state = self._node.state()
+        if is_erased(state, patient):
+            return []
+        return [name for name, row in REFERRALS.scan(state, patient) if self._is_open(row)]
+
+    def _is_open(self, row: ReferralRow) -> bool:
+        me = member(self._node.state(), self._node.key)
+        received = me is not None and me.place != row.place and covers(row.to, me.place)
+        ended = row.closed or (row.until and self._node.opener.now_ms() >= row.until)
+        return received and not ended
+
+    def _found(self, patient: bytes, record: bytes) -> Iterator[tuple[bytes, bytes]]:
+        for referral in self.received(patient):
+            key = self._keys(patient, referral).get(record)
+            if key is not None:
+                yield referral, key
+
+    def _keys(self, patient: bytes, referral: bytes) -> Mapping[bytes, bytes]:
+        if referral not in self._held:
+            keys = self._opened(patient, referral)
+            if keys is None:
+                return {}
+            self._held[referral] = keys
+            while len(self._held) > REFERRALS_HELD_MAX:
+                self._held.popitem(last=False)
+        return self._held[referral]
+
+    def _opened(self, patient: bytes, referral: bytes) -> Mapping[bytes, bytes] | None:
+        """The keys in the case; ``None`` if it is for others, or not here yet."""
+        entry = self._node.find(referral)
+        body = self._node.body(entry) if entry else None
+        if not isinstance(body, ReferralSend):
+            return None
+        with contextlib.suppress(Denied, DecodeError):
+            case = open_case(
+                body.wraps,
+                self._node.opener.secrets(),
+                network=self._node.network,
+                patient=patient,
+                purpose=REFERRAL_PURPOSE,
+            )
+            return {each.record: each.key for each in case.records}
+        return None
+
+
+def record_keys(node: Records, patient: bytes, records: Iterable[bytes]) -> tuple[RecordKey, ...]:
+    """What opens each of ``records`` (transaction ids) of ``patient``, and nothing else.
+
+    Raises ``LocalProtocolError`` for one that is not here or is another patient's, ``Denied`` for
+    one that this device cannot open.
+    """
+    ring = node.opener.ring(patient)
+    found = []
+    for name in dict.fromkeys(records):
+        entry = node.find(name)
+        body = node.body(entry) if entry else None
+        if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
+            raise LocalProtocolError("no such record is here")
+        if entry is None or entry.envelope.subject != patient:
+            raise LocalProtocolError("a record of another patient")
+        found.append(record_key(name, body.sealed, ring.find(body.sealed.key_id)))
+    return tuple(found)
+
+
+def person_keys(node: Records, patient: bytes, *, room: int) -> tuple[RecordKey, ...]:
+    """What opens who ``patient`` is, so that the receiver knows who comes.
+
+    None where that is closed to this device, or needs more than ``room`` keys: half of it would
+    name a person wrongly.
+    """
+    versions = [each.id for each, _ in node.people.versions(patient) if not each.retracted]
+    if len(versions) > room:
+        return ()
+    with contextlib.suppress(Denied):
+        return record_keys(node, patient, versions)
+    return ()

@@ -1,0 +1,91 @@
+"""What stands in a record under other names than the patient's: packs, prescriptions, appointments.
+
+Rule of this file: such a name is made from one of the patient's keys and a number, counted up from
+0. Whoever has that key finds all of them; nobody else can tell whose they are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import nullcontext
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from p2pmed.errors import Denied
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.telling import Use, names_for, secrets_for
+
+if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
+
+    from p2pmed.medical.ports import Ledger, Records
+    from p2pmed.medical.record.access.patient_keys import Hand
+
+__all__ = [
+    "Names",
+    "free_name",
+    "medicine_keys",
+    "named",
+    "open_keys",
+    "secrets_used",
+    "with_card",
+]
+
+LOOK_ROUNDS_MAX: Final = 64
+"""More than a thousand names under one key."""
+
+Names: TypeAlias = Callable[[CategoryKey, bytes, int], list[bytes]]
+"""From a key, the patient and a round: the next names."""
+
+
+def with_card(node: Records, card: Hand | None) -> AbstractContextManager[None]:
+    """While the block runs, the record is open whose card lies on the table."""
+    return node.opener.lent(card.patient, card.secrets) if card is not None else nullcontext()
+
+
+def open_keys(node: Records, patient: bytes, category: Category) -> Iterator[CategoryKey]:
+    """The patient's keys of one category that are open here, the current one first."""
+    try:
+        ring = node.opener.ring(patient)
+        current = ring.current(category)
+    except Denied:
+        return
+    yield current
+    for key in ring:
+        if key.category is category and key.key and key.key_id != current.key_id:
+            yield key
+
+
+def medicine_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+    """As ``open_keys``, for medicines."""
+    return open_keys(node, patient, Category.MEDICATION)
+
+
+def named(
+    node: Ledger, key: CategoryKey, patient: bytes, names: Names
+) -> Iterator[tuple[bytes, list[Entry]]]:
+    """Every name under ``key``, and what was written under it, until a round was not used."""
+    first = 0
+    for _ in range(LOOK_ROUNDS_MAX):
+        some = names(key, patient, first)
+        first += len(some)
+        found = [(name, list(node.desk.logs.about(name))) for name in some]
+        yield from found
+        if not any(entries for _, entries in found):
+            return
+
+
+def secrets_used(node: Records, patient: bytes) -> Iterator[bytes]:
+    """Of each name under which something was written about the patient, what it was made of."""
+    for use in Use:
+        for key in open_keys(node, patient, use.category):
+            every = named(node, key, patient, partial(names_for, use))
+            for number, (_, entries) in enumerate(every):
+                if entries:
+                    yield secrets_for(use, key, patient, number)[0]
+
+
+def free_name(node: Ledger, key: CategoryKey, patient: bytes, names: Names) -> bytes:
+    """The first name under ``key`` that nobody is known to have used."""
+    return next(name for name, entries in named(node, key, patient, names) if not entries)

@@ -1,0 +1,79 @@
+"""Emergencies that are open here: which patients, until when, and by which shares.
+
+Rule of this file: nothing is kept but in memory, and nothing counts that the ledger does not say is
+open *now*. The keys are joint ones (``identity/joint.py``), opened in the vault: the emergency key
+itself is nowhere, and what it opens never leaves the vault.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Mapping
+
+from p2pmed.errors import Locked
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.emergency import EmergencyRow, emergency_row
+from p2pmed.medical.record.vault.face import KeptTogether, Vault
+
+__all__ = ["Glass"]
+
+_Broken = tuple[bytes, dict[bytes, KeptTogether], tuple[bytes, ...]]
+
+
+class Glass:
+    """``node.opener.glass``."""
+
+    def __init__(self, desk: Desk, vault: Callable[[], Vault]) -> None:
+        self._desk = desk
+        self._vault = vault
+        self._broken: dict[bytes, _Broken] = {}
+
+    def __repr__(self) -> str:
+        return f"<Glass broken for {len(self._broken)}>"
+
+    def smash(
+        self,
+        patient: bytes,
+        opening: bytes,
+        keys: Mapping[bytes, KeptTogether],
+        lent: Iterable[bytes] = (),
+    ) -> None:
+        """Use ``keys`` (by ``box_id``) for ``patient`` while the emergency ``opening`` lasts.
+
+        ``lent`` are boxes of people who are here, which the vault forgets afterwards.
+        """
+        self.mend(patient, self.opening(patient))
+        self._broken[patient] = (opening, dict(keys), tuple(lent))
+
+    def mend(self, patient: bytes, opening: bytes) -> None:
+        """Forget the shares of an emergency."""
+        if not opening or self.opening(patient) != opening:
+            return
+        _, _, lent = self._broken.pop(patient)
+        with contextlib.suppress(Locked):
+            self._vault().take_back(lent)
+
+    def clear(self) -> None:
+        """Forget all: the session is over, and the vault with it."""
+        self._broken.clear()
+
+    def opening(self, patient: bytes) -> bytes:
+        """The opening whose keys are here, or empty."""
+        held = self._broken.get(patient)
+        return b"" if held is None else held[0]
+
+    def row(self, patient: bytes) -> EmergencyRow | None:
+        """The emergency that is open for ``patient`` here now, by what is stored here."""
+        opening = self.opening(patient)
+        row = emergency_row(self._desk.state(), patient, opening) if opening else None
+        return row if row is not None and row.is_open(self._desk.now_ms()) else None
+
+    def keys(self, patient: bytes) -> dict[bytes, KeptTogether]:
+        """Joint keys by ``box_id`` while an emergency is open; else none."""
+        return self._broken[patient][1] if self.row(patient) is not None else {}
+
+    def categories(self, patient: bytes) -> tuple[Category, ...]:
+        """What the emergency that is open covers; nothing if there is none."""
+        row = self.row(patient)
+        return row.categories if row is not None else ()

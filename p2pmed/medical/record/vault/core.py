@@ -1,0 +1,379 @@
+"""A vault's inside: the secrets of one session, and what may be done with them.
+
+Rule of this file: pure, and closed until ``Begin`` opened a staff member's file. It unwraps what
+it is given, derives, wraps to others and signs; no answer holds a key that opens more than one
+record (``messages.py``). One person, one session: whoever comes next gets a vault of their own.
+
+What it cannot do: judge whether a reading is allowed. Leave is asked by the gateway
+(``medical/record/access/opening.py``) each time; the vault makes sure that nothing is left when it
+ends.
+"""
+
+from __future__ import annotations
+
+import hmac
+from collections import Counter, OrderedDict
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
+
+from p2pmed.engine import Entropy
+from p2pmed.errors import (
+    ConfigError,
+    DecodeError,
+    Denied,
+    InvalidTransaction,
+    LocalProtocolError,
+    Locked,
+    P2pmedError,
+)
+from p2pmed.identity import joint, sealing, staff
+from p2pmed.medical.record.blind_index import INDEX_PURPOSE
+from p2pmed.medical.record.category_keys import HANDLE_BYTES, CategoryKey, KeptRow
+from p2pmed.medical.record.emergency import SHARE_DOMAIN
+from p2pmed.medical.record.facilities import DOMAIN as FACILITY_DOMAIN
+from p2pmed.medical.record.facilities import wrap_facility_secrets
+from p2pmed.medical.record.keyring import DOMAIN as KEYS_DOMAIN
+from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.locks import HEAD_BYTES, Lock, part_lock, part_locked
+from p2pmed.medical.record.vault import messages as m
+from p2pmed.wire import cbor, codec
+from p2pmed.wire.hashing import digest
+
+__all__ = ["ERRORS", "VaultCore"]
+
+KEYS_MAX: Final = 262_144
+"""Keys open in one session; beyond it, rings of which no key was used for longest are dropped."""
+OWN_PURPOSES: Final = (INDEX_PURPOSE, "p2pmed/day")
+"""Purpose prefixes of the node's own keys, which it holds for the whole session."""
+OWN_MAX: Final = 65_536
+BOXES_MAX: Final = 4_096
+CONTEXT_MAX: Final = 16
+KEPT: Final = frozenset({KEYS_DOMAIN, FACILITY_DOMAIN, SHARE_DOMAIN, staff.DOMAIN})
+"""What is wrapped for these stays in the vault."""
+
+ERRORS: Final[dict[str, type[P2pmedError]]] = {
+    kind.__name__: kind
+    for kind in (
+        ConfigError,
+        DecodeError,
+        Denied,
+        InvalidTransaction,
+        LocalProtocolError,
+        Locked,
+    )
+}
+"""What a vault may refuse with; the name travels."""
+
+
+class VaultCore:
+    """One session's secrets; ``answer`` is all there is to it."""
+
+    def __init__(self, entropy: Entropy, *, memory_locked: bool = False) -> None:
+        self._entropy = entropy
+        self._memory_locked = memory_locked
+        self._blind = entropy.token(32)
+        self._opened: staff.OpenedStaff | None = None
+        self._file = b""
+        self._device = b""
+        self._boxes: dict[bytes, bytes] = {}
+        self._lent: Counter[bytes] = Counter()
+        """How often each box was lent that is not the session's own."""
+        self._keys: OrderedDict[bytes, bytes] = OrderedDict()
+        self._own: dict[bytes, bytes] = {}
+        """Keys that are not dropped, however many patients are opened meanwhile."""
+        self._fellows: dict[bytes, tuple[bytes, ...]] = {}
+        """The ring of a key: who uses one of them has a hand on all."""
+        self._does: dict[type[Any], Callable[[Any], m.Answer]] = {
+            m.OpenKeys: self._open_keys,
+            m.MakeKeys: self._make_keys,
+            m.OpenLocked: self._open_locked,
+            m.WrapKeys: self._wrap_keys,
+            m.Derive: self._derive,
+            m.Mac: self._mac,
+            m.Unwrap: self._unwrap,
+            m.OpenFacility: self._open_facility,
+            m.MakeFacility: self._make_facility,
+            m.Lend: self._lend,
+            m.TakeBack: self._take_back,
+            m.Sign: self._sign,
+            m.AddStaff: self._add_staff,
+            m.NewWords: self._new_words,
+            m.NewPin: self._new_pin,
+            m.TakeKey: self._take_key,
+            m.OpenTogether: self._open_together,
+            m.GivePartials: self._give_partials,
+            m.DropKeys: self._drop_keys,
+        }
+
+    def __repr__(self) -> str:
+        return f"<VaultCore of {len(self._keys)} keys>"
+
+    def answer(self, ask: m.Ask) -> m.Answer:
+        """What is asked for, or ``Failed``; nothing is raised but faults of our own."""
+        try:
+            if isinstance(ask, m.Begin):
+                return self._begin(ask)
+            if self._opened is None:
+                raise Locked("nobody has unlocked this vault")
+            return self._does[type(ask)](ask)
+        except tuple(ERRORS.values()) as error:
+            name = next(kind.__name__ for kind in type(error).__mro__ if kind.__name__ in ERRORS)
+            return m.Failed(error=name, text=str(error), hint=error.hint)
+
+    # --- the session ------------------------------------------------------------------------
+
+    def _begin(self, ask: m.Begin) -> m.Answer:
+        if self._opened is not None:
+            raise LocalProtocolError("this vault is somebody's already")
+        opened = staff.open_staff(
+            ask.file, ask.words, device=ask.device, pepper=ask.pepper, by_pin=ask.by_pin
+        )
+        file = staff.read_staff(ask.file)
+        self._opened, self._file, self._device = opened, ask.file, ask.device
+        publics = tuple(self._hold(box) for box in opened.boxes)
+        return m.Begun(
+            person=file.person,
+            name=file.name,
+            anonymous=file.anonymous,
+            boxes=publics,
+            pin_pepper=b"" if ask.by_pin else opened.pin_pepper,
+            person_box=self._hold(opened.keys.box_secret),
+            memory_locked=self._memory_locked,
+        )
+
+    def _session(self) -> staff.OpenedStaff:
+        assert self._opened is not None  # ``answer`` has looked
+        return self._opened
+
+    def _hold(self, secret: bytes) -> bytes:
+        public = sealing.box_public(secret)
+        self._boxes[sealing.box_id(public)] = secret
+        if len(self._boxes) > BOXES_MAX:
+            raise LocalProtocolError("too many boxes in one session", hint="lock and unlock again")
+        return public
+
+    def _box(self, name: bytes) -> bytes:
+        secret = self._boxes.get(name)
+        if secret is None:
+            raise Denied("that secret is not in this vault")
+        return secret
+
+    # --- patients' keys -----------------------------------------------------------------------
+
+    def _keep(self, key: bytes) -> bytes:
+        handle = digest("vault key", self._blind + key)[:HANDLE_BYTES]
+        self._keys[handle] = key
+        self._keys.move_to_end(handle)
+        while len(self._keys) > KEYS_MAX:
+            self._fellows.pop(self._keys.popitem(last=False)[0], None)
+        return handle
+
+    def _key(self, handle: bytes) -> bytes:
+        key = self._own.get(handle) or self._keys.get(handle)
+        if key is None:
+            raise Denied("that key is not open any more", hint="ask for it again")
+        for fellow in self._fellows.get(handle, (handle,)):
+            if fellow in self._keys:
+                self._keys.move_to_end(fellow)
+        return key
+
+    def _rows(self, ring: KeyRing) -> m.Rows:
+        rows = tuple(
+            KeptRow(
+                key.category,
+                key.epoch,
+                key.key_id,
+                self._keep(key.key) if key.key else b"",
+                key.locked,
+            )
+            for key in ring
+        )
+        handles = tuple(row.handle for row in rows if row.handle)
+        self._fellows.update(dict.fromkeys(handles, handles))
+        return m.Rows(rows)
+
+    def _open_keys(self, ask: m.OpenKeys) -> m.Answer:
+        ring = KeyRing.open(
+            ask.wrapped,
+            self._box(ask.box),
+            patient=ask.patient,
+            network=ask.network,
+            purpose=ask.purpose,
+        )
+        if ask.purpose.startswith(OWN_PURPOSES) and len(self._own) < OWN_MAX:
+            self._own |= {self._keep(each.key): each.key for each in ring if each.key}
+        return self._rows(ring)
+
+    def _make_keys(self, ask: m.MakeKeys) -> m.Answer:
+        locks: dict[Any, Lock] = {
+            category: part_lock(head)
+            for category, head in zip(ask.categories, ask.locks, strict=False)
+            if len(head) == HEAD_BYTES
+        }
+        ring = KeyRing.generate(
+            ask.patient, self._entropy, categories=ask.categories, epoch=ask.epoch, locks=locks
+        )
+        return self._rows(ring)
+
+    def _take_key(self, ask: m.TakeKey) -> m.Answer:
+        return m.Data(self._keep(ask.key))
+
+    def _open_locked(self, ask: m.OpenLocked) -> m.Answer:
+        lock, sealed = part_locked(ask.locked)
+        return m.Data(self._keep(lock.open(sealed, ask.secret, ask.patient, ask.key_id)))
+
+    def _wrap_keys(self, ask: m.WrapKeys) -> m.Answer:
+        ring = KeyRing(ask.patient, [self._held(row) for row in ask.rows])
+        wrapped = ring.wrap(ask.key, network=ask.network, purpose=ask.purpose)
+        return m.Data(wrapped.wrapped)
+
+    def _held(self, row: KeptRow) -> CategoryKey:
+        lock, sealed = part_locked(row.locked) if row.locked else (None, b"")
+        return CategoryKey(
+            category=row.category,
+            epoch=row.epoch,
+            key_id=row.key_id,
+            key=b"" if lock else self._key(row.handle),
+            lock=lock,
+            sealed=sealed,
+        )
+
+    def _derive(self, ask: m.Derive) -> m.Answer:
+        key = self._key(ask.handle)
+        return m.Many(tuple(sealing.derive(key, salt=salt, info=info) for salt, info in ask.uses))
+
+    def _mac(self, ask: m.Mac) -> m.Answer:
+        return m.Data(hmac.digest(self._key(ask.handle), ask.message, "sha256"))
+
+    # --- emergencies --------------------------------------------------------------------------
+
+    def _share(self, share: m.OwnShare, public: bytes, network: bytes) -> bytes:
+        context = (network, public, bytes([share.point]))
+        box = self._box(share.box)
+        return sealing.unwrap(box, share.wrapped, domain=SHARE_DOMAIN, context=context)
+
+    def _open_together(self, ask: m.OpenTogether) -> m.Answer:
+        """The wrap is opened in here: outside, what others gave is not enough."""
+        holders: dict[int, Callable[[bytes], bytes]] = {
+            point: partial(_already, given) for point, given in ask.given
+        }
+        for share in ask.shares:
+            holders[share.point] = partial(
+                joint.partial, self._share(share, ask.public, ask.network)
+            )
+        ring = KeyRing.open(
+            ask.wrapped,
+            joint.JointSecret(ask.public, holders),
+            patient=ask.patient,
+            network=ask.network,
+            purpose=ask.purpose,
+        )
+        return self._rows(ring)
+
+    def _give_partials(self, ask: m.GivePartials) -> m.Answer:
+        share = self._share(ask.share, ask.public, ask.network)
+        return m.Many(tuple(joint.partial(share, each) for each in ask.ephemerals))
+
+    def _drop_keys(self, ask: m.DropKeys) -> m.Answer:
+        for handle in ask.handles:
+            self._keys.pop(handle, None)
+            self._own.pop(handle, None)
+            self._fellows.pop(handle, None)
+        return m.Data(b"")
+
+    # --- boxes --------------------------------------------------------------------------------
+
+    def _unwrap(self, ask: m.Unwrap) -> m.Answer:
+        if ask.domain in KEPT:
+            raise Denied("keys of that kind do not leave the vault")
+        context = cbor.decode(ask.context)
+        if not isinstance(context, list) or len(context) > CONTEXT_MAX:
+            raise DecodeError("a wrap's context that is no short list")
+        box = self._box(ask.box)
+        return m.Data(sealing.unwrap(box, ask.wrapped, domain=ask.domain, context=context))
+
+    def _open_facility(self, ask: m.OpenFacility) -> m.Answer:
+        context = (ask.network, ask.place, str(ask.epoch))
+        joined = sealing.unwrap(
+            self._box(ask.box), ask.wrapped, domain=FACILITY_DOMAIN, context=context
+        )
+        found = [joined[at : at + 32] for at in range(0, len(joined), 32)]
+        if not found or any(len(each) != 32 for each in found):
+            raise DecodeError("a facility's keys that are none")
+        return m.Many(tuple(self._hold(each) for each in found))
+
+    def _make_facility(self, ask: m.MakeFacility) -> m.Answer:
+        secret = self._entropy.token(32)
+        secrets = [secret, *(self._box(name) for name in ask.older)]
+        public = self._hold(secret)
+        wraps = [
+            wrap_facility_secrets(
+                secrets, device, network=ask.network, place=ask.place, epoch=ask.epoch
+            ).wrapped
+            for device in ask.devices
+        ]
+        return m.Many((public, *wraps))
+
+    def _lend(self, ask: m.Lend) -> m.Answer:
+        publics = []
+        for secret in ask.secrets:
+            name = sealing.box_id(sealing.box_public(secret))
+            if name not in self._boxes or name in self._lent:
+                self._lent[name] += 1
+            publics.append(self._hold(secret))
+        return m.Many(tuple(publics))
+
+    def _take_back(self, ask: m.TakeBack) -> m.Answer:
+        for name in ask.boxes:
+            self._lent[name] -= 1
+            if self._lent[name] == 0:  # below it: the session's own
+                self._boxes.pop(name, None)
+            if self._lent[name] <= 0:
+                del self._lent[name]
+        return m.Data(b"")
+
+    # --- the person, and other people ---------------------------------------------------------
+
+    def _sign(self, ask: m.Sign) -> m.Answer:
+        word = self._session().keys.countersign(ask.network, ask.purpose, ask.digest)
+        return m.Data(codec.encode(word))
+
+    def _add_staff(self, ask: m.AddStaff) -> m.Answer:
+        return m.Data(
+            staff.make_staff(
+                ask.name,
+                ask.words,
+                boxes=self._session().boxes,
+                device=self._device,
+                pepper=ask.pepper,
+                created_ms=ask.created_ms,
+                entropy=self._entropy,
+                cost=ask.cost,
+            )
+        )
+
+    def _new_words(self, ask: m.NewWords) -> m.Answer:
+        self._file = staff.with_words(
+            self._file,
+            ask.words,
+            self._session(),
+            pepper=ask.pepper,
+            entropy=self._entropy,
+            cost=ask.cost,
+        )
+        return m.Data(self._file)
+
+    def _new_pin(self, ask: m.NewPin) -> m.Answer:
+        if ask.pin:
+            self._file = staff.with_pin(
+                self._file, ask.pin, self._session(), entropy=self._entropy, cost=ask.cost
+            )
+        else:
+            self._file = staff.without_pin(self._file)
+        return m.Data(self._file)
+
+
+def _already(given: bytes, ephemeral: bytes) -> bytes:
+    """What somebody else's share gave for the one wrap that is being opened."""
+    return given

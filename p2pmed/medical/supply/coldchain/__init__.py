@@ -1,0 +1,82 @@
+"""The cold chain: readings of thermometers, and what is held until somebody has looked at it.
+
+Rule: held is not discarded. What was too warm or frozen is set aside, by limits that an authority
+published; whom the limit names releases it, with the evidence that it asks for.
+
+An ``Item`` is one pack, by its serial, which stays held wherever it goes; or, without a serial, all
+that a place has of a lot, as of vaccines. Other functions use:
+
+================================  ================================================================
+``holds_of(state, item, place)``  the holds of an item that are open, each with its cause; ``place``
+                                  counts for a lot only
+``is_discarded(state, ...)``      whether it was found to be spoilt; asked as ``holds_of``
+``used_of(desk, item, place)``    how much of the time that its maker allows it has been warm
+``ColdHold(items, reason)``       a transaction that holds by hand, as after an adverse event
+``ColdDecide(...)``               a transaction that releases or discards
+``KEEPERS``                       who knows what lies in a refrigerator. A function that keeps cold
+                                  things adds its folder here. Its ``__init__`` then offers
+                                  ``kept_cold(desk, since_ms, until_ms, shipped=False)``: every
+                                  ``Stay`` of an ``Item`` at this place between these moments,
+                                  or on its way here
+``ways_of(desk, item, place)``    offered by ``stockbook``: where a lot lay before, as ``Stage``
+================================  ================================================================
+
+How a product is kept is published with its name (``products.product_of(state, gtin).keeping``).
+
+``limits.py`` is the published table, ``judging.py`` compares readings with it, ``loggers.py`` reads
+a logger's file, ``rows.py`` and ``rules.py`` are the state and the transactions, ``service.py`` is
+``node.cold``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.supply.coldchain.budgets import used_of
+from p2pmed.medical.supply.coldchain.limits import Effect
+from p2pmed.medical.supply.coldchain.outside import ColdOutside, outside_until
+from p2pmed.medical.supply.coldchain.rows import (
+    Hold,
+    HoldRow,
+    Item,
+    Stage,
+    Stay,
+    holds_of,
+    is_discarded,
+    item_holds,
+    lot_holds,
+)
+from p2pmed.medical.supply.coldchain.rules import ColdDecide, ColdHold, ColdRefusal
+
+__all__ = [
+    "FUNCTION",
+    "KEEPERS",
+    "ColdDecide",
+    "ColdHold",
+    "ColdOutside",
+    "ColdRefusal",
+    "Effect",
+    "Hold",
+    "HoldRow",
+    "Item",
+    "Stage",
+    "Stay",
+    "holds_of",
+    "is_discarded",
+    "item_holds",
+    "lot_holds",
+    "outside_until",
+    "used_of",
+]
+
+KEEPERS: Final = ("drugs", "stockbook")
+"""Functions that keep things cold, by their folders."""
+
+FUNCTION: Final = Function(
+    name="cold",
+    help="cold chain: readings, what is held, and who releases it",
+    service="p2pmed.medical.supply.coldchain.service:ColdChain",
+    attribute="cold",
+    places=GOODS,
+)

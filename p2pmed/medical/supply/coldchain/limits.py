@@ -1,0 +1,151 @@
+"""Limits of the cold chain, as an authority publishes them: what holds, what warns, who releases.
+
+Rule: no limit stands in the program. ``who.json`` has those of the loggers that the WHO asks for;
+they count once an authority has published them, and an excursion keeps the limits of its day.
+Temperatures are hundredths of a degree Celsius.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from enum import IntEnum, StrEnum
+from importlib.resources import files
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.fields import Code
+from p2pmed.medical.supply.products import Degrees, hundredths
+from p2pmed.values import Value
+from p2pmed.wire.codec import Wire
+
+__all__ = [
+    "LIMITS_MAX",
+    "Effect",
+    "Limit",
+    "Phase",
+    "Releaser",
+    "read_limits",
+    "who",
+]
+
+LIMITS_MAX: Final = 40
+
+Minutes = Annotated[int, msgspec.Meta(ge=0, le=1_000_000)]
+Line = Annotated[str, msgspec.Meta(max_length=200)]
+
+
+class Effect(IntEnum):
+    """What becomes of things that were beyond a limit."""
+
+    WARN = 0
+    HOLD = 1
+    DISCARD = 2
+
+
+class Phase(StrEnum):
+    """Where a limit counts."""
+
+    ANY = "any"
+    STORE = "store"
+    SHIPMENT = "shipment"
+
+
+class Releaser(StrEnum):
+    """Who ends a hold."""
+
+    PLACE = "place"
+    """The place that has the goods, by a person with the qualification ``cold-chain``."""
+    AUTHORITY = "authority"
+    """An authority, a county or a regulator."""
+    NOBODY = "nobody"
+
+
+class Limit(Wire):
+    """One line of the table."""
+
+    code: Code
+    phase: Phase
+    above: bool
+    """Beyond is at or above ``degrees``; else at or below."""
+    degrees: Degrees
+    minutes: Minutes
+    in_all: bool
+    """All times beyond it count together, and not only one without a break."""
+    kinds: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    """How things are kept that it is about (``products``); empty: all."""
+    except_kinds: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    effect: Effect
+    releaser: Releaser
+    evidence: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)]
+    """One of these releases what it holds; empty: a reason is enough."""
+    do: Line
+    """What staff do then."""
+
+    def is_beyond(self, lowest: int, highest: int) -> bool:
+        """Whether some of a span's temperatures are."""
+        return highest >= self.degrees if self.above else lowest <= self.degrees
+
+    def is_about(self, keeping: tuple[str, ...]) -> bool:
+        """Whether it concerns a thing that is kept like that."""
+        kept = frozenset(keeping)
+        return (not self.kinds or bool(kept & {*self.kinds})) and not kept & {*self.except_kinds}
+
+
+class Table(Value, kw_only=True):
+    """A table that was read from a file."""
+
+    source: str
+    limits: tuple[Limit, ...]
+
+
+FIELDS: Final = {field.name for field in msgspec.structs.fields(Limit)}
+NEEDED: Final = {"code", "degrees", "minutes", "above", "effect"}
+
+
+def who() -> dict[str, Any]:
+    """The limits of loggers that the WHO prequalifies."""
+    text = files("p2pmed.medical.supply.coldchain").joinpath("who.json").read_text("utf-8")
+    table: dict[str, Any] = json.loads(text)
+    return table
+
+
+def read_limits(table: Mapping[str, Any]) -> Table:
+    """The limits in a file; degrees are written as people do. Raises ``ConfigError``."""
+    source, rows = table.get("source"), table.get("limits")
+    if not isinstance(source, str) or not source.strip():
+        raise ConfigError("source: who made this table, and from what?")
+    if not isinstance(rows, list) or not 0 < len(rows) <= LIMITS_MAX:
+        raise ConfigError(f"limits: a list of 1 to {LIMITS_MAX}")
+    found = tuple(_limit(row, number) for number, row in enumerate(rows, 1))
+    if len({each.code for each in found}) < len(found):
+        raise ConfigError("limits: a code stands twice")
+    return Table(source=source, limits=found)
+
+
+def _limit(row: Any, number: int) -> Limit:
+    where = f"limit {number}"
+    if not isinstance(row, Mapping) or NEEDED - set(row) or set(row) - FIELDS:
+        raise ConfigError(
+            f"{where}: it needs {', '.join(sorted(NEEDED))}",
+            hint=f"it may also have {', '.join(sorted(FIELDS - NEEDED))}",
+        )
+    effect = {each.name.lower(): each for each in Effect}.get(str(row["effect"]))
+    if effect is None:
+        raise ConfigError(f"{where}: its effect is warn, hold or discard")
+    usual: dict[str, Any] = {
+        "phase": Phase.ANY,
+        "in_all": False,
+        "kinds": [],
+        "except_kinds": [],
+        "releaser": Releaser.PLACE,
+        "evidence": [],
+        "do": "",
+    }
+    given = {**usual, **row, "effect": int(effect), "degrees": hundredths(str(row["degrees"]))}
+    try:
+        return msgspec.convert([given[each.name] for each in msgspec.structs.fields(Limit)], Limit)
+    except msgspec.ValidationError as error:
+        raise ConfigError(f"{where}: {error}") from None

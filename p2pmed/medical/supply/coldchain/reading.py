@@ -1,0 +1,326 @@
+"""From readings to transactions: judged by the limits, with what lay beside the thermometer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import zip_longest
+from typing import Final, TypeVar
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.supply.coldchain.answers import Beyond, Fridge, ReadOut
+from p2pmed.medical.supply.coldchain.budgets import lay_beside, warm_and_there, warmed
+from p2pmed.medical.supply.coldchain.judging import (
+    Excursion,
+    Reading,
+    Span,
+    gathered,
+    judge,
+    spans_of,
+)
+from p2pmed.medical.supply.coldchain.limits import Effect, Phase
+from p2pmed.medical.supply.coldchain.rows import (
+    SENSORS,
+    HoldRow,
+    Item,
+    SensorRow,
+    Standing,
+    known_holds,
+    limits_of,
+    sensor_key,
+)
+from p2pmed.medical.supply.coldchain.rules import (
+    EXCURSIONS_MAX,
+    ITEMS_MAX,
+    WARM_MAX,
+    ColdRead,
+    Held,
+)
+from p2pmed.medical.supply.coldchain.typed import KEPT_MAX, Typed, spans_typed, with_typed
+from p2pmed.medical.supply.products import KEPT_COLD, product_of
+from p2pmed.mesh.membership import member
+from p2pmed.values import Moment, Value
+
+__all__ = ["Found", "closing", "degrees_text", "fridges", "logged", "place_of", "read_out", "typed"]
+
+MINUTE_MS: Final = 60_000
+T = TypeVar("T")
+
+
+class Found(Value, kw_only=True):
+    """What is to be written of readings, and what people are told."""
+
+    bodies: tuple[ColdRead, ...]
+    """More than one where many things are held."""
+    warned: int
+    unknown: tuple[str, ...]
+
+
+def place_of(desk: Desk) -> str:
+    """Where this device stands."""
+    known = member(desk.state(), desk.key)
+    return known.place if known is not None else ""
+
+
+def logged(
+    desk: Desk, sensor: str, readings: Sequence[Reading], phase: Phase, beside: tuple[str, ...]
+) -> Found:
+    """Of a logger's file. Raises ``ConfigError`` if all of it was read before."""
+    place, known = place_of(desk), _known(desk, sensor, logged=True)
+    fresh = [each for each in readings if known is None or each.at_ms > known.at]
+    if not fresh:
+        raise ConfigError(
+            "all of this was read before", hint="the last reading known is later or the same"
+        )
+    phase, last = known.phase if known else phase, fresh[-1]
+    spans = [*_until(known, fresh[0]), *spans_of(fresh)]
+    running = known.running if known else ()
+    excursions, running = judge(spans, limits_of(desk.state()), running, phase)
+    seen = [(each.lowest, each.highest) for each in spans]
+    seen += [(each.lowest, each.highest) for each in fresh]
+    body = ColdRead(
+        sensor=sensor,
+        phase=phase,
+        since=spans[0].since if spans else last.at_ms,
+        at=last.at_ms,
+        degrees=last.highest,
+        lowest=min(lowest for lowest, _ in seen),
+        highest=max(highest for _, highest in seen),
+        readings=len(fresh),
+        running=running,
+        excursions=gathered(excursions, EXCURSIONS_MAX),
+        items=(),
+        logged=True,
+        logged_since=max(
+            (each.until for each in spans if each.until - each.since > DAY_MS),
+            default=fresh[0].at_ms,
+        ),
+    )
+    return _with_items(desk, place, body, spans, beside)
+
+
+def typed(desk: Desk, sensor: str, new: Typed, phase: Phase, beside: tuple[str, ...]) -> Found:
+    """Of a number that somebody typed, perhaps after a newer one.
+
+    Raises ``ConfigError`` if it was typed before, or is too old to be judged.
+    """
+    place, known = place_of(desk), _known(desk, sensor, logged=False)
+    before = known.typed if known else ()
+    if any(each.at == new.at for each in before):
+        raise ConfigError("a temperature of that moment was typed before")
+    if len(before) == KEPT_MAX and new.at < before[0].at:
+        raise ConfigError(
+            "that is too long ago to be compared with the limits",
+            hint="if it was too warm or frozen, set aside what was beside it: `p2pmed cold hold`",
+        )
+    phase, limits = known.phase if known else phase, limits_of(desk.state())
+    shown, ongoing = with_typed(before, new, known.before if known else (), limits, phase)
+    spans = list(spans_typed(shown))
+    found, running = judge(spans, limits, ongoing, phase)
+    near = [each for each in spans if new.at in (each.since, each.until)]
+    body = ColdRead(
+        sensor=sensor,
+        phase=phase,
+        since=min((each.since for each in near), default=new.at),
+        at=new.at,
+        degrees=new.degrees,
+        lowest=min((new.lowest, *(each.lowest for each in near))),
+        highest=max((new.highest, *(each.highest for each in near))),
+        readings=1,
+        running=running,
+        excursions=gathered([each for each in found if each.until >= new.at], EXCURSIONS_MAX),
+        items=(),
+        typed=new,
+    )
+    return _with_items(desk, place, body, near, beside)
+
+
+def _known(desk: Desk, sensor: str, *, logged: bool) -> SensorRow | None:
+    """The last that is known of a thermometer that is still read."""
+    row = SENSORS.get(desk.state(), sensor_key(place_of(desk), sensor, logged=logged))
+    return row if row is not None and not row.ended else None
+
+
+def _until(known: SensorRow | None, first: Reading) -> Iterator[Span]:
+    """The time between the last reading that is known and the first new one."""
+    if known is not None:
+        degrees = known.degrees
+        yield Span(since=known.at, until=first.at_ms, lowest=degrees, highest=degrees)
+
+
+def _with_items(
+    desk: Desk, place: str, body: ColdRead, spans: Iterable[Span], beside: tuple[str, ...]
+) -> Found:
+    """As many entries as it takes to name what was there."""
+    held, warned, unknown = _concerned(desk, place, body, beside)
+    warm, stays, counts = warm_and_there(desk, body.phase, spans, beside)
+    noted = [(one, two) for one in _parts(warm, WARM_MAX) for two in _parts(stays, ITEMS_MAX)]
+    parts = zip_longest(_parts(held, ITEMS_MAX), noted, fillvalue=((), ()))
+    bodies = (
+        msgspec.structs.replace(
+            body,
+            items=items or (),
+            warm=one,
+            stays=two,
+            logged_since=body.logged_since if counts else 0,
+        )
+        for items, (one, two) in parts
+    )
+    return Found(bodies=tuple(bodies), warned=warned, unknown=unknown)
+
+
+def _parts(whole: tuple[T, ...], most: int) -> list[tuple[T, ...]]:
+    return [whole[at : at + most] for at in range(0, len(whole), most)] or [()]
+
+
+def _concerned(
+    desk: Desk, place: str, body: ColdRead, beside: tuple[str, ...]
+) -> tuple[tuple[Held, ...], int, tuple[str, ...]]:
+    """What was beyond each limit, how much is only to be looked at, and GTINs without a word."""
+    state, held, warned, unknown = desk.state(), list[Held](), set[Item](), dict[str, bool]()
+    for number, excursion in enumerate(body.excursions):
+        stays = lay_beside(desk, body.phase, excursion.since, excursion.until, beside)
+        for item in dict.fromkeys(stay.item for stay in stays):
+            product = product_of(state, item.gtin)
+            if product is None and not beside:
+                unknown[item.gtin] = True  # on a shelf, or in the refrigerator? somebody has to say
+                continue
+            keeping = product.keeping if product and product.keeping else ()
+            if not (keeping or beside) or not excursion.limit.is_about(keeping or (KEPT_COLD,)):
+                continue
+            if excursion.limit.effect is Effect.WARN:
+                warned.add(item)
+            elif not _is_held(desk, item, place, excursion):
+                held.append(Held(excursion=number, item=item))
+    return tuple(held), len(warned), tuple(unknown)
+
+
+def _is_held(desk: Desk, item: Item, place: str, excursion: Excursion) -> bool:
+    """Whether the same limit holds it already, or a check came later: one is enough."""
+    reason = excursion.limit.code
+    holds = known_holds(desk.state(), item, place)
+    return any(row.reason == reason and _covers(desk, row, excursion) for _, row in holds)
+
+
+def _covers(desk: Desk, row: HoldRow, excursion: Excursion) -> bool:
+    if row.standing is Standing.OPEN:
+        return True
+    decision = desk.find(row.decided)
+    return decision is not None and decision.envelope.hlc >> 16 >= excursion.until
+
+
+def closing(desk: Desk, sensor: str, why: str) -> Found:
+    """Record that a thermometer is no longer read. Raises ``ConfigError`` if it is unknown."""
+    place, state = place_of(desk), desk.state()
+    rows = {
+        logged: SENSORS.get(state, sensor_key(place, sensor, logged=logged))
+        for logged in (False, True)
+    }
+    bodies = tuple(
+        _ending(desk, sensor, row, why, logged=logged)
+        for logged, row in rows.items()
+        if row is not None and not row.ended
+    )
+    if not bodies:
+        raise ConfigError(f"no thermometer {sensor!r} is read here", hint="see `p2pmed cold list`")
+    return Found(bodies=bodies, warned=0, unknown=())
+
+
+def _ending(desk: Desk, sensor: str, row: SensorRow, why: str, *, logged: bool) -> ColdRead:
+    return ColdRead(
+        sensor=sensor,
+        phase=row.phase,
+        since=row.at,
+        at=max(row.at, desk.now_ms()),
+        degrees=row.degrees,
+        lowest=row.degrees,
+        highest=row.degrees,
+        readings=0,
+        running=(),
+        excursions=(),
+        items=(),
+        ended=why,
+        logged=logged,
+    )
+
+
+# --- for people ---------------------------------------------------------------------------
+
+
+def degrees_text(hundredths: int) -> str:
+    """A temperature as people read it: 4.5 °C."""
+    sign = "-" if hundredths < 0 else ""
+    whole, rest = divmod(abs(hundredths), 100)
+    part = f"{rest:02}".removesuffix("0")
+    return f"{sign}{whole}.{part}\u00a0°C"
+
+
+def read_out(desk: Desk, found: Found, spoilt: tuple[Item, ...], receipt: Receipt) -> ReadOut:
+    """What a reading came to; ``spoilt`` was warm for too long."""
+    body = found.bodies[-1]
+    aside = {held.item for each in found.bodies for held in each.items} | {*spoilt}
+    older = (stay.item for each in found.bodies for stay in each.stays)
+    shipped = body.phase is Phase.SHIPMENT and bool(body.excursions)
+    return ReadOut(
+        receipt=receipt,
+        sensor=body.sensor,
+        readings=body.readings,
+        lowest=degrees_text(body.lowest),
+        highest=degrees_text(body.highest),
+        beyond=tuple(map(_beyond, body.excursions)),
+        held=len(aside),
+        warned=found.warned,
+        unjudged=not limits_of(desk.state()),
+        unknown=found.unknown,
+        warmed=warmed(desk, older, place_of(desk)),
+        unnamed=shipped and not (aside or found.warned),
+        outside=tuple(_outside(desk, body)),
+    )
+
+
+def _outside(desk: Desk, body: ColdRead) -> Iterator[str]:
+    """Limits that a reading is beyond, and that no excursion names yet."""
+    named = {each.limit.code for each in body.excursions}
+    for each in limits_of(desk.state()) if body.readings else ():
+        is_beyond = each.is_beyond(body.lowest, body.highest)
+        if is_beyond and each.phase in (Phase.ANY, body.phase) and each.code not in named:
+            yield each.code
+
+
+def _beyond(excursion: Excursion) -> Beyond:
+    return Beyond(
+        limit=excursion.limit.code,
+        effect=excursion.limit.effect.name.lower(),
+        since=Moment(excursion.since),
+        until=Moment(excursion.until),
+        minutes=excursion.beyond_ms // MINUTE_MS,
+        lowest=degrees_text(excursion.lowest),
+        highest=degrees_text(excursion.highest),
+        do=excursion.limit.do,
+    )
+
+
+def fridges(desk: Desk) -> Iterator[Fridge]:
+    """Thermometers of this place that are read, each as somebody last saw it."""
+    now, place = desk.now_ms(), place_of(desk)
+    limits = limits_of(desk.state())
+    latest: dict[str, SensorRow] = {}
+    for key, row in SENSORS.scan(desk.state(), sensor_key(place, "")):
+        name = key.decode().removesuffix("\0")
+        if not row.ended and (name not in latest or latest[name].at < row.at):
+            latest[name] = row
+    for name, row in latest.items():
+        yield Fridge(
+            sensor=name,
+            read=Moment(row.at),
+            degrees=degrees_text(row.degrees),
+            silent=now - row.at > DAY_MS,
+            beyond=tuple(
+                each.code
+                for each in limits
+                if each.phase in (Phase.ANY, row.phase) and each.is_beyond(row.degrees, row.degrees)
+            ),
+        )

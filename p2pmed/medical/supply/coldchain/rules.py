@@ -1,0 +1,355 @@
+"""The cold chain as transactions: limits published, thermometers read, things held and decided.
+
+Rule: a reading is a fact and never refused. What it holds was worked out where it was read, by the
+limits of that day, which stand in it. Only whom a hold names releases it, and anybody at the place
+may discard.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import Code, twice_fault
+from p2pmed.kinds.reasons import RefusalReason, Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
+from p2pmed.kinds.tables import put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.coldchain.heat import Warm
+from p2pmed.medical.supply.coldchain.judging import Excursion, Running, judge
+from p2pmed.medical.supply.coldchain.limits import LIMITS_MAX, Effect, Limit, Phase, Releaser
+from p2pmed.medical.supply.coldchain.rows import (
+    HOLDS,
+    LIMITS,
+    SENSORS,
+    STAYS,
+    WARM,
+    HoldRow,
+    Item,
+    LimitsRow,
+    SensorRow,
+    Standing,
+    Stay,
+    StayRow,
+    WarmRow,
+    item_key,
+    limits_of,
+    sensor_key,
+)
+from p2pmed.medical.supply.coldchain.typed import Typed, spans_typed, with_typed
+from p2pmed.medical.supply.products import Degrees
+from p2pmed.wire.codec import Bytes32, Count, Text, TimeMs, Wire
+
+__all__ = [
+    "EXCURSIONS_MAX",
+    "ITEMS_MAX",
+    "KINDS",
+    "WARM_MAX",
+    "ColdDecide",
+    "ColdHold",
+    "ColdLimits",
+    "ColdRead",
+    "ColdRefusal",
+    "Held",
+]
+
+ITEMS_MAX: Final = 500
+WARM_MAX: Final = 500
+EXCURSIONS_MAX: Final = 40
+assert EXCURSIONS_MAX >= LIMITS_MAX  # at least one for each limit
+KEEPERS: Final = CARERS | OVERSEERS | roles(Role.MANUFACTURER)
+_HOLDS: Final = {Effect.HOLD, Effect.DISCARD}
+
+Items = Annotated[tuple[Item, ...], msgspec.Meta(min_length=1, max_length=ITEMS_MAX)]
+
+
+class ColdRefusal(RefusalReason):
+    """Why a hold does not end."""
+
+    HOLD_UNKNOWN = "hold_unknown", "Nothing of that is held for this reason."
+    HOLD_ENDED = "hold_ended", "This was decided before."
+    HOLD_OF_AUTHORITY = "hold_of_authority", "Only an authority or a county releases it."
+    HOLD_FINAL = "hold_final", "It is spoilt, and nobody releases it."
+    EVIDENCE_MISSING = (
+        "evidence_missing",
+        "It is released only after the check that its limit asks for.",
+    )
+
+
+class ColdLimits(Wire):
+    """``cold.limits``: these limits hold from now on, instead of all before."""
+
+    limits: Annotated[tuple[Limit, ...], msgspec.Meta(min_length=1, max_length=LIMITS_MAX)]
+    source: Text
+
+    @property
+    def fault(self) -> str:
+        """A code that stands twice."""
+        return twice_fault("limits", [each.code for each in self.limits])
+
+
+class Held(Wire):
+    """That an item was beyond a limit."""
+
+    excursion: Annotated[int, msgspec.Meta(ge=0, lt=EXCURSIONS_MAX)]
+    """Its number among ``ColdRead.excursions``."""
+    item: Item
+
+
+class ColdRead(Wire):
+    """``cold.read``: what a thermometer showed since it was last read."""
+
+    sensor: Code
+    phase: Phase
+    since: TimeMs
+    at: TimeMs
+    """Of the last reading."""
+    degrees: Degrees
+    """At that moment."""
+    lowest: Degrees
+    highest: Degrees
+    readings: Count
+    running: Annotated[tuple[Running, ...], msgspec.Meta(max_length=LIMITS_MAX)]
+    excursions: Annotated[tuple[Excursion, ...], msgspec.Meta(max_length=EXCURSIONS_MAX)]
+    items: Annotated[tuple[Held, ...], msgspec.Meta(max_length=ITEMS_MAX)]
+    ended: Annotated[str, msgspec.Meta(pattern=r"\A[a-z0-9-]{0,32}\Z")] = ""
+    """Why it is no longer read: ``sensor-lost``, ``sensor-broken``, ``arrived``."""
+    logged: bool = False
+    """From a logger's file, which is judged apart from what people type."""
+    typed: Typed | None = None
+    """What somebody read on it; a newer one may be known."""
+    warm: Annotated[tuple[Warm, ...], msgspec.Meta(max_length=WARM_MAX)] = ()
+    """When it was so warm that a maker's table counts it."""
+    stays: Annotated[tuple[Stay, ...], msgspec.Meta(max_length=ITEMS_MAX)] = ()
+    """What has such a table, and was there then."""
+    logged_since: TimeMs = 0
+    """Since when a logger's file tells without a break how warm it was; 0: nothing counts that."""
+
+    @property
+    def fault(self) -> str:
+        """Times or numbers that cannot be."""
+        if self.since > self.at or not self.lowest <= self.degrees <= self.highest:
+            return "at: before it began, or colder or warmer than the extremes"
+        strange = any(each.excursion >= len(self.excursions) for each in self.items)
+        return "items: of an excursion that is not there" if strange else ""
+
+
+class ColdHold(Wire):
+    """``cold.hold``: these are set aside by hand, at the author's place."""
+
+    items: Items
+    reason: Code
+    spoilt: bool = False
+    """Nobody can release them: a heat mark is dark, or a vial is broken."""
+    evidence: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)] = ()
+    """One of these releases them; empty: a reason is enough."""
+
+
+class ColdDecide(Wire):
+    """``cold.decide``: what was held is good, or is discarded."""
+
+    cause: Bytes32
+    """The transaction that held them."""
+    items: Items
+    place: Text
+    """Where they were held."""
+    discard: bool
+    evidence: Annotated[str, msgspec.Meta(pattern=r"\A[a-z0-9-]{0,32}\Z")]
+    """What was looked at: ``shake-test``, ``heat-marks``, ``maker-letter``."""
+    reason: Code
+
+
+# --- the rules ----------------------------------------------------------------------------
+
+
+def _sound(act: Act[Any], view: View) -> Checked:
+    return Rejection.MALFORMED if act.body.fault or act.entry.envelope.subject else None
+
+
+def _apply_limits(act: Act[ColdLimits], view: View) -> None:
+    entry, body = act.entry, act.body
+    row = LimitsRow(hlc=entry.envelope.hlc, id=entry.id, limits=body.limits, source=body.source)
+    put_newest(LIMITS, view, row)
+
+
+def _before_read(body: ColdRead, state: Readable) -> Iterator[bytes]:
+    """The table by which it was judged."""
+    row = LIMITS.get(state)
+    if row is not None:
+        yield row.id
+
+
+def _apply_read(act: Act[ColdRead], view: View) -> None:
+    body, key = act.body, sensor_key(act.member.place, act.body.sensor, logged=act.body.logged)
+    before = SENSORS.get(view, key)
+    SENSORS.put(view, _read(act, before, limits_of(view)), key)
+    _apply_warm(act, view)
+    for held in body.items:
+        excursion = body.excursions[held.excursion]
+        limit = excursion.limit
+        if limit.effect in _HOLDS:
+            spoilt = limit.effect is Effect.DISCARD
+            releaser = Releaser.NOBODY if spoilt else limit.releaser
+            _hold(act, view, held.item, limit.code, excursion.since, releaser, limit.evidence)
+
+
+def _apply_warm(act: Act[ColdRead], view: View) -> None:
+    body, place, reading = act.body, act.member.place, act.entry.id
+    if not (body.warm or body.logged_since):
+        return
+    row = WarmRow(warm=body.warm, logged_since=body.logged_since, until=body.at)
+    WARM.put(view, row, sensor_key(place, body.sensor), b"\0", reading)
+    for stay in body.stays:
+        key = item_key(stay.item, place)
+        there = StayRow(place=place, sensor=body.sensor, since=stay.since, until=stay.until)
+        STAYS.put(view, there, key, reading)
+
+
+def _read(act: Act[ColdRead], before: SensorRow | None, limits: Sequence[Limit]) -> SensorRow:
+    """A thermometer after one more reading, which may be older than the last that is known."""
+    body = act.body
+    row = SensorRow(
+        phase=body.phase,
+        at=body.at,
+        degrees=body.degrees,
+        running=body.running,
+        ended=body.ended,
+        entry=act.entry.id,
+        typed=(body.typed,) if body.typed else (),
+        before=(),
+    )
+    if before is None or (before.ended and before.at <= body.at):
+        return row
+    if body.typed is None or before.ended:
+        return row if before.at <= body.at else before
+    typed, ongoing = with_typed(before.typed, body.typed, before.before, limits, before.phase)
+    _, running = judge(spans_typed(typed), limits, ongoing, before.phase)
+    last = typed[-1]
+    return msgspec.structs.replace(
+        row, at=last.at, degrees=last.degrees, running=running, typed=typed, before=ongoing
+    )
+
+
+def _apply_hold(act: Act[ColdHold], view: View) -> None:
+    body, written = act.body, act.entry.envelope.hlc >> 16
+    releaser = Releaser.NOBODY if body.spoilt else Releaser.PLACE
+    for item in body.items:
+        _hold(act, view, item, body.reason, written, releaser, body.evidence)
+
+
+def _hold(
+    act: Act[Any],
+    view: View,
+    item: Item,
+    reason: str,
+    since: int,
+    releaser: Releaser,
+    evidence: tuple[str, ...],
+) -> None:
+    place = act.member.place
+    row = HoldRow(
+        lot=item.lot,
+        reason=reason,
+        place=place,
+        by=act.entry.author,
+        since=since,
+        releaser=releaser,
+        evidence=evidence,
+        standing=Standing.OPEN,
+        decided=b"",
+    )
+    HOLDS.put(view, row, item_key(item, place), act.entry.id)
+
+
+def _before_decide(body: ColdDecide, state: Readable) -> Iterator[bytes]:
+    yield body.cause
+
+
+def _check_decide(act: Act[ColdDecide], view: View) -> Checked:
+    body, oversees = act.body, not OVERSEERS.isdisjoint(act.member.roles)
+    for item in body.items:
+        row = HOLDS.get(view, item_key(item, body.place), body.cause)
+        if row is None:
+            return ColdRefusal.HOLD_UNKNOWN
+        if row.standing is not Standing.OPEN:
+            return ColdRefusal.HOLD_ENDED
+        if not (item.serial or body.place == act.member.place or oversees):
+            return Rejection.NOT_THE_PARTY  # a pack may be elsewhere by now, a lot is not
+        no = None if body.discard else _unreleased(row, body.evidence, oversees=oversees)
+        if no is not None:
+            return no
+    return None
+
+
+def _unreleased(row: HoldRow, evidence: str, *, oversees: bool) -> ColdRefusal | None:
+    """Why it cannot be released like that."""
+    if row.releaser is Releaser.NOBODY:
+        return ColdRefusal.HOLD_FINAL
+    if row.releaser is Releaser.AUTHORITY and not oversees:
+        return ColdRefusal.HOLD_OF_AUTHORITY
+    if row.evidence and evidence not in row.evidence:
+        return ColdRefusal.EVIDENCE_MISSING
+    return None
+
+
+def _apply_decide(act: Act[ColdDecide], view: View) -> None:
+    body = act.body
+    standing = Standing.DISCARDED if body.discard else Standing.RELEASED
+    for item in body.items:
+        key = item_key(item, body.place)
+        row = HOLDS.get(view, key, body.cause)
+        assert row is not None  # the check has read it
+        decided = msgspec.structs.replace(row, standing=standing, decided=act.entry.id)
+        HOLDS.put(view, decided, key, body.cause)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="cold.limits",
+        body=ColdLimits,
+        check=_sound,
+        apply=_apply_limits,
+        everywhere=True,
+        roles=OVERSEERS,
+        since=5,
+        rules="It names no patient, and no code twice. The one that was written last holds.",
+    ),
+    Kind(
+        name="cold.read",
+        body=ColdRead,
+        check=_sound,
+        apply=_apply_read,
+        follows=_before_read,
+        everywhere=True,
+        roles=KEEPERS,
+        since=5,
+        rules="Never refused, unless its numbers cannot be. It holds what was beyond a limit.",
+    ),
+    Kind(
+        name="cold.hold",
+        body=ColdHold,
+        check=_sound,
+        apply=_apply_hold,
+        everywhere=True,
+        roles=KEEPERS,
+        since=5,
+        rules="Never refused.",
+    ),
+    Kind(
+        name="cold.decide",
+        scope="cold-chain",
+        body=ColdDecide,
+        check=_check_decide,
+        apply=_apply_decide,
+        follows=_before_decide,
+        everywhere=True,
+        roles=KEEPERS,
+        refusals=ColdRefusal,
+        since=5,
+        rules="Refused `hold_unknown`, `hold_ended`, `not_the_party` for another place's lot; and, "
+        "unless it discards, `hold_final`, `hold_of_authority` and `evidence_missing`.",
+    ),
+)

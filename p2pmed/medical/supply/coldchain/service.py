@@ -1,0 +1,262 @@
+"""``node.cold``: thermometers are read, and what was too warm or frozen is held and decided.
+
+A logger's file and a number that somebody typed count alike. What lies in the refrigerators is
+asked of the functions that keep cold things (``KEEPERS``).
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Annotated, Any, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.asked import ReasonCode, When, reason_code
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import built, moment_ms
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.coldchain import words
+from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
+from p2pmed.medical.supply.coldchain.budgets import WARM_TOO_LONG, here, spent
+from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
+from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_log
+from p2pmed.medical.supply.coldchain.reading import (
+    Found,
+    closing,
+    fridges,
+    logged,
+    place_of,
+    read_out,
+    typed,
+)
+from p2pmed.medical.supply.coldchain.rows import Item, limits_of
+from p2pmed.medical.supply.coldchain.rules import ITEMS_MAX, ColdDecide, ColdHold, ColdLimits
+from p2pmed.medical.supply.coldchain.setting_aside import chosen, find_hold, held_items
+from p2pmed.medical.supply.coldchain.typed import Typed
+from p2pmed.medical.supply.products import hundredths
+
+__all__ = ["ColdChain", "SensorEnding"]
+
+
+class Dates(Enum):
+    """How a logger writes dates, where its file does not tell."""
+
+    DAY_FIRST = "day-first"
+    MONTH_FIRST = "month-first"
+
+
+class SensorEnding(Enum):
+    """Why a thermometer is no longer read."""
+
+    LOST = "sensor-lost"
+    BROKEN = "sensor-broken"
+    ARRIVED = "arrived"
+
+
+def _hold(desk: Desk, text: str) -> bytes:
+    return find_hold(desk.state(), text)
+
+
+def _degrees(desk: Desk, text: str) -> int:
+    return hundredths(text)
+
+
+Sensor: TypeAlias = Annotated[
+    ReasonCode, Says(help="the thermometer's name, such as fridge-1; a shipment's has its own")
+]
+Temperature: TypeAlias = Annotated[int, Says(metavar="DEGREES", find=_degrees)]
+Shipment: TypeAlias = Annotated[
+    bool, Says(help="it travelled with a shipment, whose limits are other ones")
+]
+Kept: TypeAlias = Annotated[
+    tuple[str, ...],
+    Says(help="a GTIN or lot that was beside it, if not all was", metavar="CODE", items=100),
+]
+HoldId: TypeAlias = Annotated[bytes, Says(help="first digits of the hold: `cold list`", find=_hold)]
+Lots: TypeAlias = Annotated[
+    tuple[str, ...], Says(help="a lot that was checked", option="lot", items=100)
+]
+
+
+class ColdChain:
+    """Readings, holds and decisions."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    def degrees(self, text: str) -> int:
+        """A temperature as somebody typed it. Raises ``ConfigError``."""
+        return hundredths(text)
+
+    def moment(self, text: str) -> int | None:
+        """When somebody says that it was; ``None`` for now. Raises ``ConfigError``."""
+        return moment_ms(self._desk.days, text, "at") if text.strip() else None
+
+    def sensor(self, text: str) -> str:
+        """A thermometer's name as a code: "Fridge 1" is ``fridge-1``. Raises ``ConfigError``."""
+        try:
+            return reason_code(text)
+        except ConfigError:
+            raise ConfigError(
+                "a thermometer's name has Latin letters and digits, such as fridge-1",
+                hint="write it on the thermometer, too",
+            ) from None
+
+    @act(example="fridge-1 4.5", words=words.read_out)
+    async def read(
+        self,
+        sensor: Sensor,
+        degrees: Temperature,
+        *,
+        lowest: Annotated[
+            Temperature | None, Says(help="since the last reading, if the thermometer shows it")
+        ] = None,
+        highest: Annotated[Temperature | None, Says(help="since the last reading")] = None,
+        at: When = None,
+        shipment: Shipment = False,
+        beside: Kept = (),
+    ) -> ReadOut:
+        """Note what a thermometer shows. Twice a day is as good as a logger."""
+        now = at or self._desk.now_ms()
+        if now > self._desk.now_ms():
+            raise ConfigError("at: that is still to come")
+        new = Typed(
+            at=now,
+            degrees=degrees,
+            lowest=degrees if lowest is None else min(lowest, degrees),
+            highest=degrees if highest is None else max(highest, degrees),
+        )
+        phase = Phase.SHIPMENT if shipment else Phase.STORE
+        return await self._write(typed(self._desk, sensor, new, phase, beside))
+
+    @act(name="load", example="fridge-1 readings.csv", words=words.read_out)
+    async def load(
+        self,
+        sensor: Sensor,
+        file: Annotated[
+            str,
+            Says(
+                form="text",
+                limit=FILE_CHARS_MAX,
+                help="what the logger exports: a table of times and temperatures",
+            ),
+        ],
+        *,
+        dates: Annotated[
+            Dates | None, Says(help="how it writes dates, if the file does not tell")
+        ] = None,
+        shipment: Shipment = False,
+        beside: Kept = (),
+    ) -> ReadOut:
+        """Read a temperature logger's file. What was read before is passed over."""
+        first = None if dates is None else dates is Dates.MONTH_FIRST
+        readings = read_log(file, self._desk.days.begins_ms, month_first=first)
+        if readings[-1].at_ms > self._desk.now_ms() + 3_600_000:
+            raise ConfigError(
+                "its last readings are still to come",
+                hint="compare the clocks of the logger and of this device, and the dates",
+            )
+        phase = Phase.SHIPMENT if shipment else Phase.STORE
+        return await self._write(logged(self._desk, sensor, readings, phase, beside))
+
+    async def _write(self, found: Found) -> ReadOut:
+        for body in found.bodies[:-1]:
+            await self._desk.submit(built(lambda body=body: body))  # type: ignore[misc]
+        receipt = await self._desk.submit(built(lambda: found.bodies[-1]))
+        stays = [stay for body in found.bodies for stay in body.stays]
+        spoilt = spent(self._desk, stays, place_of(self._desk))
+        for at in range(0, len(spoilt), ITEMS_MAX):
+            await self._desk.submit(
+                ColdHold(
+                    items=spoilt[at : at + ITEMS_MAX],
+                    reason=WARM_TOO_LONG,
+                    evidence=("maker-letter",),
+                )
+            )
+        return read_out(self._desk, found, spoilt, receipt)
+
+    @act(name="close", example="fridge-1 sensor-broken", words=words.read_out)
+    async def close(self, sensor: Sensor, why: SensorEnding) -> ReadOut:
+        """Stop reading a thermometer: it is lost or broken, or its shipment has arrived."""
+        return await self._write(closing(self._desk, sensor, why.value))
+
+    @act(name="list", words=words.overview)
+    def overview(self) -> Overview:
+        """Thermometers of this place, and all that is held."""
+        state = self._desk.state()
+        return Overview(
+            fridges=tuple(fridges(self._desk)),
+            held=held_items(state),
+            unjudged=not limits_of(state),
+            warmed=here(self._desk, place_of(self._desk)),
+        )
+
+    @act(example="09506000134352 L1 adverse-event", words=words.set_aside)
+    async def hold(
+        self,
+        gtin: Annotated[str, Says(help="14 digits")],
+        lot: str,
+        reason: ReasonCode,
+        *,
+        serials: Annotated[
+            tuple[str, ...],
+            Says(
+                option="serial", help="only this pack; left empty: the WHOLE lot", items=ITEMS_MAX
+            ),
+        ] = (),
+        spoilt: Annotated[
+            bool, Says(help="a heat mark is dark, or it froze: nobody can release it")
+        ] = False,
+    ) -> SetAside:
+        """Set a lot aside at this place, or single packs of it."""
+        items = tuple(Item(gtin=gtin, lot=lot, serial=serial) for serial in serials or ("",))
+        body = built(lambda: ColdHold(items=items, reason=reason, spoilt=spoilt))
+        return SetAside(receipt=await self._desk.submit(body), items=len(items))
+
+    @act(example="3f2a shake-test", words=words.released)
+    async def release(
+        self,
+        hold: HoldId,
+        evidence: Annotated[
+            ReasonCode, Says(help="what was checked: shake-test, heat-marks, maker-letter")
+        ],
+        *,
+        lots: Lots = (),
+    ) -> SetAside:
+        """Release what was held: it is good. Each lot is checked by itself."""
+        return await self._decide(hold, lots, evidence, evidence, discard=False)
+
+    @act(example="3f2a frozen", words=words.discarded, does="Discard")
+    async def discard(self, hold: HoldId, reason: ReasonCode, *, lots: Lots = ()) -> SetAside:
+        """Discard what was held: it is spoilt, and never used."""
+        return await self._decide(hold, lots, "", reason, discard=True)
+
+    async def _decide(
+        self, hold: bytes, lots: tuple[str, ...], evidence: str, reason: str, *, discard: bool
+    ) -> SetAside:
+        place, items = chosen(self._desk.state(), hold, lots)
+        body = ColdDecide(
+            cause=hold,
+            items=items,
+            place=place,
+            discard=discard,
+            evidence=evidence,
+            reason=reason,
+        )
+        return SetAside(receipt=await self._desk.submit(built(lambda: body)), items=len(items))
+
+    @act(name="limits", example="limits.json", words=words.published)
+    async def publish(
+        self,
+        table: Annotated[
+            dict[str, Any] | None,
+            Says(form="json", help="a table of limits; without one, those of the WHO"),
+        ] = None,
+    ) -> PublishedLimits:
+        """Publish the limits by which readings hold or warn.
+
+        An authority, a county or a regulator does that, and answers for it.
+        """
+        found = read_limits(table if table is not None else who())
+        body = built(lambda: ColdLimits(limits=found.limits, source=found.source))
+        receipt = await self._desk.submit(body)
+        return PublishedLimits(receipt=receipt, limits=len(found.limits), source=found.source)

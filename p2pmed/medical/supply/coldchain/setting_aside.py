@@ -1,0 +1,70 @@
+"""What is held, for people: grouped by cause and lot, and found by what they type."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.supply.coldchain.answers import HeldItem
+from p2pmed.medical.supply.coldchain.rows import Hold, Item, all_holds
+from p2pmed.medical.supply.products import product_of
+from p2pmed.values import Moment
+
+__all__ = ["chosen", "find_hold", "held_items"]
+
+SEE_LIST: Final = "see `p2pmed cold list`"
+
+
+def held_items(view: Readable) -> tuple[HeldItem, ...]:
+    """Everything that is held, a line for each cause and lot."""
+    groups: dict[tuple[bytes, str, str, str], list[Hold]] = {}
+    for hold in all_holds(view):
+        key = (hold.cause, hold.item.gtin, hold.item.lot, hold.place)
+        groups.setdefault(key, []).append(hold)
+    return tuple(_line(view, holds) for holds in groups.values())
+
+
+def _line(view: Readable, holds: Sequence[Hold]) -> HeldItem:
+    first = holds[0]
+    product = product_of(view, first.item.gtin)
+    return HeldItem(
+        gtin=first.item.gtin,
+        name=product.name if product else "",
+        lot=first.item.lot,
+        serials=tuple(hold.item.serial for hold in holds if hold.item.serial),
+        place=first.row.place,
+        reason=first.row.reason,
+        since=Moment(first.row.since),
+        cause=first.cause,
+        releaser=first.row.releaser.value,
+        evidence=first.row.evidence,
+    )
+
+
+def find_hold(view: Readable, text: str) -> bytes:
+    """The cause whose first digits somebody typed. Raises ``ConfigError``."""
+    return find_one(dict.fromkeys(hold.cause for hold in all_holds(view)), text, "hold", SEE_LIST)
+
+
+def chosen(view: Readable, cause: bytes, lots: Iterable[str]) -> tuple[str, tuple[Item, ...]]:
+    """The place and the items of a hold that a decision is about.
+
+    Raises ``ConfigError`` where it holds several lots and nobody has said which were checked.
+    """
+    holds = [hold for hold in all_holds(view) if hold.cause == cause]
+    known, wanted = dict.fromkeys(hold.item.lot for hold in holds), tuple(lots)
+    if not holds:
+        raise ConfigError("hold: nothing is held by it any more", hint=SEE_LIST)
+    if not wanted and len(known) > 1:
+        raise ConfigError(
+            f"it holds the lots {', '.join(known)}: which of them were checked?",
+            hint="each lot is checked by itself: say which (--lot)",
+        )
+    strange = [lot for lot in wanted if lot not in known]
+    if strange:
+        raise ConfigError(f"lot {strange[0]!r} is not held by it", hint=SEE_LIST)
+    items = tuple(hold.item for hold in holds if not wanted or hold.item.lot in wanted)
+    return holds[0].row.place, items

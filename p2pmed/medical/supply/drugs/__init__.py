@@ -1,0 +1,38 @@
+"""Packs of drugs from the maker to the patient: one owner at a time, and dispensed at most once.
+
+``packs.py``, ``custody.py`` and ``handing.py`` are the types of transactions, ``rows.py`` their
+tables, ``queries.py`` what is asked of these. ``codes.py`` reads what a scanner typed, and
+``questions.py`` asks a person where it could be several packs. ``service.py`` is what people and
+programs do with packs, ``words.py`` how they read it.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings, typed_expiry
+from p2pmed.medical.supply.drugs.keeping import kept_cold
+from p2pmed.medical.supply.drugs.queries import pedigree
+from p2pmed.medical.supply.drugs.questions import read_code, typed_code
+from p2pmed.medical.supply.drugs.tracing import lot_standing
+
+__all__ = [
+    "FUNCTION",
+    "PackCode",
+    "kept_cold",
+    "lot_standing",
+    "pack_readings",
+    "pedigree",
+    "read_code",
+    "typed_code",
+    "typed_expiry",
+]
+
+FUNCTION: Final = Function(
+    name="drugs",
+    help="packs: commission, ship, receive, dispense, recall",
+    service="p2pmed.medical.supply.drugs.counter:Drugs",
+    attribute="drugs",
+    places=GOODS,
+)

@@ -1,0 +1,127 @@
+"""Packs at impossible places, as people see and settle them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from enum import Enum
+from typing import Annotated, Any
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.columns import columns, moment, who
+from p2pmed.medical.desk import Desk, Device
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs.alerts import Move, Seen, SettleSeen, impossible
+from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
+from p2pmed.values import Moment, Value
+
+__all__ = ["Alerts", "CopyFinding", "SeenElsewhere", "SeenPacks"]
+
+
+class CopyFinding(Enum):
+    """What a pack that was seen elsewhere turned out to be."""
+
+    COPY = "copy"
+    """There are two packs of this number: one is a forgery."""
+    WRONG_SCAN = "wrong-scan"
+    MOVED = "moved"
+    """It was sent on, and nobody wrote that."""
+    PATIENT = "patient"
+    """The patient who has it brought it along."""
+
+
+class SeenElsewhere(Value, kw_only=True):
+    """A pack that was scanned where it cannot be."""
+
+    id: bytes
+    gtin: str
+    name: str
+    serial: str
+    seen: str
+    """The place."""
+    at: Moment
+    holder: Device
+    """Who has it by the ledger, or gave it to a patient."""
+    given: bool
+
+
+class SeenPacks(Value):
+    """All that nobody has settled."""
+
+    packs: tuple[SeenElsewhere, ...]
+
+
+def _listed(answer: Mapping[str, Any]) -> list[str]:
+    rows = [
+        (
+            row["id"][:12],
+            row["name"] or row["gtin"],
+            say("pack {0}", row["serial"]),
+            say("scanned at {0} on {1}", row["seen"], moment(row["at"])),
+            say(
+                "{0} {1}",
+                say("given to a patient by") if row["given"] else say("should be at"),
+                who(row["holder"]),
+            ),
+        )
+        for row in answer["packs"]
+    ]
+    lines = columns(rows, empty=say("no pack was seen where it cannot be"))
+    ask = say(
+        "each place: look at your pack, or call the patient; if there are two, keep them and tell "
+        "the county"
+    )
+    return [*lines, *([ask] if rows else [])]
+
+
+def _impossible(desk: Desk) -> Iterator[Seen]:
+    def moved(step: bytes) -> Move | None:
+        entry = desk.find(step)
+        by = member(desk.state(), entry.author) if entry is not None else None
+        return Move(at=entry.envelope.wall, place=by.place) if entry and by else None
+
+    return impossible(desk.state(), moved)
+
+
+def _alert(desk: Desk, text: str) -> bytes:
+    known = (each.id for each in _impossible(desk))
+    return find_one(known, text, "alert", "see `p2pmed drugs alerts`")
+
+
+class Alerts:
+    """What ``node.drugs`` knows of copies."""
+
+    _desk: Desk
+
+    @act(words=_listed)
+    def alerts(self) -> SeenPacks:
+        """Packs that were scanned at one place, and are at another by the ledger."""
+        state = self._desk.state()
+        found = []
+        for each in _impossible(self._desk):
+            product = product_of(state, each.gtin)
+            found.append(
+                SeenElsewhere(
+                    id=each.id,
+                    gtin=each.gtin,
+                    name=product.name if product else "",
+                    serial=each.serial,
+                    seen=each.place,
+                    at=Moment(each.at),
+                    holder=self._desk.describe(each.holder),
+                    given=each.given,
+                )
+            )
+        return SeenPacks(tuple(found))
+
+    @act(example="3f2a copy")
+    async def settle(
+        self,
+        alert: Annotated[bytes, Says(help="first digits, from `drugs alerts`", find=_alert)],
+        finding: Annotated[CopyFinding, Says(help="what it was")],
+    ) -> Written:
+        """Say what an alert came to, after both places have looked at their packs."""
+        body = SettleSeen(seen=alert, finding=finding.value)
+        return Written(receipt=await self._desk.submit(body))

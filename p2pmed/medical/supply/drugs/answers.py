@@ -1,0 +1,358 @@
+"""What the acts of drugs answer."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import ClassVar, TypeAlias
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.desk import Device
+from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason
+from p2pmed.values import Discreet, Value, field
+
+__all__ = [
+    "Advice",
+    "CheckedPack",
+    "Coming",
+    "HandedOut",
+    "HandedPack",
+    "KnownLot",
+    "Leaving",
+    "LikeLot",
+    "LotOwner",
+    "LotPatients",
+    "LotTrace",
+    "MadeStep",
+    "PackAtFault",
+    "PackPatient",
+    "PackTrace",
+    "PatientStep",
+    "RecalledLot",
+    "ReceivedPacks",
+    "RedatedLot",
+    "SentStep",
+    "ShelfLot",
+    "ShippedPacks",
+    "Stock",
+    "TakenIn",
+    "TraceStep",
+]
+
+
+# --- from the maker to the shelf -----------------------------------------------------------
+
+
+class PackAtFault(Value, kw_only=True):
+    """A pack on whose account a move was refused, as the ledger knows it."""
+
+    serial: str
+    lot: str | None = None
+    expiry: str | None = None
+    holder: Device | None = None
+
+
+class KnownLot(Value, kw_only=True):
+    """A lot as it was first taken in."""
+
+    expiry: str
+    maker: Device
+
+
+class TakenIn(Written, kw_only=True):
+    """Packs that were taken into the ledger."""
+
+    gtin: str
+    lot: str
+    expiry: str
+    expired: bool
+    maker: Device
+    packs: int
+    numbered: tuple[str, ...]
+    """Serials that were made here: somebody must write them on the packs."""
+    recalled_like: tuple[str, ...]
+    """Recalled lots that this one could be, spelled otherwise."""
+    known: KnownLot | None
+    """The lot as the ledger has it."""
+    at_fault: tuple[PackAtFault, ...]
+
+
+class RedatedLot(Written, kw_only=True):
+    """A lot whose expiry date was corrected."""
+
+    gtin: str
+    lot: str
+    expiry: str
+    expired: bool
+    packs: int
+    at_fault: tuple[PackAtFault, ...]
+
+
+class ShippedPacks(Written, kw_only=True):
+    """Packs that have left."""
+
+    named: ClassVar[str] = "shipment"
+    packs: int
+    at_fault: tuple[PackAtFault, ...]
+
+
+class ReceivedPacks(Written, kw_only=True):
+    """Packs of a shipment that have come, and how many are still on their way."""
+
+    packs: int
+    missing: int
+    addressee: Device
+
+
+class Moving(Value, kw_only=True):
+    """A shipment that nobody has received."""
+
+    shipment: bytes
+    packs: int
+    serials: tuple[str, ...]
+
+
+class Coming(Moving, kw_only=True):
+    """A shipment on its way here."""
+
+    sender: Device = field(name="from")
+
+
+class Leaving(Moving, kw_only=True):
+    """A shipment on its way from here."""
+
+    to: Device
+
+
+class ShelfLot(Value, kw_only=True):
+    """Packs of one lot on a shelf."""
+
+    gtin: str
+    lot: str
+    packs: int
+    serials: tuple[str, ...]
+    expiry: str | None
+    expired: bool
+    recalled: bool
+    name: str
+    """Of the product, if it was published."""
+    left: int
+    """Of what is counted in packs, with opened ones; 0 if nobody has said how many a pack has."""
+    unit: str
+    set_aside: int
+    """Packs that somebody has to check first, or to destroy."""
+    unreleased: bool
+
+
+class Stock(Value, kw_only=True):
+    """A shelf, and the shipments on their way to and from it."""
+
+    holder: Device
+    lots: tuple[ShelfLot, ...]
+    coming: tuple[Coming, ...]
+    leaving: tuple[Leaving, ...]
+    news: int | None
+    """How far the ledger here has come, in milliseconds since 1970."""
+    judged_elsewhere: tuple[Device, ...]
+    """Devices of this shelf that are in a mesh to which this device does not belong: packs that
+    they handed out are still counted here."""
+
+
+# --- where a lot is ------------------------------------------------------------------------
+
+
+class LotOwner(Value, kw_only=True):
+    """What became of a lot at one owner, by serial."""
+
+    holder: Device
+    held: tuple[str, ...]
+    in_transit: tuple[str, ...]
+    dispensed: tuple[tuple[str, bytes], ...]
+    """Each with the transaction that handed it out."""
+    gone: tuple[str, ...]
+    """Destroyed, lost, or taken back from a patient."""
+    reached: int
+    """Of those that were dispensed, whose patients were called and reached after a recall."""
+
+
+class LikeLot(Value, kw_only=True):
+    """A lot that the words of a recall could mean too."""
+
+    lot: str
+    expiry: str | None
+    recalled: bool
+    reach: tuple[LotOwner, ...]
+
+
+class RecalledLot(Written, kw_only=True):
+    """A recall, and whom it reaches as far as is known here."""
+
+    gtin: str
+    reach: tuple[LotOwner, ...]
+    like: tuple[LikeLot, ...]
+
+
+class LotTrace(Value, kw_only=True):
+    """Where the packs of a lot are."""
+
+    gtin: str
+    lot: str
+    expiry: str | None
+    recalled: bool
+    reach: tuple[LotOwner, ...]
+    like: tuple[LikeLot, ...]
+
+
+# --- the life of a pack --------------------------------------------------------------------
+
+
+class TraceStep(Value, kw_only=True):
+    """One transaction of a pack's life; without a writer if it is not here."""
+
+    id: bytes
+    what: str
+    by: Device | None = None
+    wall: int | None = None
+    """By the writer's clock, in milliseconds since 1970."""
+    level: str | None = None
+
+
+class MadeStep(TraceStep, kw_only=True):
+    """It was taken into the ledger."""
+
+    maker: Device
+
+
+class SentStep(TraceStep, kw_only=True):
+    """It left for somebody."""
+
+    to: Device
+
+
+class PatientStep(TraceStep, kw_only=True):
+    """It was handed to a patient, who is named to the place that did so."""
+
+    patient: bytes | None
+
+
+AnyStep: TypeAlias = TraceStep | MadeStep | SentStep | PatientStep
+
+
+class PackTrace(Value, kw_only=True):
+    """A pack's life, step by step."""
+
+    gtin: str
+    serial: str
+    known: bool
+    like: tuple[str, ...]
+    """Serials of packs that an unknown one could mean."""
+    lot: str | None
+    expiry: str | None
+    recalled: bool
+    steps: tuple[AnyStep, ...]
+
+
+# --- packs and patients --------------------------------------------------------------------
+
+
+class HandedOut(Written, kw_only=True):
+    """A pack that was handed to a patient."""
+
+    died: str
+    """When the patient died, as far as this device may know: a date, ``yes``, or nothing."""
+    expired: bool
+    in_record: bool
+    """Whether the patient's record has it; the patient's card opens that."""
+    drug: str
+    """What is in the pack, if anybody has said so."""
+    left: int
+    """In an opened pack."""
+    against: tuple[str, ...]
+    """Allergies that speak against it, and were answered for."""
+    unchecked: tuple[str, ...]
+    """What could not be compared, and what to ask the patient."""
+    at_fault: tuple[PackAtFault, ...]
+
+
+class HandedPack(Value, kw_only=True):
+    """When a pack was handed out, and to whom, for those who may know."""
+
+    wall: int
+    here: bool
+    yours: bool
+    patient: bytes | None
+
+
+class Advice(StrEnum):
+    """What the person who has a pack should do with it."""
+
+    NONE = ""
+    """No person was named."""
+    YOURS = "yours"
+    STOP = "stop"
+    """It is theirs, and not to be taken any more."""
+    SOMEBODY_ELSE = "somebody_else"
+    NOT_GIVEN = "not_given"
+    UNKNOWN = "unknown"
+
+
+class CheckedPack(Value, kw_only=True):
+    """Whether a pack is what its codes say, and may be used."""
+
+    verified: bool
+    status: UnitStatus
+    reason: VerifyReason | None
+    holder: Device | None
+    by_maker: bool
+    """Whether its manufacturer vouches for it."""
+    last: bytes | None
+    recalled: bool
+    expired: bool
+    handed: HandedPack | None
+    lot: str | None
+    """As the ledger has it."""
+    expiry: str | None
+    """As the ledger has it."""
+    unseen: tuple[str, ...]
+    """What nobody has compared with the print: ``lot``, ``expiry``. Until then nothing is verified.
+    """
+    lot_alike: bool
+    like: tuple[str, ...]
+    recalled_like: tuple[str, ...]
+    news: int | None
+    """How far the ledger here has come, in milliseconds since 1970."""
+    name: str
+    """Of the product, if it was published."""
+    barred: tuple[str, ...]
+    """What speaks against using it, in sentences."""
+    warm: int
+    """For so many percent of the time that its maker allows it has been warm."""
+    alerted: bool
+    """It cannot be here by the ledger: this place and the other one are told."""
+    advice: Advice
+    """For the person whose pack it is."""
+
+
+class PackPatient(Discreet, kw_only=True):
+    """Who got a pack, and how to call them."""
+
+    serial: str
+    handed: bytes
+    """The transaction that handed it out."""
+    outcome: str
+    """Of the call after a recall; empty: nobody has called."""
+    wall: int | None
+    patient: bytes | None
+    name: str
+    birth_date: str
+    gender: str
+    died: str
+    phone: str
+
+
+class LotPatients(Discreet, kw_only=True):
+    """To whom this place gave packs of a lot."""
+
+    gtin: str
+    lot: str
+    reached: int
+    patients: tuple[PackPatient, ...]

@@ -1,0 +1,193 @@
+"""Boxes, as people handle them: packed, opened, looked into."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.medical.answers import Written
+from p2pmed.medical.columns import columns, verdict_lines, who
+from p2pmed.medical.desk import Desk, Device
+from p2pmed.medical.finding import built
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
+from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings
+from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.packing import PackBox, UnpackBox
+from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code, typed_code
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
+from p2pmed.medical.supply.products import product_of
+from p2pmed.sentences import joined, say, say_count
+from p2pmed.values import Value
+
+__all__ = ["BoxContents", "Boxes", "PackedBox", "box_or_pack", "scanned_packs"]
+
+SSCC: Final = "106141412345678908"
+
+
+class PackedBox(Written, kw_only=True):
+    """A box that was packed or opened."""
+
+    box: str
+    packs: int
+    """In it now, with those in the boxes inside it."""
+
+
+class InBox(Value, kw_only=True):
+    """Packs of one lot in a box."""
+
+    gtin: str
+    name: str
+    lot: str
+    serials: tuple[str, ...]
+
+
+class BoxContents(Value, kw_only=True):
+    """What is in a box, and where it is."""
+
+    box: str
+    inside: tuple[str, ...]
+    """The boxes around it."""
+    holder: Device | None
+    lots: tuple[InBox, ...]
+
+
+def _packed(answer: Mapping[str, Any]) -> list[str]:
+    applied = answer["verdict"] == "applied"
+    head = [say("{0}: {1}", answer["box"], say_count(answer["packs"], "pack"))] if applied else []
+    return [*head, *verdict_lines(answer)]
+
+
+def _contents(answer: Mapping[str, Any]) -> list[str]:
+    rows = [
+        (
+            row["name"] or row["gtin"],
+            say("lot {0}", row["lot"]),
+            say_count(len(row["serials"]), "pack"),
+            joined(", ", row["serials"][:12]) + (", ..." if len(row["serials"]) > 12 else ""),
+        )
+        for row in answer["lots"]
+    ]
+    where = [say("at {0}", who(answer["holder"]))] if answer["holder"] else []
+    outer = [say("in {0}", joined(" in ", answer["inside"]))] if answer["inside"] else []
+    return [*where, *outer, *columns(rows, empty=say("nothing is known to be in this box"))]
+
+
+def _box(desk: Desk, text: str) -> str:
+    name = box_or_pack(text)
+    if not name:
+        raise ConfigError(
+            "box: not the number of a box", hint="18 digits after (00), or a code of its own"
+        )
+    return name
+
+
+def box_or_pack(text: str) -> str:
+    """The name of a box by its SSCC or, as cases have, by a GTIN and a serial; empty if neither."""
+    found = box_name(text)
+    if found:
+        return found
+    try:
+        code = pack_readings(text)[0]
+    except P2pmedError:
+        return ""
+    return f"01{code.gtin}21{code.serial}" if code.serial else ""
+
+
+Box: TypeAlias = Annotated[str, Says(help="its number (SSCC), typed or scanned", find=_box)]
+Scans: TypeAlias = Annotated[
+    tuple[str, ...],
+    Says(help="all that the scanner read of each pack or box", metavar="code", items=UNITS_MAX),
+]
+
+
+def scanned_packs(desk: Desk, scans: Iterable[str]) -> tuple[tuple[Pack, ...], tuple[str, ...]]:
+    """The packs and boxes that were scanned one after the other.
+
+    Raises ``ConfigError`` for what is neither, or could be several.
+    """
+    state, packs, boxes = desk.state(), {}, {}
+    for scan in scans:
+        sscc = box_name(scan)
+        if sscc:
+            boxes[sscc] = True
+            continue
+        code = read_code(desk, scan, needed=("serial",))
+        pack = Pack(gtin=code.gtin, serial=code.serial)
+        if UNITS.get(state, unit_key(pack.gtin, pack.serial)) is not None:
+            packs[pack] = True
+        elif next(packs_in(state, f"01{pack.gtin}21{pack.serial}"), None) is not None:
+            boxes[f"01{pack.gtin}21{pack.serial}"] = True
+        else:
+            ask_which_pack(state, PackCode(gtin=pack.gtin, serial=pack.serial))
+            packs[pack] = True  # the ledger says that it is unknown
+    return tuple(packs), tuple(boxes)
+
+
+class Boxes:
+    """Packs in cases, cases on pallets."""
+
+    _desk: Desk
+
+    @act(example=f"{SSCC} '(01)09506000134352(21)A0001'", words=_packed)
+    async def pack(self, box: Box, scans: Scans) -> PackedBox:
+        """Put packs or boxes into a box. From then on they move with it."""
+        packs, boxes = scanned_packs(self._desk, scans)
+        body = built(lambda: PackBox(box=box, units=packs, boxes=boxes))
+        return self._told(box, await self._desk.submit(body))
+
+    @act(example=SSCC, words=_packed)
+    async def unpack(
+        self,
+        box: Box,
+        *,
+        serials: Annotated[
+            tuple[str, ...],
+            Says(option="serial", help="only this pack; left empty: ALL that are in it", items=500),
+        ] = (),
+    ) -> PackedBox:
+        """Take packs out of a box; without a serial, it is empty then."""
+        wanted = tuple(map(typed_code, serials))
+        units = tuple(
+            pack for pack in packs_in(self._desk.state(), box) if wanted and pack.serial in wanted
+        )
+        strange = set(wanted) - {pack.serial for pack in units}
+        if strange:
+            raise ConfigError(f"pack {min(strange)!r} is not in it", hint="see `p2pmed drugs box`")
+        body = built(lambda: UnpackBox(box=box, units=units))
+        return self._told(box, await self._desk.submit(body))
+
+    def box_of(self, text: str) -> str:
+        """The name of a box, by what was scanned or typed. Raises ``ConfigError``."""
+        return _box(self._desk, text)
+
+    def _told(self, box: str, receipt: Any) -> PackedBox:
+        packs = sum(1 for _ in packs_in(self._desk.state(), box))
+        return PackedBox(receipt=receipt, box=box, packs=packs)
+
+    @act(example=SSCC, words=_contents)
+    def box(self, box: Box) -> BoxContents:
+        """What is in a box."""
+        state = self._desk.state()
+        lots: dict[tuple[str, str], list[str]] = {}
+        holder = b""
+        for pack in packs_in(state, box):
+            row = UNITS.get(state, unit_key(pack.gtin, pack.serial))
+            assert row is not None  # what is in a box is known
+            holder = row.holder
+            lots.setdefault((pack.gtin, row.lot), []).append(pack.serial)
+        return BoxContents(
+            box=box,
+            inside=tuple(around(state, box)),
+            holder=self._desk.describe(holder) if holder else None,
+            lots=tuple(
+                InBox(gtin=gtin, name=_name(state, gtin), lot=lot, serials=tuple(serials))
+                for (gtin, lot), serials in lots.items()
+            ),
+        )
+
+
+def _name(state: Any, gtin: str) -> str:
+    product = product_of(state, gtin)
+    return product.name if product is not None else ""

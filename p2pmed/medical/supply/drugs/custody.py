@@ -1,0 +1,296 @@
+"""Packs that change hands: shipped, received in whole or in part, taken back.
+
+Rule: devices of one place that share a role share a shelf: the tills of a pharmacy. Each ships,
+receives and dispenses what any of them has taken in; ``UnitRow.holder`` is the device that did so.
+A ward and the pharmacy of a hospital ship to each other.
+
+What has come of a shipment is the addressee's (``PartialReceive``). The rest stays on its way until
+it comes too, or its sender takes it back with the same ``drug.receive``.
+
+A holder whose key was revoked cannot move its stock. Who shares its shelf does, or a supervisor.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import FieldFault
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
+from p2pmed.kinds.roles import CARERS, Role, roles
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.drugs.boxes import take_out
+from p2pmed.medical.supply.drugs.refusals import DrugRefusal
+from p2pmed.medical.supply.drugs.rows import (
+    GONE,
+    PEDIGREE,
+    SHIPMENTS,
+    STOCK,
+    UNITS,
+    LotMark,
+    Pack,
+    PedigreeRow,
+    ShipmentRow,
+    UnitRow,
+    UnitState,
+    last_moves,
+    unit_key,
+)
+from p2pmed.mesh.membership import incarnations, may_withdraw, member
+from p2pmed.values import replace
+from p2pmed.wire.codec import Bytes32, Wire
+
+__all__ = [
+    "KINDS",
+    "STOCKISTS",
+    "UNITS_MAX",
+    "Keeps",
+    "PartialReceive",
+    "Receive",
+    "Ship",
+    "alone",
+    "move",
+    "one_shelf",
+    "rows_of",
+    "shares_shelf",
+]
+
+UNITS_MAX: Final = 500
+"""Packs named by one transaction: 500 longest ones are a fifth of an entry's size."""
+STOCKISTS: Final = CARERS | roles(Role.MANUFACTURER, Role.COUNTY)
+
+Keeps = Callable[[Act[Any], View, bytes], bool]
+"""Whether an author may move what a device has taken in."""
+
+
+class Ship(Wire):
+    """``drug.ship``: these packs leave for another member. The id names the shipment."""
+
+    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+    to: Bytes32
+    """The addressee's device key."""
+
+    def __post_init__(self) -> None:
+        _check_once(self.units)
+
+
+class Receive(Wire):
+    """``drug.receive``: all that is left of the shipment has come; it is now the author's."""
+
+    shipment: Bytes32
+
+
+class PartialReceive(Wire):
+    """``drug.receive``, version 2: these packs of the shipment have come, and no others yet."""
+
+    shipment: Bytes32
+    units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+
+    def __post_init__(self) -> None:
+        _check_once(self.units)
+
+
+def _check_once(units: tuple[Pack, ...]) -> None:
+    if len({(unit.gtin, unit.serial) for unit in units}) < len(units):
+        raise FieldFault("units: one stands twice")
+
+
+def one_shelf(one: Member, other: Member) -> bool:
+    """Whether two devices stand at the same place with a role in common."""
+    shared = not set(one.roles).isdisjoint(other.roles)
+    return bool(one.place) and one.place == other.place and shared
+
+
+def shares_shelf(act: Act[Any], view: View, holder: bytes) -> bool:
+    """Whether the author is the holder, or shares its shelf."""
+    if act.entry.author == holder:
+        return True
+    known = member(view, holder)
+    return known is not None and one_shelf(act.member, known)
+
+
+def alone(act: Act[Any], view: View, holder: bytes) -> bool:
+    """Editions 1 to 3: each device had a shelf of its own."""
+    return act.entry.author == holder
+
+
+# --- a pack's next step --------------------------------------------------------------------
+
+
+def rows_of(view: View, units: Iterable[Pack]) -> Iterator[tuple[bytes, UnitRow]]:
+    """Keys and rows of packs that a check has seen."""
+    for unit in units:
+        key = unit_key(unit.gtin, unit.serial)
+        row = UNITS.get(view, key)
+        assert row is not None
+        yield key, row
+
+
+def move(view: View, key: bytes, row: UnitRow, entry_id: bytes, **changes: Any) -> None:
+    """Write the next step of a pack's life."""
+    new = msgspec.structs.replace(row, last=entry_id, events=row.events + 1, **changes)
+    UNITS.put(view, new, key)
+    PEDIGREE.put(view, PedigreeRow(id=entry_id), key, b"\x00", row.events.to_bytes(4, "big"))
+
+
+# --- ship ----------------------------------------------------------------------------------
+
+
+def _before_ship(body: Ship, state: Readable) -> Iterator[bytes]:
+    """The packs are here, and the addressee is known, before they leave."""
+    yield from last_moves(state, body.units)
+    yield from (log.opened_by for log in incarnations(state, body.to).values())
+
+
+def _may_ship_for(act: Act[Ship], view: View, holder: bytes) -> bool:
+    """For a holder whose key is revoked, a supervisor of its place."""
+    known = member(view, holder)
+    if known is None or not known.revoked:
+        return False
+    return may_withdraw(act.entry.author, act.member, known.issuer, known.place)
+
+
+def _check_ship(act: Act[Ship], view: View, keeps: Keeps = shares_shelf) -> Checked:
+    rows = [UNITS.get(view, unit_key(unit.gtin, unit.serial)) for unit in act.body.units]
+    if member(view, act.body.to) is None:
+        return Rejection.MEMBER_UNKNOWN
+    known = [row for row in rows if row is not None]
+    if len(known) < len(rows):
+        return Rejection.UNIT_UNKNOWN
+    if any(row.state is UnitState.DISPENSED for row in known):
+        return Rejection.UNIT_DISPENSED
+    if any(row.state in GONE for row in known):
+        return DrugRefusal.PACK_GONE
+    holders = dict.fromkeys(row.holder for row in known)
+    own = all(keeps(act, view, holder) for holder in holders)
+    if not own and (len(holders) > 1 or not _may_ship_for(act, view, known[0].holder)):
+        return Rejection.UNIT_NOT_HELD
+    if any(row.state is UnitState.IN_TRANSIT for row in known):
+        return Rejection.UNIT_IN_TRANSIT
+    return Rejection.REFERENCE_MISMATCH if act.body.to in holders else None
+
+
+def _apply_ship(act: Act[Ship], view: View) -> None:
+    body = act.body
+    sender = act.entry.author
+    for key, row in rows_of(view, body.units):
+        sender = row.holder
+        move(view, key, row, act.entry.id, state=UnitState.IN_TRANSIT)
+    take_out(view, body.units)
+    shipment = ShipmentRow(sender=sender, to=body.to, units=body.units, received=b"")
+    SHIPMENTS.put(view, shipment, act.entry.id)
+
+
+# --- receive -------------------------------------------------------------------------------
+
+
+def _check_receive(act: Act[Any], view: View, keeps: Keeps = shares_shelf) -> Checked:
+    shipment = SHIPMENTS.get(view, act.body.shipment)
+    if shipment is not None and keeps(act, view, shipment.sender):
+        return Rejection.SHIPMENT_RECEIVED if shipment.received else None
+    if shipment is not None and shipment.sender == shipment.to:
+        return Refusal(reason=Rejection.SHIPMENT_RECEIVED, other=shipment.received)
+    return _check_receive_1(act, view, keeps)
+
+
+def _check_receive_1(act: Act[Any], view: View, keeps: Keeps = alone) -> Checked:
+    """Edition 1: what was sent to the wrong device never came back."""
+    shipment = SHIPMENTS.get(view, act.body.shipment)
+    if shipment is None:
+        return Rejection.SHIPMENT_UNKNOWN
+    if not keeps(act, view, shipment.to):
+        return Rejection.SHIPMENT_NOT_FOR_US
+    return Rejection.SHIPMENT_RECEIVED if shipment.received else None
+
+
+def _check_part(act: Act[PartialReceive], view: View) -> Checked:
+    fault = _check_receive(act, view)
+    if fault is not None:
+        return fault
+    shipment = SHIPMENTS.get(view, act.body.shipment)
+    assert shipment is not None  # the check has read it
+    strange = set(act.body.units) - set(shipment.units)
+    return Rejection.REFERENCE_MISMATCH if strange else None
+
+
+def _shipment(body: Any, state: Readable) -> tuple[bytes, ...]:
+    """What a receipt follows."""
+    return (body.shipment,)
+
+
+def _apply_receive(act: Act[Any], view: View) -> None:
+    body = act.body
+    shipment = SHIPMENTS.get(view, body.shipment)
+    assert shipment is not None  # the check has read it
+    holder = act.entry.author
+    come = body.units if isinstance(body, PartialReceive) else shipment.units
+    for key, row in rows_of(view, come):
+        STOCK.delete(view, row.holder, key)
+        STOCK.put(view, LotMark(lot=row.lot), holder, key)
+        move(view, key, row, act.entry.id, state=UnitState.HELD, holder=holder)
+    take_out(view, come)
+    gone = frozenset(come)
+    rest = tuple(unit for unit in shipment.units if unit not in gone)
+    if rest:
+        shipment = msgspec.structs.replace(shipment, units=rest)
+    else:  # taken back, it says so: whoever claims to have received it contradicts the sender
+        to = holder if shares_shelf(act, view, shipment.to) else shipment.sender
+        shipment = msgspec.structs.replace(shipment, to=to, received=act.entry.id)
+    SHIPMENTS.put(view, shipment, body.shipment)
+
+
+_SHIP: Final = Kind(
+    name="drug.ship",
+    prunable=True,
+    body=Ship,
+    check=_check_ship,
+    apply=_apply_ship,
+    follows=_before_ship,
+    everywhere=True,
+    refusals=DrugRefusal,
+    roles=STOCKISTS | roles(Role.AUTHORITY),
+    since=4,
+    rules="Refused `member_unknown`, `unit_unknown`, `unit_dispensed`, `unit_not_held` unless "
+    "all packs are on the author's shelf or it supervises a revoked holder, `unit_in_transit`, "
+    "`reference_mismatch` when sent to their holder, `pack_gone`. Recalled, expired and held packs "
+    "may travel. A box stays packed if all that is in it is shipped.",
+)
+_RECEIVE: Final = Kind(
+    name="drug.receive",
+    prunable=True,
+    body=Receive,
+    check=_check_receive,
+    apply=_apply_receive,
+    follows=_shipment,
+    everywhere=True,
+    roles=STOCKISTS,
+    since=4,
+    rules="The sender may take back what nobody has received. Refused `shipment_unknown`, "
+    "`shipment_not_for_us`, `shipment_received` (a discrepancy if the sender took it back).",
+)
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    _SHIP,
+    replace(_SHIP, check=partial(_check_ship, keeps=alone), since=1, until=4),
+    _RECEIVE,
+    replace(_RECEIVE, check=partial(_check_receive, keeps=alone), since=2, until=4),
+    replace(_RECEIVE, check=_check_receive_1, since=1, until=2),
+    Kind(
+        name="drug.receive",
+        prunable=True,
+        version=2,
+        body=PartialReceive,
+        check=_check_part,
+        apply=_apply_receive,
+        follows=_shipment,
+        everywhere=True,
+        roles=STOCKISTS,
+        since=4,
+        rules="As version 1, for some packs of the shipment; the rest stays on its way. Refused "
+        "`reference_mismatch` for a pack that is not, or no longer, on its way in it.",
+    ),
+)

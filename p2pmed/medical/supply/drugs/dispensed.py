@@ -1,0 +1,198 @@
+"""Packs handed to patients: written so that no other member learns to whom, and found again.
+
+Rule of this file: what names the patient is sealed. The own keys find a patient's packs, the place
+that handed them out finds the patients of a pack, and each reading is announced as any other.
+A mesh whose rules are older than that goes on as before: there the envelope names the patient.
+Implements ``spec/packs.md``.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.kinds.fields import check_body
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.record.access.case_texts import Islands, facility_parties
+from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, named
+from p2pmed.medical.record.access.referred import Result
+from p2pmed.medical.record.category_keys import CategoryKey
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.supply.drugs.codes import PackCode
+from p2pmed.medical.supply.drugs.handing import (
+    HandOver,
+    PartOver,
+    names_of_packs,
+    open_note,
+    seal_note,
+    tell_patient,
+)
+from p2pmed.medical.supply.drugs.packs import Dispense
+from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack
+from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
+from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.membership import member
+from p2pmed.values import Value
+from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic, Ledger, Records
+
+__all__ = ["DISPENSED", "HANDED", "Part", "entries_of", "notes_of", "place_keys", "written"]
+
+DISPENSED = "drug.dispense"
+HANDED = (DISPENSED, "drug.part")
+KIND = "MedicationDispense"
+GTIN_SYSTEM = "https://www.gs1.org/gtin"
+
+
+class Part(Value, kw_only=True):
+    """Some of what is in a pack."""
+
+    size: int
+    """Of the full pack."""
+    quantity: int
+    unit: str
+    """What is counted: "tablet"; empty if nobody has said."""
+
+
+def written(
+    node: Records,
+    patient: bytes,
+    code: PackCode,
+    *,
+    compared: bool = False,
+    drug: str = "",
+    prescription: bytes = b"",
+    part: Part | None = None,
+    happened: bool = False,
+) -> tuple[Wire, bytes]:
+    """The transaction that hands a pack to ``patient``, and the subject to write it under.
+
+    Raises ``InvalidTransaction``, which names the field, and ``ConfigError`` where somebody has to
+    look at the pack first; ``compared``: ``code.lot`` was read off it by a person. ``happened``:
+    the patient had it before that, so it is kept whatever speaks against it.
+    """
+    gtin, serial = code.gtin, code.serial
+    plain = Dispense(gtin=gtin, serial=serial, prescription=prescription)
+    check_body(plain)
+    row = ask_which_pack(node.state(), code, compared=compared)
+    if row is not None:
+        ask_which_lot(node.state(), code, row, compared=compared)
+    if not node.desk.knows(DISPENSED, 2):
+        if part is not None or happened:
+            raise ConfigError(
+                "the mesh goes by older rules, which know whole packs only",
+                hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+            )
+        return plain, patient
+    entropy, network = node.desk.entropy, node.network
+    key = next(iter(medicine_keys(node, patient)), None)
+    name = free_name(node, key, patient, names_of_packs) if key else entropy.token(16)
+    now = node.desk.clock.wall_ms()
+    resource = _resource(node, patient, plain, now, drug, part)
+    note = (
+        seal_note(
+            resource,
+            kind=KIND,
+            key=key,
+            place=node.opener.place(name),
+            occurred_ms=now,
+            entropy=entropy,
+        )
+        if key
+        else None
+    )
+    told = tuple(
+        tell_patient(patient, each, network=network, name=name) for each in place_keys(node)
+    )
+    body = HandOver(gtin=gtin, serial=serial, told=told, note=note, happened=happened)
+    return (_part_of(body, part) if part is not None else body), name
+
+
+def _part_of(body: HandOver, part: Part) -> PartOver:
+    return PartOver(
+        gtin=body.gtin,
+        serial=body.serial,
+        size=part.size,
+        quantity=part.quantity,
+        told=body.told,
+        note=body.note,
+        happened=body.happened,
+    )
+
+
+def place_keys(node: Records) -> list[bytes]:
+    """X25519 keys of who may have to find the patient after a recall: this place's."""
+    me = member(node.state(), node.key)
+    others = facility_parties(node.desk, me.place) if me and me.place and not me.revoked else []
+    return list(dict.fromkeys((node.consent.own_key(), *others)))
+
+
+def entries_of(node: Records, patient: bytes) -> list[Entry]:
+    """The packs handed to a patient, as far as this device may know of them."""
+    apart = [
+        entry
+        for key in medicine_keys(node, patient)
+        for _, entries in named(node, key, patient, names_of_packs)
+        for entry in entries
+        if entry.kind in HANDED
+    ]
+    return [*apart, *(e for e in node.desk.logs.about(patient) if e.kind in HANDED)]
+
+
+async def notes_of(node: Clinic, patient: bytes, entries: list[Entry]) -> list[Result]:
+    """What the record says of packs, told to the patient before it is read."""
+    sealed = [entry for entry in entries if entry.envelope.subject != patient]
+    island = Islands(node, DISPENSED)
+    await island.announce(patient, sealed, under=node.opener.leave(patient)[0])
+    keys = list(medicine_keys(node, patient))
+    return [note for entry in entries if (note := _note(node, patient, entry, keys)) is not None]
+
+
+def _note(node: Records, patient: bytes, entry: Entry, keys: list[CategoryKey]) -> Result | None:
+    body, wall = node.body(entry), entry.envelope.hlc >> 16
+    resource = b""
+    if isinstance(body, Dispense) and keys:
+        resource = _resource(node, patient, body, wall)
+    elif isinstance(body, HandOver | PartOver) and body.note is not None:
+        place = node.opener.place(entry.envelope.subject, entry.author)
+        for key in keys:
+            try:
+                opened = open_note(body.note, key=key, place=place)
+            except (Denied, DecodeError):
+                continue
+            resource, wall = opened.resource, opened.occurred_ms or wall
+            break
+    if not resource:
+        return None
+    return Result(id=entry.id, author=entry.author, resource=resource, kind=KIND, occurred_ms=wall)
+
+
+def _resource(
+    node: Ledger,
+    patient: bytes,
+    body: Dispense,
+    wall: int,
+    drug: str = "",
+    part: Part | None = None,
+) -> bytes:
+    """A FHIR MedicationDispense: what was handed over, with the lot that a recall names."""
+    row = UNITS.get(node.state(), unit_key(body.gtin, body.serial))
+    product = product_of(node.state(), body.gtin)
+    name = drug or (product.name if product else f"GTIN {body.gtin}")
+    said = [name, f"lot {row.lot}" if row else "", f"pack {body.serial}"]
+    order = {"system": "urn:p2pmed:record", "value": body.prescription.hex()}
+    return fhir_json(
+        resourceType=KIND,
+        status="completed",
+        medicationCodeableConcept={
+            "coding": [{"system": GTIN_SYSTEM, "code": body.gtin}],
+            "text": ", ".join(filter(None, said)),
+        },
+        quantity={"value": part.quantity, "unit": part.unit} if part else None,
+        subject=reference(patient),
+        authorizingPrescription=[{"identifier": order}] if body.prescription else None,
+        whenHandedOver=instant_of(wall),
+    )

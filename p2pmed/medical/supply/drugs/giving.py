@@ -1,0 +1,109 @@
+"""Packs and parts of packs handed to patients: ``drug.dispense``, version 2, and ``drug.part``.
+
+Rule: what is planned is refused by what its author knew; what has happened is kept
+(``barring.py``). Of an opened pack, what was given, what is missing and what is left are its size
+at any time.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.ledger.state import View
+from p2pmed.medical.supply.drugs.barring import bars, refusing
+from p2pmed.medical.supply.drugs.boxes import take_out
+from p2pmed.medical.supply.drugs.custody import move
+from p2pmed.medical.supply.drugs.handing import HandOver, PartOver, before_hand_over
+from p2pmed.medical.supply.drugs.packs import DISPENSE, apply_dispense, check_pack
+from p2pmed.medical.supply.drugs.refusals import DrugRefusal
+from p2pmed.medical.supply.drugs.rows import (
+    OPENED,
+    PARTS,
+    UNITS,
+    OpenedRow,
+    Pack,
+    PartRow,
+    unit_key,
+)
+from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.values import replace
+
+__all__ = ["KINDS"]
+
+
+def _check_hand_over(act: Act[HandOver | PartOver], view: View) -> Checked:
+    fault = check_pack(act, view)
+    if fault is not None:
+        return fault
+    body, now = act.body, act.context.time_ms
+    row = UNITS.get(view, unit_key(body.gtin, body.serial))
+    assert row is not None  # the check has read it
+    found = None if body.happened else refusing(act, bars(view, body.gtin, body.serial, row, now))
+    if found is not None:
+        return found.reason
+    opened = OPENED.get(view, unit_key(body.gtin, body.serial))
+    if isinstance(body, HandOver):
+        return DrugRefusal.PACK_OPENED if opened is not None else None
+    if opened is not None and opened.size != body.size:
+        return Rejection.REFERENCE_MISMATCH
+    left = opened.left if opened is not None else body.size
+    return DrugRefusal.UNITS_OVER if body.quantity > left else None
+
+
+def _apply_hand_over(act: Act[HandOver | PartOver], view: View) -> None:
+    body, now = act.body, act.context.time_ms
+    key = unit_key(body.gtin, body.serial)
+    row = UNITS.get(view, key)
+    assert row is not None  # the check has read it
+    for bar in list(bars(view, body.gtin, body.serial, row, now)):
+        if bar.cause:  # people decide who must be called
+            record_discrepancy(view, bar.reason.value, bar.cause, act.entry.id, now)
+    if isinstance(body, HandOver):
+        apply_dispense(act, view)
+        return
+    before = OPENED.get(view, key) or OpenedRow(size=body.size, given=0, missing=0)
+    opened = msgspec.structs.replace(before, given=before.given + body.quantity)
+    OPENED.put(view, opened, key)
+    PARTS.put(view, PartRow(quantity=body.quantity), key, b"\x00", act.entry.id)
+    if opened.left:
+        take_out(view, (Pack(gtin=body.gtin, serial=body.serial),), alone=True)
+        move(view, key, row, act.entry.id)
+    else:
+        apply_dispense(act, view)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    replace(
+        DISPENSE,
+        version=2,
+        body=HandOver,
+        check=_check_hand_over,
+        apply=_apply_hand_over,
+        contradicts=True,
+        follows=before_hand_over,
+        refusals=DrugRefusal,
+        since=5,
+        rules="As version 1, and refused `pack_held`, `pack_spoilt`, `lot_unreleased`, `pack_gone` "
+        "and `pack_opened`. What its author did not know of a recall, a hold or a record opens a "
+        "discrepancy, and the pack is with the patient; so it is where its last field says that "
+        "it was before anybody looked. The subject is a name made for this pack: whose it is, "
+        "only who holds the patient's key for medicines and the place that handed it out know.",
+    ),
+    replace(
+        DISPENSE,
+        name="drug.part",
+        body=PartOver,
+        check=_check_hand_over,
+        apply=_apply_hand_over,
+        contradicts=True,
+        follows=before_hand_over,
+        refusals=DrugRefusal,
+        since=5,
+        rules="As version 2 of drug.dispense, for some of what is in a pack. Refused `units_over`, "
+        "and `reference_mismatch` where the pack was opened with another size.",
+    ),
+)

@@ -1,0 +1,71 @@
+"""What the cold chain asks of packs: which were at this place while a refrigerator was too warm."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Final
+
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.supply.coldchain import Item, Stay
+from p2pmed.medical.supply.drugs.custody import Ship
+from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of
+from p2pmed.medical.supply.drugs.rows import UNITS, UnitState
+from p2pmed.values import Value
+
+__all__ = ["kept_cold"]
+
+GTIN_DIGITS: Final = 14
+LEAVING: Final = ("drug.ship", "drug.dispense", "drug.destroy")
+"""Steps after which a pack is no longer where they were written."""
+
+
+class Step(Value):
+    """When a pack moved, by its writer's clock, and where it was from then on."""
+
+    at_ms: int
+    here: bool
+    coming: bool
+    """On its way here."""
+
+
+NOWHERE: Final = Step(0, here=False, coming=False)
+"""What is not in this node's logs was not written here, or long ago."""
+
+
+def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False) -> Iterator[Stay]:
+    """When packs were on this shelf between two moments, also those that have left; with
+    ``shipped``, when they were on their way here.
+    """
+    state, shelf = desk.state(), frozenset(shelf_of(desk.state(), desk.key))
+    steps: dict[bytes, Step] = {}
+
+    def step(entry_id: bytes) -> Step:
+        if entry_id not in steps:
+            steps[entry_id] = _step(desk, entry_id, shelf)
+        return steps[entry_id]
+
+    for key, row in UNITS.scan(state):
+        if row.events == 1 and row.holder not in shelf:
+            continue  # it lies where it was taken in
+        gtin, serial = key[:GTIN_DIGITS].decode("ascii"), key[GTIN_DIGITS:].decode("ascii")
+        life = [step(each) for each in pedigree(state, gtin, serial)]
+        if row.state is UnitState.HELD and row.holder in shelf:
+            life[-1] = Step(life[-1].at_ms, here=True, coming=False)
+        item, last = Item(gtin=gtin, lot=row.lot, serial=serial), Step(until_ms, False, False)
+        for one, following in pairwise([*life, last]):
+            since, until = max(one.at_ms, since_ms), min(following.at_ms, until_ms)
+            if (one.coming if shipped else one.here) and since <= until:
+                yield Stay(item=item, since=since, until=until)
+
+
+def _step(desk: Desk, entry_id: bytes, shelf: frozenset[bytes]) -> Step:
+    entry = desk.find(entry_id)
+    if entry is None:
+        return NOWHERE
+    body = desk.body(entry) if entry.kind == "drug.ship" else None
+    return Step(
+        entry.envelope.wall,
+        here=entry.author in shelf and entry.kind not in LEAVING,
+        coming=isinstance(body, Ship) and body.to in shelf,
+    )

@@ -1,0 +1,232 @@
+"""Lists for whoever looks after a shelf: what to order, what to take, and who signed a shipment."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.supply.coldchain import Item, used_of
+from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
+from p2pmed.medical.supply.drugs.ordering import (
+    Lot,
+    Stay,
+    full_months,
+    monthly_use,
+    pick,
+    to_order,
+    used_and_empty,
+)
+from p2pmed.medical.supply.drugs.queries import UnitStatus, pedigree, shelf_of, unit_status
+from p2pmed.medical.supply.drugs.rows import (
+    OPENED,
+    PARTS,
+    SHIPMENTS,
+    UNITS,
+    Pack,
+    UnitRow,
+    UnitState,
+    unit_key,
+)
+from p2pmed.medical.supply.drugs.shelf_answers import (
+    HandedOver,
+    OrderLine,
+    Picked,
+    Picks,
+    Signature,
+)
+from p2pmed.medical.supply.products import product_of
+from p2pmed.values import Moment, Value
+
+__all__ = ["handed_over", "orders", "picks"]
+
+GTIN_DIGITS: Final = 14
+
+
+class _Pack(Value, kw_only=True):
+    pack: Pack
+    row: UnitRow
+
+
+def _own(state: Readable, shelf: Sequence[bytes]) -> Iterator[_Pack]:
+    """Every pack that a shelf has, or gave to a patient."""
+    for key, row in UNITS.scan(state):
+        if row.holder in shelf:
+            gtin, serial = key[:GTIN_DIGITS].decode("ascii"), key[GTIN_DIGITS:].decode("ascii")
+            yield _Pack(pack=Pack(gtin=gtin, serial=serial), row=row)
+
+
+def _size(state: Readable, gtin: str) -> int:
+    """How much is in a pack; where nobody has said, packs are counted."""
+    product = product_of(state, gtin)
+    return product.units if product is not None and product.units else 1
+
+
+def _left(state: Readable, pack: Pack, size: int) -> int:
+    """How much is in a pack of ``size``; an opened one can be empty."""
+    opened = OPENED.get(state, unit_key(pack.gtin, pack.serial))
+    return opened.left if opened is not None else size
+
+
+# --- what to order -------------------------------------------------------------------------
+
+
+def orders(desk: Desk) -> tuple[OrderLine, ...]:
+    """A line for each product that this shelf has or had, the most urgent first."""
+    state, shelf = desk.state(), frozenset(shelf_of(desk.state(), desk.key))
+    products: dict[str, list[_Pack]] = {}
+    for each in _own(state, tuple(shelf)):
+        products.setdefault(each.pack.gtin, []).append(each)
+    coming: dict[str, int] = {}
+    for _, shipment in SHIPMENTS.scan(state):
+        if shipment.to in shelf and not shipment.received:
+            for pack in shipment.units:
+                coming[pack.gtin] = coming.get(pack.gtin, 0) + 1
+    gtins = dict.fromkeys([*products, *coming])
+    lines = [_line(desk, gtin, products.get(gtin, []), coming.get(gtin, 0)) for gtin in gtins]
+    return tuple(sorted(lines, key=lambda line: (not line.now, -line.order, line.gtin)))
+
+
+def _line(desk: Desk, gtin: str, packs: Sequence[_Pack], coming: int) -> OrderLine:
+    state, now = desk.state(), desk.now_ms()
+    size, product = _size(state, gtin), product_of(state, gtin)
+    since, until = full_months(desk.days.this_day())
+    stays = [_stay(desk, each, size) for each in packs]
+    used, days, empty = used_and_empty(stays, since, until)
+    use = monthly_use(used, days, empty)
+    usable, barred = 0, 0
+    for each in packs:
+        if each.row.state is UnitState.HELD:
+            left = _left(state, each.pack, size)
+            status = unit_status(state, gtin, each.pack.serial, now)
+            usable += left if status is UnitStatus.HELD else 0
+            barred += left if status is not UnitStatus.HELD else 0
+    order, at_once = to_order(use, usable, coming * size) if use is not None else (0, False)
+    return OrderLine(
+        gtin=gtin,
+        name=product.name if product else "",
+        unit=product.unit if product else "",
+        stock=usable,
+        barred=barred,
+        coming=coming * size,
+        monthly=round(use) if use is not None else None,
+        empty_days=empty,
+        order=order,
+        packs=-(-order // size),
+        now=at_once,
+    )
+
+
+def _stay(desk: Desk, each: _Pack, size: int) -> Stay:
+    """When a pack came to this shelf and left it, by its writers' clocks."""
+    state, key = desk.state(), unit_key(each.pack.gtin, each.pack.serial)
+    steps = pedigree(state, each.pack.gtin, each.pack.serial)
+    given = []
+    for part, row in PARTS.scan(state, key, b"\x00"):
+        given.append((_day(desk, part), row.quantity))
+    is_there = each.row.state in (UnitState.HELD, UnitState.IN_TRANSIT)
+    if each.row.state is UnitState.DISPENSED and not given:
+        given = [(_day(desk, each.row.last), size)]
+    arrivals = [step for step in steps if _is_arrival(desk, step)]
+    return Stay(
+        came=_day(desk, arrivals[-1] if arrivals else steps[0]),
+        left=None if is_there else _day(desk, each.row.last),
+        given=tuple(given),
+    )
+
+
+def _is_arrival(desk: Desk, step: bytes) -> bool:
+    entry = desk.find(step)
+    return entry is not None and entry.kind in ("drug.commission", "drug.receive")
+
+
+def _day(desk: Desk, step: bytes) -> int:
+    entry = desk.find(step)
+    return entry.envelope.wall // 86_400_000 if entry is not None else 0
+
+
+# --- what to take --------------------------------------------------------------------------
+
+
+def picks(desk: Desk, gtin: str, quantity: int, days: int) -> Picks:
+    """Packs for a treatment. Raises ``ConfigError`` if nothing is asked for."""
+    if not quantity:
+        raise ConfigError("quantity: how many?")
+    state, now, size = desk.state(), desk.now_ms(), _size(desk.state(), gtin)
+    lots: dict[str, list[_Pack]] = {}
+    for each in _own(state, shelf_of(state, desk.key)):
+        if each.pack.gtin == gtin and unit_status(state, gtin, each.pack.serial, now) == "held":
+            lots.setdefault(each.row.lot, []).append(each)
+
+    def left(each: _Pack) -> int:
+        return _left(state, each.pack, size)
+
+    warm = {lot: max(_warm(desk, each) for each in packs) for lot, packs in lots.items()}
+    found = pick(
+        [
+            Lot(lot=lot, left=sum(map(left, packs)), until=packs[0].row.expiry, warm=warm[lot])
+            for lot, packs in lots.items()
+        ],
+        quantity,
+        desk.days.this_day(),
+        days,
+    )
+    product = product_of(state, gtin)
+    taken = []
+    for lot, wanted in found:
+        serials, rest = [], wanted
+        for each in sorted(lots[lot], key=left):  # an opened pack first
+            if rest > 0 and left(each):
+                serials.append(each.pack.serial)
+                rest -= left(each)
+        taken.append(Picked(lot=lot, quantity=wanted, serials=tuple(serials), warm=warm[lot]))
+    return Picks(
+        name=product.name if product else "",
+        unit=product.unit if product else "",
+        lots=tuple(taken),
+        short=quantity - sum(wanted for _, wanted in found),
+    )
+
+
+def _warm(desk: Desk, each: _Pack) -> int:
+    now = used_of(desk, Item(each.pack.gtin, each.row.lot, each.pack.serial), "")
+    return now.percent if now is not None else 0
+
+
+# --- both signatures -----------------------------------------------------------------------
+
+
+def handed_over(desk: Desk, shipment: bytes) -> HandedOver:
+    """A shipment, as its sender and its addressee signed it. Raises ``ConfigError``."""
+    sent, state = desk.find(shipment), desk.state()
+    body = desk.body(sent) if sent is not None else None
+    row = SHIPMENTS.get(state, shipment)
+    if sent is None or not isinstance(body, Ship) or row is None:
+        raise ConfigError("the shipment itself is not here yet")
+    after: dict[bytes, int] = {}
+    for pack in body.units:
+        steps = pedigree(state, pack.gtin, pack.serial)
+        following = steps[steps.index(shipment) + 1 :][:1] if shipment in steps else ()
+        for step in following:
+            after[step] = after.get(step, 0) + 1
+    received = []
+    for step, packs in after.items():
+        entry = desk.find(step)
+        if entry is not None and isinstance(desk.body(entry), Receive | PartialReceive):
+            received.append(_signature(desk, step, packs))
+    return HandedOver(
+        shipment=shipment,
+        to=desk.describe(body.to),
+        sent=_signature(desk, shipment, len(body.units)),
+        received=tuple(received),
+        open=() if row.received else tuple(unit.serial for unit in row.units),
+    )
+
+
+def _signature(desk: Desk, step: bytes, packs: int) -> Signature:
+    entry = desk.find(step)
+    assert entry is not None  # its caller has read it
+    at = Moment(entry.envelope.wall)
+    return Signature(id=step, by=desk.describe(entry.author), at=at, packs=packs)

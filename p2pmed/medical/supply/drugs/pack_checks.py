@@ -1,0 +1,183 @@
+"""Is this pack genuine, and may it be used? For a counter, and for the person whose pack it is."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated
+
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.asked import Card, Patient
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.access.medicine_names import with_card
+from p2pmed.medical.supply.coldchain import Item, used_of
+from p2pmed.medical.supply.drugs import dispensed, words
+from p2pmed.medical.supply.drugs.alerts import SEEN, SeenPack, is_elsewhere
+from p2pmed.medical.supply.drugs.answers import Advice, CheckedPack, HandedPack
+from p2pmed.medical.supply.drugs.barring import bars
+from p2pmed.medical.supply.drugs.codes import PackCode
+from p2pmed.medical.supply.drugs.likeness import alike
+from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_of, verify_unit
+from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, read_code
+from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, lot_key, unit_key
+from p2pmed.medical.supply.drugs.service import Expiry, Scanned
+from p2pmed.medical.supply.drugs.tracing import patient_of
+from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.membership import member
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["PackChecks"]
+
+PACK = "09506000134352"
+
+
+class PackChecks:
+    """What ``node.drugs`` says of one pack."""
+
+    _desk: Desk
+    _node: Clinic
+
+    @act(
+        name="verify",
+        example=f"{PACK} A0001 L1 2027-03-31",
+        words=words.checked,
+        good="verified",
+        ignored=("--wait S",),
+    )
+    async def scan(
+        self,
+        gtin: Scanned,
+        serial: str = "",
+        lot: str = "",
+        expiry: Expiry = "",
+        *,
+        patient: Annotated[
+            Patient | None,
+            Says(help="is it this patient's own? First digits, card number or name"),
+        ] = None,
+        card: Card | None = None,
+    ) -> CheckedPack:
+        """Is this pack genuine, and may it be used?
+
+        Without its lot or expiry date the answer says what the pack has to show. A pack that is
+        scanned here, though the ledger has it on another shelf, alerts both places.
+        """
+        found = self.verify(gtin, serial, lot, expiry, patient=patient, card=card)
+        is_scan = len(gtin.strip()) > GTIN_DIGITS  # what is typed may be asked from afar
+        if not is_scan or not await self._alert(read_code(self._desk, gtin, serial=serial)):
+            return found
+        return replace(found, alerted=True)
+
+    async def _alert(self, code: PackCode) -> bool:
+        """Tell once that a pack is here which cannot be, or of which there is no news yet; whether
+        it cannot be here.
+        """
+        state = self._desk.state()
+        row, me = UNITS.get(state, unit_key(code.gtin, code.serial)), member(state, self._desk.key)
+        if me is None or (row is not None and not is_elsewhere(state, row, me.place)):
+            return False
+        told = any(
+            (seen.pack, seen.serial, seen.place) == (code.gtin, code.serial, me.place)
+            and not seen.settled
+            for _, seen in SEEN.scan(state)
+        )
+        if not told and self._desk.knows("drug.seen", 1):
+            await self._desk.submit(SeenPack(gtin=code.gtin, serial=code.serial))
+        return row is not None
+
+    def verify(
+        self,
+        gtin: str,
+        serial: str = "",
+        lot: str = "",
+        expiry: str = "",
+        *,
+        patient: bytes | None = None,
+        card: Card | None = None,
+    ) -> CheckedPack:
+        """As ``scan``, and nobody is alerted."""
+        state, now = self._desk.state(), self._desk.days.this_day() * DAY_MS
+        code = read_code(
+            self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=("serial",)
+        )
+        row = UNITS.get(state, unit_key(code.gtin, code.serial))
+        unseen = tuple(name for name in ("lot", "expiry") if row and not getattr(code, name))
+        if row:
+            seen = {name: getattr(row, name) for name in unseen}
+            code = replace(code, **seen)
+        found = verify_unit(state, code.gtin, code.serial, code.lot, code.expiry or 0, time_ms=now)
+        handed = None
+        if row is not None and found.status is UnitStatus.DISPENSED:
+            with with_card(self._node, card):
+                handed = self._handed(row, card.patient if card is not None else patient or b"")
+        known = LOTS.get(state, lot_key(code.gtin, row.lot)) if row else None
+        recalled = known is not None and known.recalled
+        expired = row is not None and now >= (row.expiry + 1) * DAY_MS
+        barred = tuple(bars(state, code.gtin, code.serial, row, now)) if row else ()
+        own = handed is not None and handed.yours and found.reason is VerifyReason.NO_REASON
+        usable = found.verified or (own and not (barred or found.recalled_like))
+        product = product_of(state, code.gtin)
+        warm = used_of(self._desk, Item(code.gtin, code.lot, code.serial), "") if row else None
+        answer = CheckedPack(
+            verified=usable and not unseen,
+            status=found.status,
+            reason=None if usable else found.reason,
+            holder=self._desk.describe(found.holder) if found.holder else None,
+            by_maker=found.by_maker,
+            last=found.last or None,
+            recalled=recalled,
+            expired=expired,
+            handed=handed,
+            lot=found.lot or None,
+            expiry=day_text(row.expiry) if row else None,
+            unseen=unseen,
+            lot_alike=alike(code.lot, found.lot) if found.lot else False,
+            like=found.like,
+            recalled_like=found.recalled_like,
+            news=self._desk.news_ms(),
+            name=product.name if product else "",
+            barred=tuple(dict.fromkeys(bar.reason.meaning for bar in barred)),
+            warm=warm.percent if warm else 0,
+            alerted=False,
+            advice=Advice.NONE,
+        )
+        for_person = card is not None or patient is not None
+        return replace(answer, advice=_advice(answer)) if for_person else answer
+
+    def recalled_from(self, patient: bytes) -> tuple[str, ...]:
+        """Medicines that a patient was given and that were recalled, until their date is over."""
+        state, now = self._desk.state(), self._desk.days.this_day()
+        found: dict[str, None] = {}
+        for entry in dispensed.entries_of(self._node, patient):
+            body = self._desk.body(entry)
+            gtin, serial = getattr(body, "gtin", ""), getattr(body, "serial", "")
+            row = UNITS.get(state, unit_key(gtin, serial))
+            lot = LOTS.get(state, lot_key(gtin, row.lot)) if row else None
+            if row is not None and lot is not None and lot.recalled and now <= row.expiry:
+                product = product_of(state, gtin)
+                found[f"{product.name if product else gtin}, {row.lot}"] = None
+        return tuple(found)
+
+    def _handed(self, row: UnitRow, who: bytes) -> HandedPack | None:
+        """When a pack was handed out; to whom, for the place that did so and for the patient."""
+        entry = self._desk.find(row.last)
+        if entry is None:
+            return None
+        here = row.holder in shelf_of(self._desk.state(), self._desk.key)
+        told = patient_of(self._desk, entry) if here else None
+        own = dispensed.entries_of(self._node, who) if who else []
+        yours = bool(who) and (told == who or any(each.id == entry.id for each in own))
+        wall = entry.envelope.wall
+        return HandedPack(wall=wall, here=here, yours=yours, patient=who if yours else told)
+
+
+def _advice(found: CheckedPack) -> Advice:
+    """For the person who asked about a pack."""
+    if found.handed is not None and found.handed.yours:
+        return Advice.YOURS if found.reason is None else Advice.STOP
+    if found.status is UnitStatus.DISPENSED:
+        return Advice.SOMEBODY_ELSE
+    return Advice.NOT_GIVEN if found.status is UnitStatus.HELD else Advice.UNKNOWN

@@ -1,0 +1,300 @@
+"""Packs of drugs, one by one: commissioned, dispensed, recalled; ``custody.py`` ships them.
+
+Rule: a pack (GTIN and serial) has one owner at a time, and is dispensed at most once. Only its
+holder's shelf ships or dispenses it, and nobody dispenses it after its expiry day (by block time)
+or a recall. Identifiers are GS1's.
+
+What a scanner saw is a fact even where the ledger says otherwise. A pack dispensed twice, or
+dispensed where the ledger says it is not, or commissioned twice, is refused *and* opens a
+discrepancy with the transaction it contradicts.
+
+Custody (commission, ship, receive) and recalls act in every ledger that orders them, or no
+pack could pass from the county's ledger into a village's. A dispense is a spending: it acts
+only in the ledger it names, and at the county where that ledger's order is executed.
+
+Rows are in ``rows.py``, questions in ``queries.py``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import (
+    DAY_MS,
+    Code,
+    Day,
+    FieldFault,
+    Gtin,
+    Lot,
+    Serial,
+    check_gtin,
+    check_optional_id,
+)
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind, Refusal, always
+from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.drugs.boxes import take_out
+from p2pmed.medical.supply.drugs.custody import (
+    STOCKISTS,
+    UNITS_MAX,
+    Keeps,
+    alone,
+    move,
+    rows_of,
+    shares_shelf,
+)
+from p2pmed.medical.supply.drugs.refusals import DrugRefusal
+from p2pmed.medical.supply.drugs.rows import (
+    LOT_UNITS,
+    LOTS,
+    PEDIGREE,
+    STOCK,
+    UNITS,
+    LotMark,
+    LotRow,
+    Pack,
+    PedigreeRow,
+    UnitRow,
+    UnitState,
+    last_moves,
+    lot_key,
+    unit_key,
+)
+from p2pmed.medical.supply.products import is_maker
+from p2pmed.values import replace
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Bytes32, OptionalId, Wire
+
+__all__ = ["DISPENSE", "KINDS", "Commission", "Dispense", "Recall", "apply_dispense", "check_pack"]
+
+DISPENSE_SCOPE: Final = "dispense"
+
+
+class Commission(Wire):
+    """``drug.commission``: these packs exist, and the author has them."""
+
+    gtin: Gtin
+    lot: Lot
+    expiry: Day
+    """The last day on which they may be dispensed."""
+    serials: Annotated[tuple[Serial, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
+    maker: Bytes32
+    """The manufacturer's key."""
+
+    def __post_init__(self) -> None:
+        check_gtin(self.gtin)
+        if len(set(self.serials)) < len(self.serials):
+            raise FieldFault("serials: one stands twice")
+
+
+class Dispense(Wire):
+    """``drug.dispense``: one pack handed to the patient whom the envelope names."""
+
+    gtin: Gtin
+    serial: Serial
+    prescription: OptionalId = b""
+
+    def __post_init__(self) -> None:
+        check_gtin(self.gtin)
+        check_optional_id("prescription", self.prescription)
+
+
+class Recall(Wire):
+    """``drug.recall``: nothing of this lot may be dispensed any more."""
+
+    gtin: Gtin
+    lot: Lot
+    reason: Code
+
+    def __post_init__(self) -> None:
+        check_gtin(self.gtin)
+
+
+# --- commission ----------------------------------------------------------------------------
+
+
+def _check_commission(act: Act[Commission], view: View) -> Checked:
+    body = act.body
+    makes = Role.MANUFACTURER.value in act.member.roles and act.entry.author == body.maker
+    if makes and not is_maker(view, body.maker, body.gtin):
+        return Rejection.NOT_THE_PARTY
+    lot = LOTS.get(view, lot_key(body.gtin, body.lot))
+    if lot is not None and lot.maker and (lot.maker, lot.expiry) != (body.maker, body.expiry):
+        return Rejection.REFERENCE_MISMATCH
+    for serial in body.serials:
+        known = UNITS.get(view, unit_key(body.gtin, serial))
+        if known is not None:
+            return Refusal(reason=Rejection.UNIT_EXISTS, other=known.commission)
+    return None
+
+
+def _apply_commission(act: Act[Commission], view: View) -> None:
+    body, holder, entry_id = act.body, act.entry.author, act.entry.id
+    named = lot_key(body.gtin, body.lot)
+    lot = LOTS.get(view, named)
+    if lot is None:
+        lot = LotRow(maker=b"", expiry=0, recall=b"", recalled_by=b"", official=False)
+    if not lot.maker:
+        lot = msgspec.structs.replace(lot, maker=body.maker, expiry=body.expiry)
+        LOTS.put(view, lot, named)
+    row = UnitRow(
+        lot=body.lot,
+        expiry=body.expiry,
+        maker=body.maker,
+        by_maker=holder == body.maker,
+        commission=entry_id,
+        state=UnitState.HELD,
+        holder=holder,
+        last=entry_id,
+        events=1,
+    )
+    # All rows of one commission are alike: encoded once, they cost a dictionary write each.
+    unit, mark = codec.encode(row), codec.encode(LotMark(lot=body.lot))
+    step = codec.encode(PedigreeRow(id=entry_id))
+    for serial in body.serials:
+        key = unit_key(body.gtin, serial)
+        view.put(UNITS.key(key), unit)
+        view.put(STOCK.key(holder, key), mark)
+        view.put(LOT_UNITS.key(named, b"\x00", serial.encode("ascii")), mark)
+        view.put(PEDIGREE.key(key, b"\x00", bytes(4)), step)
+
+
+# --- dispense and recall -------------------------------------------------------------------
+
+
+def _before_dispense(body: Dispense, state: Readable) -> Iterator[bytes]:
+    """How the pack came here, and the prescription."""
+    yield from last_moves(state, (Pack(gtin=body.gtin, serial=body.serial),))
+    yield body.prescription
+
+
+def check_pack(act: Act[Any], view: View, keeps: Keeps = shares_shelf) -> Checked:
+    """Whether a pack can be where its author says: ``Dispense`` and what followed it."""
+    body = act.body
+    if not act.entry.envelope.subject:
+        return Rejection.PATIENT_UNKNOWN
+    row = UNITS.get(view, unit_key(body.gtin, body.serial))
+    if row is None:
+        return Rejection.UNIT_UNKNOWN
+    if row.state is UnitState.DISPENSED:
+        return Refusal(reason=Rejection.UNIT_DISPENSED, other=row.last)
+    if row.state in (UnitState.RETURNED, UnitState.DESTROYED):
+        return Refusal(reason=DrugRefusal.PACK_GONE, other=row.last)
+    if not keeps(act, view, row.holder):
+        # The pack was in somebody's hand all the same: a copy, a theft, or a forgotten receipt.
+        return Refusal(reason=Rejection.UNIT_NOT_HELD, other=row.last)
+    if row.state is UnitState.IN_TRANSIT:
+        return Rejection.UNIT_IN_TRANSIT
+    return None
+
+
+def _check_dispense(act: Act[Dispense], view: View, keeps: Keeps = shares_shelf) -> Checked:
+    fault = check_pack(act, view, keeps)
+    if fault is not None:
+        return fault
+    body, now = act.body, act.context.time_ms
+    row = UNITS.get(view, unit_key(body.gtin, body.serial))
+    assert row is not None  # the check has read it
+    if now >= (row.expiry + 1) * DAY_MS:
+        return Rejection.LOT_EXPIRED
+    lot = LOTS.get(view, lot_key(body.gtin, row.lot))
+    return Rejection.LOT_RECALLED if lot is not None and lot.recalled else None
+
+
+def apply_dispense(act: Act[Any], view: View) -> None:
+    """The pack leaves its box and its shelf."""
+    packs = (Pack(gtin=act.body.gtin, serial=act.body.serial),)
+    take_out(view, packs, alone=True)
+    for key, row in rows_of(view, packs):
+        STOCK.delete(view, row.holder, key)
+        move(view, key, row, act.entry.id, state=UnitState.DISPENSED)
+
+
+def _check_recall(act: Act[Recall], view: View) -> Checked:
+    row = LOTS.get(view, lot_key(act.body.gtin, act.body.lot))
+    return None if _seconds(act, row) else _check_recall_1(act, view)
+
+
+def _seconds(act: Act[Recall], row: LotRow | None) -> bool:
+    """Whether another manufacturer recalled the lot before anybody knew who makes it."""
+    if row is None or row.maker or row.official:
+        return False
+    return bool(row.recall) and row.recalled_by != act.entry.author
+
+
+def _check_recall_1(act: Act[Recall], view: View) -> Checked:
+    """Edition 1: a stranger's early recall kept others out."""
+    row = LOTS.get(view, lot_key(act.body.gtin, act.body.lot))
+    if row is None or not OVERSEERS.isdisjoint(act.member.roles):
+        return Rejection.LOT_ALREADY_RECALLED if row is not None and row.recalled else None
+    if row.maker and row.maker != act.entry.author:
+        return Rejection.NOT_THE_PARTY
+    return Rejection.LOT_ALREADY_RECALLED if row.recalled else None
+
+
+def _apply_recall(act: Act[Recall], view: View) -> None:
+    named = lot_key(act.body.gtin, act.body.lot)
+    row = LOTS.get(view, named)
+    recalled = LotRow(
+        maker=row.maker if row else b"",
+        expiry=row.expiry if row else 0,
+        recall=act.entry.id,
+        recalled_by=act.entry.author,
+        # Where two recall a lot that nobody knows, it is stopped whichever of them makes it.
+        official=not OVERSEERS.isdisjoint(act.member.roles) or _seconds(act, row),
+    )
+    LOTS.put(view, recalled, named)
+
+
+DISPENSE: Final = Kind(
+    name="drug.dispense",
+    scope="dispense",
+    prunable=True,
+    body=Dispense,
+    check=_check_dispense,
+    apply=apply_dispense,
+    follows=_before_dispense,
+    roles=CARERS,
+    since=4,
+    rules="Refused for the acting person's `qualification_missing`, `qualification_suspended` "
+    "or `qualification_expired` (scope `dispense`), `patient_unknown` without a subject, "
+    "`unit_unknown`, `unit_dispensed` and `unit_not_held` (discrepancies), "
+    "`unit_in_transit`, `lot_expired` after the expiry day by block time, `lot_recalled`.",
+)
+_RECALL: Final = Kind(
+    name="drug.recall",
+    alarm="recall",
+    urgent=always,
+    body=Recall,
+    check=_check_recall,
+    apply=_apply_recall,
+    everywhere=True,
+    roles=OVERSEERS | roles(Role.MANUFACTURER),
+    since=2,
+    rules="Refused `not_the_party` when a manufacturer recalls another's lot, "
+    "`lot_already_recalled`. A lot may be recalled before any pack of it is known.",
+)
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="drug.commission",
+        prunable=True,
+        body=Commission,
+        check=_check_commission,
+        apply=_apply_commission,
+        everywhere=True,
+        roles=STOCKISTS,
+        rules="Refused `not_the_party` if a manufacturer calls itself the maker of another's GTIN, "
+        "`reference_mismatch` if the lot is known with another maker or expiry, "
+        "`unit_exists` (a discrepancy) if one of the packs is in the ledger. All or nothing.",
+    ),
+    DISPENSE,
+    replace(DISPENSE, check=partial(_check_dispense, keeps=alone), since=1, until=4),
+    _RECALL,
+    replace(_RECALL, check=_check_recall_1, since=1, until=2),
+)

@@ -1,0 +1,269 @@
+"""What is asked of the drug tables: pedigree, stock, the reach of a recall, and "is it genuine?".
+
+Rule: pure reads; the same state gives the same answer. A pack that this ledger never saw is
+*unknown here*, never *false*: while a village is cut off, the commission may be on its way.
+
+``verify_unit`` answers with the reason codes of GS1's Lightweight Verification Messaging 1.0.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Final
+
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.roles import Role
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.supply.drugs.alerts import CALLS
+from p2pmed.medical.supply.drugs.barring import bars
+from p2pmed.medical.supply.drugs.custody import one_shelf
+from p2pmed.medical.supply.drugs.likeness import recalled_like, units_like
+from p2pmed.medical.supply.drugs.refusals import DrugRefusal
+from p2pmed.medical.supply.drugs.rows import (
+    GONE,
+    LOT_UNITS,
+    LOTS,
+    OPENED,
+    PARTS,
+    PEDIGREE,
+    STOCK,
+    UNITS,
+    Pack,
+    UnitRow,
+    UnitState,
+    lot_key,
+    unit_key,
+)
+from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.values import Value
+
+__all__ = [
+    "LotReach",
+    "UnitAnswer",
+    "UnitStatus",
+    "VerifyReason",
+    "holders_of_lot",
+    "left_in",
+    "pedigree",
+    "shelf_of",
+    "stock",
+    "unit_status",
+    "verify_unit",
+]
+
+
+class VerifyReason(StrEnum):
+    """Why a pack does not verify; GS1 Lightweight Verification Messaging 1.0, spelled exactly."""
+
+    NO_MATCH_SERIAL = "No_match_GTIN_Serial"
+    NO_MATCH_LOT = "No_match_GTIN_Serial_Lot"
+    NO_MATCH_EXPIRY = "No_match_GTIN_Serial_Expiry"
+    NO_MATCH_LOT_EXPIRY = "No_match_GTIN_Serial_Lot_Expiry"
+    GTIN_NOT_FOUND = "GTIN_not_found"
+    NO_REASON = "No_reason_provided"
+    """The codes match, but the pack must not be used; ``UnitAnswer.status`` says why."""
+
+
+class UnitStatus(StrEnum):
+    """A pack's standing, for people."""
+
+    UNKNOWN_HERE = "unknown_here"
+    HELD = "held"
+    IN_TRANSIT = "in_transit"
+    DISPENSED = "dispensed"
+    EXPIRED = "expired"
+    RECALLED = "recalled"
+    SET_ASIDE = "set_aside"
+    """Somebody has to check it first: it was too warm, or frozen."""
+    SPOILT = "spoilt"
+    UNRELEASED = "unreleased"
+    """Its maker has not released the lot."""
+    RETURNED = "returned"
+    LOST = "lost"
+    DESTROYED = "destroyed"
+
+
+_ENDED: Final = {
+    UnitState.DISPENSED: UnitStatus.DISPENSED,
+    UnitState.RETURNED: UnitStatus.RETURNED,
+    UnitState.LOST: UnitStatus.LOST,
+    UnitState.DESTROYED: UnitStatus.DESTROYED,
+}
+_BARRED: Final[dict[str, UnitStatus]] = {
+    Rejection.LOT_RECALLED.value: UnitStatus.RECALLED,
+    Rejection.LOT_EXPIRED.value: UnitStatus.EXPIRED,
+    DrugRefusal.PACK_SPOILT.value: UnitStatus.SPOILT,
+    DrugRefusal.PACK_HELD.value: UnitStatus.SET_ASIDE,
+    DrugRefusal.LOT_UNRELEASED.value: UnitStatus.UNRELEASED,
+}
+"""By what speaks against giving a pack, the gravest first."""
+
+
+class UnitAnswer(Value, kw_only=True):
+    """Whether a pack is what it says, and where this ledger last knew it."""
+
+    verified: bool
+    reason: VerifyReason | None
+    status: UnitStatus
+    holder: bytes = b""
+    """Device key of the last known owner; empty if unknown here."""
+    last: bytes = b""
+    """The transaction that last moved it."""
+    by_maker: bool = False
+    """Whether a manufacturer took it in as its own; without it nobody vouches for the pack but
+    who wrote it down, and a forger can do so too."""
+    lot: str = ""
+    """As the ledger has it, whatever was asked."""
+    like: tuple[str, ...] = ()
+    """Serials of packs that an unknown one could mean: a person compares them with the print."""
+    recalled_like: tuple[str, ...] = ()
+    """Recalled lots that the pack's could be, spelled otherwise: it is not verified before
+    somebody has looked."""
+
+
+class LotReach(Value, kw_only=True):
+    """What became of a lot at one owner: the serials, in order."""
+
+    holder: bytes
+    held: tuple[str, ...]
+    in_transit: tuple[str, ...]
+    dispensed: tuple[tuple[str, bytes], ...]
+    """Serial and the transaction that handed it out, or a part of it: ``node.drugs.patient_of``
+    says to whom, where this may be known."""
+    gone: tuple[str, ...] = ()
+    """Destroyed, lost, or taken back from a patient."""
+    reached: int = 0
+    """Of ``dispensed``, how many patients were reached after a recall."""
+
+
+def pedigree(view: Readable, gtin: str, serial: str) -> tuple[bytes, ...]:
+    """The transactions of a pack's life, in order; empty if it is unknown here."""
+    rows = PEDIGREE.scan(view, unit_key(gtin, serial), b"\x00")
+    return tuple(row.id for _, row in rows)
+
+
+def unit_status(view: Readable, gtin: str, serial: str, time_ms: int) -> UnitStatus:
+    """A pack's standing at ``time_ms``; what is done outweighs what is due."""
+    row = UNITS.get(view, unit_key(gtin, serial))
+    return UnitStatus.UNKNOWN_HERE if row is None else _status(view, gtin, serial, row, time_ms)
+
+
+def _status(view: Readable, gtin: str, serial: str, row: UnitRow, time_ms: int) -> UnitStatus:
+    if row.state in _ENDED:
+        return _ENDED[row.state]
+    barred = {bar.reason.value for bar in bars(view, gtin, serial, row, time_ms)}
+    for reason, status in _BARRED.items():
+        if reason in barred:
+            return status
+    return UnitStatus.IN_TRANSIT if row.state is UnitState.IN_TRANSIT else UnitStatus.HELD
+
+
+def stock(view: Readable, holder: bytes) -> tuple[tuple[Pack, str], ...]:
+    """Packs that ``holder`` owns and their lots; those in transit are still the sender's."""
+    return tuple(
+        (Pack(gtin=key[:14].decode("ascii"), serial=key[14:].decode("ascii")), row.lot)
+        for key, row in STOCK.scan(view, holder)
+    )
+
+
+def left_in(view: Readable, pack: Pack) -> int:
+    """How much is in a pack: tablets, doses. 0 if nobody has said what it holds."""
+    opened = OPENED.get(view, unit_key(pack.gtin, pack.serial))
+    if opened is not None:
+        return opened.left
+    product = product_of(view, pack.gtin)
+    return product.units if product is not None else 0
+
+
+def shelf_of(view: Readable, device: bytes) -> tuple[bytes, ...]:
+    """The devices that share a shelf with ``device``, itself among them."""
+    known = member(view, device)
+    if known is None:
+        return (device,)
+    return tuple(key for key, row in MEMBERS.scan(view) if key == device or one_shelf(row, known))
+
+
+def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
+    """The reach of a recall: every owner that has or had the last word on a pack of the lot."""
+    found: dict[bytes, dict[UnitState, list[tuple[str, bytes]]]] = {}
+    parts: dict[str, list[bytes]] = {}
+    for rest, _ in PARTS.scan(view, gtin.encode("ascii")):
+        parts.setdefault(rest[:-33].decode("ascii"), []).append(rest[-32:])
+    for rest, _ in LOT_UNITS.scan(view, lot_key(gtin, lot), b"\x00"):
+        serial = rest.decode("ascii")
+        row = UNITS.get(view, unit_key(gtin, serial))
+        assert row is not None  # written together
+        states = found.setdefault(row.holder, {state: [] for state in UnitState})
+        given = parts.get(serial, ())
+        states[UnitState.DISPENSED] += [(serial, part) for part in given]
+        if row.state is not UnitState.DISPENSED or not given:
+            states[row.state].append((serial, row.last))
+    return tuple(
+        LotReach(
+            holder=holder,
+            held=tuple(serial for serial, _ in states[UnitState.HELD]),
+            in_transit=tuple(serial for serial, _ in states[UnitState.IN_TRANSIT]),
+            dispensed=tuple(states[UnitState.DISPENSED]),
+            gone=tuple(serial for state in GONE for serial, _ in states[state]),
+            reached=sum(
+                call.reached
+                for _, handed in states[UnitState.DISPENSED]
+                if (call := CALLS.get(view, handed)) is not None
+            ),
+        )
+        for holder, states in sorted(found.items())
+    )
+
+
+_MISMATCH = {
+    (True, False): VerifyReason.NO_MATCH_LOT,
+    (False, True): VerifyReason.NO_MATCH_EXPIRY,
+    (True, True): VerifyReason.NO_MATCH_LOT_EXPIRY,
+}
+
+
+def verify_unit(
+    view: Readable,
+    gtin: str,
+    serial: str,
+    lot: str,
+    expiry: int,
+    *,
+    time_ms: int,
+) -> UnitAnswer:
+    """Whether the four codes on a pack (``expiry`` in days since 1970) are those commissioned,
+    and the pack may be used at ``time_ms``.
+    """
+    row = UNITS.get(view, unit_key(gtin, serial))
+    if row is None:
+        known = next(iter(LOTS.scan(view, gtin.encode("ascii"))), None) is not None
+        reason = VerifyReason.NO_MATCH_SERIAL if known else VerifyReason.GTIN_NOT_FOUND
+        return UnitAnswer(
+            verified=False,
+            reason=reason,
+            status=UnitStatus.UNKNOWN_HERE,
+            like=units_like(view, gtin, serial),
+        )
+    status = _status(view, gtin, serial, row, time_ms)
+    reason_or_none = _MISMATCH.get((row.lot != lot, row.expiry != expiry))
+    recalled = recalled_like(view, gtin, row.lot)
+    usable = status in (UnitStatus.HELD, UnitStatus.IN_TRANSIT) and not recalled
+    if reason_or_none is None and not usable:
+        reason_or_none = VerifyReason.NO_REASON
+    return UnitAnswer(
+        verified=reason_or_none is None,
+        reason=reason_or_none,
+        status=status,
+        holder=row.holder,
+        last=row.last,
+        by_maker=row.by_maker and _makes_drugs(view, row.maker),
+        lot=row.lot,
+        recalled_like=recalled,
+    )
+
+
+def _makes_drugs(view: Readable, device: bytes) -> bool:
+    """Whether its credential says so: anybody may call itself the maker of what it takes in."""
+    known = member(view, device)
+    return known is not None and Role.MANUFACTURER.value in known.roles

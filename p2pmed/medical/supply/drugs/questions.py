@@ -1,0 +1,173 @@
+"""Which pack is meant, and which lot: what people typed or scanned, compared with the ledger.
+
+Rule: a code leads to the pack that bears it, or to a question that names the others it could mean;
+nothing is written then. Whoever has compared the code with the print answers with the lot, typed
+as the pack shows it. Commands and programs are asked the same. The ledger alone cannot ask: it
+refuses what was recalled by its name, and spells nothing otherwise.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.fields import SET_82
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.supply.drugs.codes import (
+    PackCode,
+    alternatives,
+    pack_readings,
+    typed_expiry,
+    whole_gtin,
+)
+from p2pmed.medical.supply.drugs.likeness import recalled_like, units_like
+from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, lot_key, unit_key
+from p2pmed.values import replace
+from p2pmed.wire.keyboards import plainly
+
+__all__ = ["ask_which_lot", "ask_which_pack", "packs_apart", "read_code", "typed_code"]
+
+GTIN_DIGITS: Final = 14
+"""What is longer is no GTIN, but all that a scanner read."""
+SEPARATE: Final = "let the scanner send FNC1 as character 29, or type the code with its brackets"
+SCAN_ALL: Final = "or scan the pack's square code in the place of the GTIN: it says all"
+PRINTED: Final = {
+    "serial": "after SN or (21)",
+    "lot": "after LOT or (10)",
+    "expiry": "after EXP or (17)",
+}
+"""Where packs have their codes."""
+_SERIES: Final = re.compile(r"\A(.*?)(\d+)-\1(\d+)\Z", re.ASCII | re.DOTALL)
+
+
+def read_code(
+    desk: Desk,
+    gtin: str,
+    *,
+    serial: str = "",
+    lot: str = "",
+    expiry: str = "",
+    needed: Sequence[str] = (),
+) -> PackCode:
+    """What a pack has printed on it: typed one by one, or all of it in ``gtin`` as scanned.
+
+    Raises ``ConfigError`` if one of ``needed`` is missing, or if the scan could be several packs.
+    """
+    text = gtin.strip()
+    scanned = len(re.sub(r"[ -]", "", text)) > GTIN_DIGITS or text.startswith("(")
+    found = pack_readings(text) if scanned else (PackCode(gtin=whole_gtin(text)),)
+    typed = {"serial": typed_code(serial), "lot": typed_code(lot)}
+    typed = {name: value for name, value in typed.items() if value}
+    code = replace(_one(desk.state(), found, typed), **typed)
+    if expiry:
+        code = replace(code, expiry=typed_expiry(expiry, desk.days))
+    for name in needed:
+        if getattr(code, name) in ("", None):
+            scan = f"it is not in the scan: {SEPARATE}" if scanned else SCAN_ALL
+            raise ConfigError(
+                f"{name} is needed", hint=f"type it as the pack shows it, {PRINTED[name]}; {scan}"
+            )
+    return code
+
+
+def typed_code(text: str) -> str:
+    """A lot or serial as it was typed, without the spaces around it and in ASCII's own digits.
+
+    Raises ``ConfigError`` if no code can be so; packs are printed with spaces, which none has.
+    """
+    code = plainly(text).strip()
+    together = "".join(code.split())
+    if code != together and re.match(SET_82, together):
+        raise ConfigError(
+            f"lots and serials have no spaces: is {code!r} meant as {together!r}?",
+            hint="type it as one word; several serials are several words",
+        )
+    if code and not re.match(SET_82, code):
+        raise ConfigError(
+            f"no lot and no serial can be {code[:40]!r}: they have at most 20 letters without "
+            "accents, digits and marks",
+            hint="is the keyboard set to another language than the scanner?",
+        )
+    return code
+
+
+def _one(state: Readable, found: Sequence[PackCode], typed: dict[str, str]) -> PackCode:
+    """The reading that agrees with what was typed beside it, or with a pack or lot known here."""
+    left = [code for code in found if all(getattr(code, n) == v for n, v in typed.items())] or found
+    for is_known in (_is_unit, _is_lot):
+        left = [code for code in left if is_known(state, code)] or left
+    if len(left) > 1:
+        raise ConfigError(
+            f"scan: a code in it has no end; it could be {alternatives(left)}", hint=SEPARATE
+        )
+    return left[0]
+
+
+def _is_unit(state: Readable, code: PackCode) -> bool:
+    row = UNITS.get(state, unit_key(code.gtin, code.serial))
+    return row is not None and code.lot in ("", row.lot)
+
+
+def _is_lot(state: Readable, code: PackCode) -> bool:
+    return bool(code.lot) and LOTS.get(state, lot_key(code.gtin, code.lot)) is not None
+
+
+def packs_apart(serials: Sequence[str]) -> tuple[str, ...]:
+    """Serials of packs to be taken in. Raises ``ConfigError`` where one looks like several."""
+    for serial in serials:
+        parts = [part for part in re.split(r"[,;\s]+", serial) if part]
+        if len(parts) > 1 and all(re.match(SET_82, part) for part in parts):
+            raise ConfigError(
+                f"serials: is {serial!r} one pack, or {len(parts)}?",
+                hint="several are typed with spaces between them; a serial that has a comma is "
+                "taken from its scan",
+            )
+        series = _SERIES.match(serial)
+        if series is not None and len(series[2]) == len(series[3]) and series[2] < series[3]:
+            raise ConfigError(
+                f"serials: is {serial!r} one pack, or all from the first to the last?",
+                hint="number packs with --count and --prefix, or type each; a serial like this "
+                "one is taken from its scan",
+            )
+    return tuple(serials)
+
+
+def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -> UnitRow | None:
+    """The pack, or ``None`` if nothing is known of one like it. Raises ``ConfigError`` that names
+    the packs that could be meant; ``compared``: somebody has looked at the print.
+    """
+    row = UNITS.get(state, unit_key(code.gtin, code.serial))
+    like = () if row is not None or compared else units_like(state, code.gtin, code.serial)
+    if like:
+        raise ConfigError(
+            f"no pack {code.serial!r} is known here; is it {_either(like)}?",
+            hint="type the serial as the pack shows it; caps lock, or a keyboard set to "
+            "another language, changes what a scanner types",
+        )
+    return row
+
+
+def ask_which_lot(state: Readable, code: PackCode, row: UnitRow, *, compared: bool) -> None:
+    """Raises ``ConfigError`` if the pack shows another lot than the ledger has, or its lot was
+    perhaps recalled in another spelling; ``compared``: somebody typed the lot as the pack shows it.
+    """
+    if code.lot and code.lot != row.lot:
+        raise ConfigError(
+            f"pack {code.serial!r} is known here with the lot {row.lot!r}, not {code.lot!r}",
+            hint=f"compare the lot with the print: if it is {row.lot!r}, type it so; "
+            "else do not hand the pack out",
+        )
+    recalled = () if compared else recalled_like(state, code.gtin, row.lot)
+    if recalled:
+        raise ConfigError(
+            f"lot {_either(recalled)} was recalled, and this pack is known here with the lot "
+            f"{row.lot!r}: which of them does the pack show?",
+            hint=f"if it is {row.lot!r}, type that too (--lot); else do not hand the pack out",
+        )
+
+
+def _either(codes: Iterable[str]) -> str:
+    return " or ".join(map(repr, codes))

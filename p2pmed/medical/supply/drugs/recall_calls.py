@@ -1,0 +1,174 @@
+"""After a recall: whom this place has to call, and who was reached.
+
+Rule of this file: names, telephones and what came of a call stay at the place that handed the packs
+out. Everybody else sees of how many packs the patients were reached.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.answers import Written
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.finding import built
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.supply.drugs import dispensed, words
+from p2pmed.medical.supply.drugs.alerts import CALLS, REACHED, CalledPatient, CallOutcome
+from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
+from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
+from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
+from p2pmed.medical.supply.drugs.questions import read_code, typed_code
+from p2pmed.medical.supply.drugs.service import Scanned
+from p2pmed.medical.supply.drugs.tracing import patient_of
+from p2pmed.wire.typed_codes import read_hex
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+__all__ = ["CalledOne", "RecallCalls"]
+
+PACK: Final = "09506000134352"
+OUTCOME_BYTES: Final = 16
+"""Each is as long as any other, so that its length says nothing."""
+
+
+class CalledOne(Written, kw_only=True):
+    """That somebody was called."""
+
+    reached: int
+    """Of all whom this place has to call."""
+    patients: int
+
+
+class RecallCalls:
+    """What ``node.drugs`` does for patients after a recall."""
+
+    _desk: Desk
+    _node: Clinic
+
+    @act(example=f"{PACK} L1", words=words.patients, ignored=("--wait S",))
+    async def patients(self, gtin: Scanned, lot: str = "") -> LotPatients:
+        """To whom this place gave packs of a lot: whom to call after a recall.
+
+        Who they are is read from their records, and so told to them as any reading.
+        """
+        node = self._node
+        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        rows = []
+        for serial, by in self._given(code.gtin, code.lot):
+            entry = node.find(by)
+            patient = patient_of(self._desk, entry) if entry else None
+            rows.append((serial, by, entry.envelope.wall if entry else None, patient))
+        lives = node.people.lives(who for _, _, _, who in rows if who)
+        async with node.reads.announced(entries_in(lives)):
+            known = {who: node.people.read(life) or b"{}" for who, life in lives.items()}
+        found = []
+        for serial, by, wall, who in rows:
+            person = known[who] if who else b"{}"
+            told = {**describe_person(person), "phone": _phones(person)}
+            told |= node.prescriptions.patient_named(who) if who and not told["name"] else {}
+            outcome = self._outcome(by)
+            found.append(
+                PackPatient(
+                    serial=serial, handed=by, outcome=outcome, wall=wall, patient=who, **told
+                )
+            )
+        reached = {each.value for each in REACHED}
+        return LotPatients(
+            gtin=code.gtin,
+            lot=code.lot,
+            reached=sum(each.outcome in reached for each in found),
+            patients=tuple(sorted(found, key=lambda each: (bool(each.outcome), each.wall or 0))),
+        )
+
+    def _given(self, gtin: str, lot: str) -> list[tuple[str, bytes]]:
+        """Packs and parts of packs that this place gave to patients."""
+        state = self._desk.state()
+        shelf = shelf_of(state, self._desk.key)
+        reach = holders_of_lot(state, gtin, lot)
+        return [given for owner in reach if owner.holder in shelf for given in owner.dispensed]
+
+    def _outcome(self, handed: bytes) -> str:
+        """What came of a call, for this place."""
+        row = CALLS.get(self._desk.state(), handed)
+        entry = self._desk.find(row.entry) if row is not None else None
+        body = self._desk.body(entry) if entry is not None else None
+        if row is None or not isinstance(body, CalledPatient):
+            return ""
+        network, secrets = self._desk.network, self._desk.secrets()
+        said = told_patient(body.told, secrets, network=network, name=handed)
+        closed = CallOutcome.STOPPED if row.reached else CallOutcome.VISIT
+        return said.rstrip(b"\0").decode("ascii") if said else closed.value
+
+    @act(example=f"{PACK} L1 A0001 stopped", words=words.called)
+    async def called(
+        self,
+        gtin: Scanned,
+        lot: str,
+        serial: Annotated[str, Says(help="of the pack, from `drugs patients`")],
+        outcome: Annotated[CallOutcome, Says(help="what came of it")],
+        *,
+        who: Annotated[
+            str, Says(help="first digits of the patient, if several got some of it", limit=64)
+        ] = "",
+        handed: Annotated[bytes, Says(hidden=True)] = b"",
+    ) -> CalledOne:
+        """Tick off a patient who was called after a recall.
+
+        Other members learn of how many packs the patients were reached, and no name. Raises
+        ``ConfigError`` where several people got some of the pack, and nobody has said who it was.
+        """
+        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        pack, given = typed_code(serial), self._given(code.gtin, code.lot)
+        which = {
+            by: self._patient(by) for each, by in given if each == pack and handed in (b"", by)
+        }
+        if who:
+            digits = read_hex(who)
+            which = {by: name for by, name in which.items() if name.hex().startswith(digits)}
+        if not which:
+            raise ConfigError(
+                f"this place gave no pack {pack!r} of this lot" + (f" to {who!r}" if who else ""),
+                hint="see `p2pmed drugs patients`",
+            )
+        if (people := len(set(which.values()))) > 1:
+            raise ConfigError(
+                f"{people} people got some of pack {pack!r}: which of them was called?",
+                hint="give the patient's first digits (--who), from `p2pmed drugs patients`",
+            )
+        for by in which:
+            body = self._call(code.gtin, pack, by, outcome)
+            receipt = await self._desk.submit(built(lambda body=body: body))  # type: ignore[misc]
+        state = self._desk.state()
+        rows = [CALLS.get(state, by) for _, by in given]
+        reached = sum(row is not None and row.reached for row in rows)
+        return CalledOne(receipt=receipt, reached=reached, patients=len(given))
+
+    def _patient(self, handed: bytes) -> bytes:
+        """Who got it; where that is closed, the transaction stands for one person."""
+        entry = self._desk.find(handed)
+        return (patient_of(self._desk, entry) if entry else None) or handed
+
+    def _call(self, gtin: str, serial: str, handed: bytes, outcome: CallOutcome) -> CalledPatient:
+        said = outcome.value.encode("ascii").ljust(OUTCOME_BYTES, b"\0")
+        return CalledPatient(
+            gtin=gtin,
+            serial=serial,
+            handed=handed,
+            reached=outcome in REACHED,
+            told=tuple(
+                tell_patient(said, each, network=self._desk.network, name=handed)
+                for each in dispensed.place_keys(self._node)
+            ),
+        )
+
+
+def _phones(patient: bytes) -> str:
+    """Every telephone number of a FHIR Patient."""
+    telecom = msgspec.json.decode(patient).get("telecom") or ()
+    return ", ".join(each["value"] for each in telecom if each.get("system") == "phone")

@@ -1,0 +1,93 @@
+"""Correct a lot's expiry date, by the device that entered it.
+
+Rule of this file: only while every pack of the lot lies where it was taken in. Once one has left,
+somebody else relies on the date.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import Day, Gtin, Lot, check_gtin
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.drugs.custody import STOCKISTS, UNITS_MAX
+from p2pmed.medical.supply.drugs.rows import (
+    LOT_UNITS,
+    LOTS,
+    UNITS,
+    Pack,
+    UnitState,
+    lot_key,
+    unit_key,
+)
+from p2pmed.wire.codec import Wire
+
+__all__ = ["KINDS", "Redate", "packs_of_lot"]
+
+
+class Redate(Wire):
+    """``drug.redate``: the packs of this lot show another expiry date than the ledger."""
+
+    gtin: Gtin
+    lot: Lot
+    expiry: Day
+    """The last day on which they may be dispensed."""
+
+    def __post_init__(self) -> None:
+        check_gtin(self.gtin)
+
+
+def packs_of_lot(state: Readable, gtin: str, lot: str) -> Iterator[Pack]:
+    """Every pack of a lot that the ledger knows."""
+    for serial, _ in LOT_UNITS.scan(state, lot_key(gtin, lot), b"\x00"):
+        yield Pack(gtin=gtin, serial=serial.decode("ascii"))
+
+
+def _check(act: Act[Redate], view: View) -> Checked:
+    packs = list(islice(packs_of_lot(view, act.body.gtin, act.body.lot), UNITS_MAX + 1))
+    if not packs:
+        return Rejection.UNIT_UNKNOWN
+    if len(packs) > UNITS_MAX:
+        return Rejection.REFERENCE_MISMATCH
+    for pack in packs:
+        row = UNITS.get(view, unit_key(pack.gtin, pack.serial))
+        assert row is not None  # written with its place in the lot
+        if row.state is UnitState.DISPENSED:
+            return Rejection.UNIT_DISPENSED
+        if row.holder != act.entry.author or row.events > 1:
+            return Rejection.UNIT_NOT_HELD
+    return None
+
+
+def _apply(act: Act[Redate], view: View) -> None:
+    body, named = act.body, lot_key(act.body.gtin, act.body.lot)
+    lot = LOTS.get(view, named)
+    assert lot is not None  # it has packs
+    LOTS.put(view, msgspec.structs.replace(lot, expiry=body.expiry), named)
+    for pack in list(packs_of_lot(view, body.gtin, body.lot)):
+        key = unit_key(pack.gtin, pack.serial)
+        row = UNITS.get(view, key)
+        assert row is not None  # the check has read it
+        UNITS.put(view, msgspec.structs.replace(row, expiry=body.expiry), key)
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="drug.redate",
+        body=Redate,
+        check=_check,
+        apply=_apply,
+        everywhere=True,
+        roles=STOCKISTS,
+        since=5,
+        rules="Refused `unit_unknown` without a pack of the lot, `reference_mismatch` for more "
+        "than 500, `unit_dispensed`, and `unit_not_held` unless the author took all packs in and "
+        "none has moved.",
+    ),
+)

@@ -1,0 +1,169 @@
+"""A maker's records of a lot, as people commit, release and compare them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from hashlib import sha256
+from typing import Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.answers import Written
+from p2pmed.medical.asked import ReasonCode
+from p2pmed.medical.columns import columns, moment, verdict_lines, who
+from p2pmed.medical.desk import Desk, Device
+from p2pmed.medical.finding import built
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
+from p2pmed.medical.supply.drugs.questions import read_code
+from p2pmed.medical.supply.drugs.service import Scanned
+from p2pmed.sentences import say, say_count
+from p2pmed.values import Moment, Value
+
+__all__ = ["LotRecords", "Makers", "RecordedStep"]
+
+PACK: Final = "09506000134352"
+FILE_BYTES_MAX: Final = 1 << 30
+
+RecordFile: TypeAlias = Annotated[
+    str, Says(form="path", help="the record: its content stays here, and its hash is published")
+]
+
+
+class RecordedStep(Written, kw_only=True):
+    """A record that was committed, or a release."""
+
+    records: int
+    """Of this lot, by now."""
+
+
+class OneRecord(Value, kw_only=True):
+    """One record of a lot."""
+
+    id: bytes
+    step: str
+    digest: bytes
+    by: Device
+    at: Moment
+    released: bool
+
+
+class LotRecords(Value, kw_only=True):
+    """What a maker has committed of a lot."""
+
+    gtin: str
+    lot: str
+    released: bool
+    records: tuple[OneRecord, ...]
+    same: str
+    """Of the file that was compared: the step whose record it is; empty if it is none."""
+    compared: bool
+    good: bool
+    """The lot is released, and the file, if one was compared, is one of its records."""
+
+
+def _recorded(answer: Mapping[str, Any]) -> list[str]:
+    applied = answer["verdict"] == "applied"
+    head = [say_count(answer["records"], "record")] if applied else []
+    return [*head, *verdict_lines(answer)]
+
+
+def _listed(answer: Mapping[str, Any]) -> list[str]:
+    rows = [
+        (
+            moment(row["at"]),
+            row["step"],
+            say("by {0}", who(row["by"])),
+            row["digest"][:16],
+            "" if row["released"] else say("NOT RELEASED"),
+        )
+        for row in answer["records"]
+    ]
+    lines = columns(rows, empty=say("its maker has committed no record here"))
+    if answer["compared"]:
+        same = answer["same"]
+        lines.append(
+            say("this file is the record {0}, unchanged", f"{same!r}")
+            if same
+            else say("THIS FILE IS NONE OF THEM: it was changed, or is another lot's")
+        )
+    return lines
+
+
+class Makers:
+    """What a manufacturer writes of its lots."""
+
+    _desk: Desk
+
+    @act(name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
+    async def commit_record(
+        self, gtin: Scanned, lot: str, step: ReasonCode, file: RecordFile
+    ) -> RecordedStep:
+        """Commit a production or test record as it is written.
+
+        Nobody can change it, leave it out or date it back afterwards without being found out. A lot
+        that was released is stopped by a further record until it is released again.
+        """
+        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        digest = sha256(await self._desk.file(file, FILE_BYTES_MAX)).digest()
+        known = records_of(self._desk.state(), code.gtin, code.lot)
+        if any(row.digest == digest for _, row in known):
+            raise ConfigError("this file was committed already")
+        body = LotRecord(
+            gtin=code.gtin,
+            lot=code.lot,
+            step=step,
+            digest=digest,
+            previous=known[-1][0] if known else b"",
+        )
+        receipt = await self._desk.submit(built(lambda: body))
+        return RecordedStep(receipt=receipt, records=len(known) + 1)
+
+    @act(example=f"{PACK} L1", words=_recorded)
+    async def release(self, gtin: Scanned, lot: str) -> RecordedStep:
+        """Release a lot for use: you have read all of its records."""
+        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        known = tuple(each for each, _ in records_of(self._desk.state(), code.gtin, code.lot))
+        if not known:
+            raise ConfigError(
+                "there is no record of this lot to release it by", hint="see `p2pmed drugs record`"
+            )
+        body = built(lambda: LotRelease(gtin=code.gtin, lot=code.lot, records=known))
+        return RecordedStep(receipt=await self._desk.submit(body), records=len(known))
+
+    @act(example=f"{PACK} L1", words=_listed, good="good")
+    async def records(
+        self,
+        gtin: Scanned,
+        lot: str,
+        *,
+        file: Annotated[
+            str | None, Says(form="path", help="a record that you were given: is it unchanged?")
+        ] = None,
+    ) -> LotRecords:
+        """What its maker has committed of a lot, and whether a record is still the same."""
+        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        known = records_of(self._desk.state(), code.gtin, code.lot)
+        same = ""
+        if file is not None:
+            digest = sha256(await self._desk.file(file, FILE_BYTES_MAX)).digest()
+            same = next((row.step for _, row in known if row.digest == digest), "")
+        released = bool(known) and all(row.release for _, row in known)
+        return LotRecords(
+            gtin=code.gtin,
+            lot=code.lot,
+            released=released,
+            records=tuple(
+                OneRecord(
+                    id=entry_id,
+                    step=row.step,
+                    digest=row.digest,
+                    by=self._desk.describe(row.by),
+                    at=Moment(row.time),
+                    released=bool(row.release),
+                )
+                for entry_id, row in known
+            ),
+            same=same,
+            compared=file is not None,
+            good=released and (file is None or bool(same)),
+        )

@@ -1,0 +1,115 @@
+"""What the acts of a shelf answer: counts, orders, what ends soon, who signed a hand-over."""
+
+from __future__ import annotations
+
+from p2pmed.medical.answers import Written
+from p2pmed.medical.desk import Device
+from p2pmed.medical.supply.drugs.answers import ShelfLot
+from p2pmed.values import Moment, Value
+
+__all__ = [
+    "CountedShelf",
+    "Ending",
+    "HandedOver",
+    "MovedPacks",
+    "OrderLine",
+    "OrderList",
+    "Picked",
+    "Picks",
+    "Signature",
+]
+
+
+class CountedShelf(Written, kw_only=True):
+    """What a count found."""
+
+    counted: int
+    book: int
+    """Packs that the ledger had there; of an opened pack, tablets or doses."""
+    missing: tuple[str, ...]
+    again: tuple[str, ...]
+    """Packs that had been missing, and are there."""
+
+
+class MovedPacks(Written, kw_only=True):
+    """Packs that were taken back or destroyed."""
+
+    packs: int
+    do: str
+    """What happens to them next."""
+
+
+class Ending(Value, kw_only=True):
+    """Lots that end soon, the first ones first."""
+
+    until: str
+    lots: tuple[ShelfLot, ...]
+
+
+class OrderLine(Value, kw_only=True):
+    """One product: what is there, what a month needs, and what to order."""
+
+    gtin: str
+    name: str
+    unit: str
+    """What is counted; empty: packs."""
+    stock: int
+    """That may be given."""
+    barred: int
+    """That may not: expired, recalled, set aside."""
+    coming: int
+    monthly: int | None
+    """``None``: nobody can say, as nothing was ever there for a full month."""
+    empty_days: int
+    order: int
+    packs: int
+    """The same in whole packs."""
+    now: bool
+    """Under half a month is left."""
+
+
+class OrderList(Value):
+    """What to order, the most urgent first."""
+
+    products: tuple[OrderLine, ...]
+
+
+class Picked(Value, kw_only=True):
+    """So much of one lot."""
+
+    lot: str
+    quantity: int
+    serials: tuple[str, ...]
+    warm: int
+    """For so many percent of the time that its maker allows it has been warm."""
+
+
+class Picks(Value, kw_only=True):
+    """Which packs to take from the shelf."""
+
+    name: str
+    unit: str
+    lots: tuple[Picked, ...]
+    short: int
+    """How much is lacking."""
+
+
+class Signature(Value, kw_only=True):
+    """Who signed one side of a hand-over."""
+
+    id: bytes
+    by: Device
+    at: Moment
+    packs: int
+
+
+class HandedOver(Value, kw_only=True):
+    """A shipment as both sides signed it."""
+
+    shipment: bytes
+    to: Device
+    sent: Signature
+    received: tuple[Signature, ...]
+    """More than one if it came in parts."""
+    open: tuple[str, ...]
+    """Serials of packs that nobody has received."""

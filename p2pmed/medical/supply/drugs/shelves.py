@@ -1,0 +1,255 @@
+"""A shelf, as people look after it: counted, kept filled, rid of what is old."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Annotated, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.asked import ReasonCode, When
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import built, day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs import shelf_words as words
+from p2pmed.medical.supply.drugs.boxing import scanned_packs
+from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.ending import CountShelf, DestroyPacks, LooseCount, ReturnPack
+from p2pmed.medical.supply.drugs.listing import handed_over, orders, picks
+from p2pmed.medical.supply.drugs.queries import left_in, shelf_of, stock
+from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code, typed_code
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.drugs.service import Scanned, Shipment
+from p2pmed.medical.supply.drugs.shelf_answers import (
+    CountedShelf,
+    Ending,
+    HandedOver,
+    MovedPacks,
+    OrderList,
+    Picks,
+)
+from p2pmed.medical.supply.drugs.tracing import lots_on
+
+__all__ = ["Shelves"]
+
+PACK: Final = "09506000134352"
+SOON_DAYS: Final = 90
+DESTROY: Final = "Returned medicines are destroyed: put it with the pharmaceutical waste."
+BACK: Final = "It is on the shelf again."
+
+Several = Annotated[tuple[str, ...], Says(metavar="SERIAL", items=UNITS_MAX, together=True)]
+
+
+class Shelves:
+    """What ``node.drugs`` does with a shelf."""
+
+    _desk: Desk
+
+    def _on_shelf(self, gtin: str = "", lot: str = "") -> list[Pack]:
+        """Packs that the ledger has on this shelf now, without those given since a count."""
+        state = self._desk.state()
+        held = []
+        for device in shelf_of(state, self._desk.key):
+            for pack, its_lot in stock(state, device):
+                row = UNITS.get(state, unit_key(pack.gtin, pack.serial))
+                there = row is not None and row.state is UnitState.HELD
+                if there and gtin in ("", pack.gtin) and lot in ("", its_lot):
+                    held.append(pack)
+        return held
+
+    @act(example=f"{PACK} L1 48 --missing A0007 A0009 --reason broken", words=words.counted_shelf)
+    async def count(
+        self,
+        gtin: Scanned,
+        lot: str,
+        packs: Annotated[int, Says(help="how many are there", limit=1_000_000)],
+        *,
+        missing: Annotated[Several, Says(help="packs that are not there")] = (),
+        found: Annotated[Several, Says(help="packs that had been missing")] = (),
+        reason: Annotated[ReasonCode, Says(help="what explains the difference")] = "",
+        at: When = None,
+    ) -> CountedShelf:
+        """Say how many packs of a lot are on the shelf, and explain a difference.
+
+        Raises ``ConfigError`` while the numbers do not fit: nothing is written then.
+        """
+        code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
+        book = self._on_shelf(code.gtin, code.lot)
+        gone, back = map(typed_code, missing), tuple(map(typed_code, found))
+        away = tuple(Pack(gtin=code.gtin, serial=serial) for serial in gone)
+        if strange := [pack.serial for pack in away if pack not in book]:
+            raise ConfigError(
+                f"pack {strange[0]!r} is not on this shelf by the ledger either",
+                hint="see `p2pmed trace`",
+            )
+        expected = len(book) - len(away) + len(back)
+        if packs != expected:
+            raise ConfigError(
+                f"the ledger has {len(book)} packs of this lot here, and you counted {packs}: "
+                + ("which are missing?" if packs < expected else "which are new?"),
+                hint="name them with --missing or --found, and say why (--reason); packs that "
+                "nobody has taken in yet are taken in first",
+            )
+        new = tuple(Pack(gtin=code.gtin, serial=serial) for serial in back)
+        return await self._counted(packs, book, away, new, reason, at)
+
+    @act(example="'(01)09506000134352(21)A0001' --reason broken", words=words.counted_shelf)
+    async def stocktake(
+        self,
+        scans: Annotated[
+            tuple[str, ...],
+            Says(help="every pack on the shelf, as scanned", metavar="code", items=UNITS_MAX),
+        ],
+        *,
+        reason: Annotated[ReasonCode, Says(help="what explains the difference")] = "",
+        at: When = None,
+    ) -> CountedShelf:
+        """Count by scanning. Lots of which nothing was scanned are not counted.
+
+        Raises ``ConfigError`` that names the differences, until there is a reason for them.
+        """
+        packs, boxes = scanned_packs(self._desk, scans)
+        if boxes:
+            raise ConfigError("a box was scanned: open it, and scan what is inside")
+        state, book = self._desk.state(), self._on_shelf()
+        rows = {pack: UNITS.get(state, unit_key(pack.gtin, pack.serial)) for pack in packs}
+        if unknown := [pack.serial for pack, row in rows.items() if row is None]:
+            raise ConfigError(f"pack {unknown[0]!r} was never taken in", hint="take it in first")
+        lots = dict.fromkeys((pack.gtin, row.lot) for pack, row in rows.items() if row is not None)
+        expected = [pack for gtin, lot in lots for pack in self._on_shelf(gtin, lot)]
+        missing = tuple(pack for pack in expected if pack not in rows)
+        lost = [
+            pack for pack, row in rows.items() if row is not None and row.state is UnitState.LOST
+        ]
+        elsewhere = [pack.serial for pack in rows if pack not in book and pack not in lost]
+        if elsewhere:
+            raise ConfigError(
+                f"by the ledger pack {elsewhere[0]!r} is not here",
+                hint="check it (`p2pmed drugs verify`), and leave it out of the count",
+            )
+        return await self._counted(len(packs), expected, missing, tuple(lost), reason, at)
+
+    async def _counted(
+        self,
+        counted: int,
+        book: Sequence[Pack],
+        missing: tuple[Pack, ...],
+        found: tuple[Pack, ...],
+        reason: str,
+        at: int | None,
+    ) -> CountedShelf:
+        gone, back = _serials(missing), _serials(found)
+        if (missing or found) and not reason:
+            hint = "look again, then say why (--reason)"
+            if not back:
+                raise ConfigError(f"missing: {', '.join(gone)}", hint=hint)
+            if not gone:
+                raise ConfigError(f"found again: {', '.join(back)}", hint=hint)
+            raise ConfigError(
+                f"missing: {', '.join(gone)}; found again: {', '.join(back)}", hint=hint
+            )
+        body = CountShelf(
+            at=at or self._desk.now_ms(),
+            counted=counted,
+            missing=missing,
+            found=found,
+            loose=(),
+            reason=reason or "no-difference",
+        )
+        receipt = await self._desk.submit(built(lambda: body))
+        return CountedShelf(
+            receipt=receipt, counted=counted, book=len(book), missing=gone, again=back
+        )
+
+    @act(name="left", example=f"{PACK} A0001 77 spilled", words=words.counted_shelf)
+    async def count_opened(
+        self,
+        gtin: Scanned,
+        serial: str,
+        left: Annotated[int, Says(help="tablets or doses in it", limit=1_000_000)],
+        reason: ReasonCode,
+    ) -> CountedShelf:
+        """Count what is left in an opened pack, and explain what is missing."""
+        code = read_code(self._desk, gtin, serial=serial, needed=("serial",))
+        ask_which_pack(self._desk.state(), code)
+        pack = Pack(gtin=code.gtin, serial=code.serial)
+        book, loose = left_in(self._desk.state(), pack), LooseCount(unit=pack, left=left)
+        body = CountShelf(
+            at=self._desk.now_ms(), counted=1, missing=(), found=(), loose=(loose,), reason=reason
+        )
+        receipt = await self._desk.submit(built(lambda: body))
+        return CountedShelf(receipt=receipt, counted=left, book=book, missing=(), again=())
+
+    @act(name="return", example=f"{PACK} A0001 not-needed", words=words.moved_packs)
+    async def take_back(
+        self,
+        gtin: Scanned,
+        serial: str | None,
+        reason: ReasonCode,
+        *,
+        on_counter: Annotated[
+            bool, Says(help="it never left the counter, and goes back to the shelf")
+        ] = False,
+    ) -> MovedPacks:
+        """Take a pack back from a patient. It is destroyed, and given to nobody else."""
+        code = read_code(self._desk, gtin, serial=serial or "", needed=("serial",))
+        ask_which_pack(self._desk.state(), code)
+        body = built(
+            lambda: ReturnPack(
+                gtin=code.gtin, serial=code.serial, reason=reason, on_counter=on_counter
+            )
+        )
+        receipt = await self._desk.submit(body)
+        return MovedPacks(receipt=receipt, packs=1, do=BACK if on_counter else DESTROY)
+
+    @act(example=f"{PACK} expired A0001 A0002", words=words.moved_packs)
+    async def destroy(
+        self,
+        gtin: Scanned,
+        reason: ReasonCode,
+        serials: Annotated[
+            tuple[str, ...], Says(metavar="serial", items=UNITS_MAX, help="none: the one scanned")
+        ] = (),
+    ) -> MovedPacks:
+        """Say that packs were destroyed."""
+        code = read_code(self._desk, gtin)
+        named = [*filter(None, [code.serial]), *map(typed_code, serials)]
+        if not named:
+            raise ConfigError("serials: which packs?")
+        units = tuple(Pack(gtin=code.gtin, serial=serial) for serial in named)
+        body = built(lambda: DestroyPacks(units=units, reason=reason))
+        return MovedPacks(receipt=await self._desk.submit(body), packs=len(units), do="")
+
+    @act(words=words.ending)
+    def expiring(
+        self, *, days: Annotated[int, Says(help="look so far ahead", limit=3_660)] = SOON_DAYS
+    ) -> Ending:
+        """What on this shelf ends soon, or has ended."""
+        until = day_text(self._desk.days.this_day() + days)
+        lots = lots_on(self._desk, shelf_of(self._desk.state(), self._desk.key))
+        soon = [lot for lot in lots if lot.expiry is not None and lot.expiry <= until]
+        return Ending(until=until, lots=tuple(sorted(soon, key=lambda lot: lot.expiry or "")))
+
+    @act(words=words.order_list)
+    def order(self) -> OrderList:
+        """What to order, by what patients needed in the last six full months."""
+        return OrderList(orders(self._desk))
+
+    @act(example=f"{PACK} 30 --days 30", words=words.picks)
+    def pick(
+        self,
+        gtin: Scanned,
+        quantity: Annotated[int, Says(help="tablets or doses", limit=1_000_000)],
+        *,
+        days: Annotated[int, Says(help="that the treatment takes", limit=1_000)] = 1,
+    ) -> Picks:
+        """Which packs to take: what ends first, unless the treatment is longer."""
+        return picks(self._desk, read_code(self._desk, gtin).gtin, quantity, days)
+
+    @act(example="77c0", words=words.handed_over)
+    def handover(self, shipment: Shipment) -> HandedOver:
+        """Who signed a shipment on both sides, and what nobody has received."""
+        return handed_over(self._desk, shipment)
+
+
+def _serials(packs: Iterable[Pack]) -> tuple[str, ...]:
+    return tuple(pack.serial for pack in packs)

@@ -1,0 +1,22 @@
+"""Equipment: devices by their label, from the first day to the last.
+
+Every event is a fact, and ``lives.py`` works out of all of them how a device stands: so nothing is
+lost where two places were cut off from each other. ``bodies.py`` and ``rules.py`` are the types of
+transactions, ``showing.py`` makes the lists, ``service.py`` is ``node.equipment``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="equipment",
+    help="devices: faults, repairs, checks, moves",
+    service="p2pmed.medical.supply.equipment.service:Equipment",
+    attribute="equipment",
+    places=GOODS,
+)

@@ -1,0 +1,221 @@
+"""``node.equipment``: devices by their label, faults, repairs, checks and moves."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.medical.asked import Day
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs import pack_readings, typed_code
+from p2pmed.medical.supply.equipment import words
+from p2pmed.medical.supply.equipment.answers import Device, Devices, Noted, Registered, Shown
+from p2pmed.medical.supply.equipment.bodies import (
+    RECALLS_MAX,
+    DeviceEvent,
+    DeviceRecall,
+    DeviceRegister,
+    DeviceRelease,
+    Event,
+    Udi,
+)
+from p2pmed.medical.supply.equipment.rules import DEVICES, key_of, recalls_of
+from p2pmed.medical.supply.equipment.showing import device_of, devices_at, life_shown
+from p2pmed.medical.supply.stockbook import own_place, write
+from p2pmed.mesh.membership import member
+from p2pmed.wire.codec import Wire
+
+__all__ = ["Equipment", "find_device"]
+
+LETTERS: Final = "ABCDEFGHJKMNPQRSTUVWXYZ23456789"
+"""None that is taken for another."""
+SEE: Final = "see `p2pmed equipment list`"
+TOLD_MAX: Final = 5
+
+
+def find_device(desk: Desk, text: str) -> Udi:
+    """The device whose label, number or name somebody gives. Raises ``ConfigError`` unless it is
+    one.
+    """
+    typed = text.strip()
+    known = [row.device for _, row in DEVICES.scan(desk.state())]
+    found = [each for each in known if each.udi.serial.casefold() == typed.casefold()]
+    found = found or [each for each in known if each.name.casefold() == typed.casefold()]
+    if not found and typed.startswith(("(", "]", "01", "http", "urn")):
+        wanted = [(code.gtin, code.serial) for code in pack_readings(typed) if code.serial]
+        found = [each for each in known if (each.udi.gtin, each.udi.serial) in wanted]
+    if len(found) > 1:
+        names = ", ".join(
+            f"{each.name} ({each.udi.gtin} {each.udi.serial})" for each in found[:TOLD_MAX]
+        )
+        raise ConfigError(f"device: several are called so: {names}", hint="scan its label")
+    if not found:
+        raise ConfigError("device: none of this number is registered", hint=SEE)
+    return found[0].udi
+
+
+DeviceTyped = Annotated[Udi, Says(help="its number, or what the scanner read", find=find_device)]
+Note = Annotated[str, Says(help="in a few words; it names no patient", limit=160)]
+Ward = Annotated[str, Says(help="where it stands", limit=60)]
+
+
+class Equipment:
+    """What a ward and a technician do."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(name="list", words=words.listed)
+    def devices(
+        self, place: Annotated[str, Says(help="another place, with all below it")] = ""
+    ) -> Devices:
+        """Devices here, those first that are out of use or need a check.
+
+        A county sees those of all places below it.
+        """
+        at = self._desk.facility(place) if place else own_place(self._desk)
+        own = member(self._desk.state(), self._desk.key)
+        oversees = own is not None and not SUPERVISORS.isdisjoint(own.roles)
+        return devices_at(self._desk, at, below=bool(place) or oversees)
+
+    @act(example="HR7K2M", words=words.shown, good="usable")
+    def show(self, device: DeviceTyped) -> Shown:
+        """Show a device: whether it may be used, and all that happened to it."""
+        return life_shown(self._desk, device)
+
+    @act(example='"Vaccine refrigerator" refrigerator --litres 60', words=words.registered)
+    async def register(
+        self,
+        name: Annotated[str, Says(help="as people call it", limit=160)],
+        kind: Annotated[str, Says(help="such as refrigerator, ventilator, pump", limit=64)],
+        scan: Annotated[
+            str, Says(help="what the scanner read on its label, if it has one", limit=512)
+        ] = "",
+        *,
+        serial: Annotated[str, Says(help="as its label shows it, without a code")] = "",
+        ward: Ward = "",
+        months: Annotated[int, Says(help="between checks, by its maker", limit=240)] = 0,
+        litres: Annotated[int, Says(help="of cold space", limit=100_000)] = 0,
+        made: Day = 0,
+    ) -> Registered:
+        """Register a device; one without a label gets a number."""
+        desk = self._desk
+        readings = pack_readings(scan) if scan.strip() else ()
+        if len(readings) > 1:
+            raise ConfigError("scan: a code in it has no end", hint="type its serial instead")
+        read = readings[0] if readings else None
+        number = typed_code(serial) or (read.serial if read else "")
+        if read and not number:
+            raise ConfigError("serial: the code does not have it", hint="type it from the label")
+        label, number = not number, number or self._new_number()
+        body = built(
+            lambda: DeviceRegister(
+                udi=Udi(gtin=read.gtin if read else "", serial=number),
+                lot=read.lot if read else "",
+                name=name.strip(),
+                type=kind.strip().casefold().replace(" ", "-"),
+                day=desk.days.this_day(),
+                made=made,
+                months=months,
+                litres=litres,
+                ward=ward,
+            )
+        )
+        return Registered(receipt=await write(desk, body), number=number, label=label)
+
+    def _new_number(self) -> str:
+        drawn = self._desk.entropy.token(8)
+        return "".join(LETTERS[each % len(LETTERS)] for each in drawn)
+
+    @act(example='HR7K2M "does not cool"', words=words.noted)
+    async def fault(self, device: DeviceTyped, what: Note) -> Noted:
+        """Report a faulty device: nobody uses it until it was released."""
+        return await self._note(device, Event.FAULT, note=what)
+
+    @act(example='HR7K2M "compressor ordered"', words=words.noted)
+    async def repair(self, device: DeviceTyped, what: Note = "") -> Noted:
+        """Note that somebody repairs a device."""
+        return await self._note(device, Event.REPAIR, note=what)
+
+    @act(example='HR7K2M "new compressor" --checked', words=words.noted)
+    async def release(
+        self,
+        device: DeviceTyped,
+        what: Annotated[str, Says(help="what was done", limit=160)],
+        *,
+        checked: Annotated[bool, Says(help="its safety check was done too")] = False,
+        recalled: Annotated[
+            bool, Says(help="what it was recalled for was repaired: it may be used again")
+        ] = False,
+    ) -> Noted:
+        """Release a repaired device; a technician says that it works."""
+        state, row = self._desk.state(), DEVICES.get(self._desk.state(), key_of(device))
+        recalls = recalls_of(state, row.device) if recalled and row is not None else {}
+        if recalled and not recalls:
+            raise ConfigError("recalled: no recall of this device is known here", hint=SEE)
+        body = DeviceRelease(
+            udi=device,
+            day=self._desk.days.this_day(),
+            note=what,
+            checked=checked,
+            recalls=tuple(recalls)[:RECALLS_MAX],
+        )
+        return await self._noted(device, body)
+
+    @act(example="HR7K2M", words=words.noted)
+    async def check(self, device: DeviceTyped, what: Note = "") -> Noted:
+        """Note that a device passed its maintenance or safety check."""
+        return await self._note(device, Event.CHECKED, note=what)
+
+    @act(example="HR7K2M shan/north", words=words.noted)
+    async def send(
+        self, device: DeviceTyped, to: Annotated[str, Says(help="another place", limit=256)]
+    ) -> Noted:
+        """Send a device to another place, which takes it there."""
+        place = self._desk.facility(to)
+        if place == own_place(self._desk):
+            raise ConfigError("to: it is at that place", hint="`p2pmed equipment take` moves it")
+        if not self._desk.readers_at(place):
+            raise ConfigError(f"to: no place {to.strip()[:40]!r} is known here")
+        return await self._note(device, Event.SENT, to=place)
+
+    @act(example='HR7K2M "ward 2"', words=words.noted)
+    async def take(self, device: DeviceTyped, ward: Ward = "") -> Noted:
+        """Take a device that has come, or stands in another ward now."""
+        return await self._note(device, Event.TAKEN, ward=ward)
+
+    @act(example='HR7K2M "beyond repair"', words=words.noted, does="Take out of use")
+    async def retire(self, device: DeviceTyped, why: Note) -> Noted:
+        """Take a device out of use for good."""
+        return await self._note(device, Event.RETIRED, note=why)
+
+    @act(example='09506000134352 "battery burns"')
+    async def recall(
+        self,
+        gtin: Annotated[str, Says(help="the number under its bar code", limit=20)],
+        why: Note,
+        *,
+        lot: Annotated[str, Says(help="else all lots", limit=80)] = "",
+    ) -> Receipt:
+        """Stop devices of one make, wherever they stand: its maker or an authority can."""
+        code = gtin.strip().rjust(14, "0")
+        return await write(
+            self._desk, built(lambda: DeviceRecall(gtin=code, lot=typed_code(lot), reason=why))
+        )
+
+    # --- how ------------------------------------------------------------------------------
+
+    async def _note(self, device: Udi, event: Event, **said: Any) -> Noted:
+        fields = {"ward": "", "to": "", "note": "", **said}
+        today = self._desk.days.this_day()
+        return await self._noted(device, DeviceEvent(udi=device, event=event, day=today, **fields))
+
+    async def _noted(self, device: Udi, body: Wire) -> Noted:
+        receipt = await write(self._desk, built(lambda: body))
+        return Noted(receipt=receipt, device=self._device(device))
+
+    def _device(self, device: Udi) -> Device:
+        return device_of(self._desk, device)

@@ -1,0 +1,21 @@
+"""Prices of medicines: what an authority lists, what was paid at each link, and what is unusual.
+
+``comparing.py`` is the arithmetic, ``rules.py`` has the tables and the transactions,
+``table_file.py`` the list as people write it, ``service.py`` is ``node.prices``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="price",
+    help="list prices, what was paid along a chain, and what is unusual",
+    service="p2pmed.medical.supply.prices.service:Prices",
+    attribute="prices",
+    places=GOODS,
+)

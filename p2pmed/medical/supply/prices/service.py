@@ -1,0 +1,238 @@
+"""``node.prices``: list prices, what was paid, and a price compared before anybody pays."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.answers import Written
+from p2pmed.medical.columns import columns, moment, money, verdict_lines, who
+from p2pmed.medical.desk import Desk, Device
+from p2pmed.medical.finding import built, day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs import pedigree, read_code
+from p2pmed.medical.supply.prices.comparing import part_of, times_usual, usual
+from p2pmed.medical.supply.prices.rules import (
+    PRICES_MAX,
+    PaidPrice,
+    PriceList,
+    listed_price,
+    paid_at,
+    paid_for,
+)
+from p2pmed.medical.supply.prices.table_file import minor_units, read_prices
+from p2pmed.medical.supply.products import product_of
+from p2pmed.mesh.membership import member
+from p2pmed.sentences import say, say_count
+from p2pmed.values import Moment, Value
+
+__all__ = ["Chain", "Compared", "ListedPrices", "Prices"]
+
+PACK: Final = "09506000134352"
+FILE_CHARS_MAX: Final = 200_000
+STEPS: Final = {
+    "drug.commission": "taken in",
+    "drug.ship": "sent",
+    "drug.receive": "received",
+    "drug.dispense": "handed out",
+    "drug.part": "partly handed out",
+}
+
+Gtin: TypeAlias = Annotated[str, Says(help="the GTIN; or all that the scanner read")]
+Money: TypeAlias = Annotated[str, Says(help="of a pack, such as 250.00", limit=24)]
+Currency: TypeAlias = Annotated[str, Says(help="such as CNY; else that of the list", limit=3)]
+
+
+class ListedPrices(Written, kw_only=True):
+    """Prices that were published."""
+
+    prices: int
+
+
+class Compared(Value, kw_only=True):
+    """A price beside the listed and the usual one, in minor units."""
+
+    gtin: str
+    name: str
+    amount: int
+    currency: str
+    listed: int | None
+    """What it may cost here today."""
+    until: str
+    """The last day of that price; empty: until another holds."""
+    usual: int | None
+    """The median of what was paid; ``None`` if fewer than five prices are known."""
+    times: str
+    """How many times the usual price, if that is unusual."""
+    part: int | None
+    """What the quantity that was asked for costs."""
+    good: bool
+    """Neither over the list nor unusual."""
+
+
+class Link(Value, kw_only=True):
+    """One step of a pack, and what was paid then."""
+
+    what: str
+    by: Device | None
+    at: Moment | None
+    amount: int | None
+    currency: str
+
+
+class Chain(Value, kw_only=True):
+    """What a pack cost on its way."""
+
+    gtin: str
+    serial: str
+    links: tuple[Link, ...]
+
+
+def _published(answer: Mapping[str, Any]) -> list[str]:
+    return [say_count(answer["prices"], "price"), *verdict_lines(answer)]
+
+
+def _compared(answer: Mapping[str, Any]) -> list[str]:
+    currency, amount = answer["currency"], answer["amount"]
+    lines = [say("{0}: {1} a pack", answer["name"] or answer["gtin"], money(amount, currency))]
+    if answer["part"] is not None:
+        lines.append(say("for what you asked: {0}", money(answer["part"], currency)))
+    listed = answer["listed"]
+    if listed is None:
+        lines.append(say("no list price is published for it here"))
+    elif amount > listed:
+        lines.append(say("OVER THE LIST: it may cost {0}", money(listed, currency)))
+    else:
+        lines.append(say("within the list price of {0}", money(listed, currency)))
+    if answer["times"]:
+        lines.append(say("UNUSUAL: {0} times the usual. Ask why, before you pay", answer["times"]))
+    return lines
+
+
+def _chain(answer: Mapping[str, Any]) -> list[str]:
+    rows = [
+        (
+            moment(row["at"]) if row["at"] else "?",
+            say(row["what"]),
+            say("by {0}", who(row["by"])),
+            money(row["amount"], row["currency"])
+            if row["amount"] is not None
+            else say("price unknown"),
+        )
+        for row in answer["links"]
+    ]
+    return columns(rows, empty=say("this pack is unknown here"))
+
+
+class Prices:
+    """What medicines cost."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(example="prices.csv", words=_published)
+    async def publish(
+        self,
+        table: Annotated[
+            str,
+            Says(
+                form="text",
+                limit=FILE_CHARS_MAX,
+                help="a table with the columns gtin, amount, currency, place, from, until",
+            ),
+        ],
+    ) -> ListedPrices:
+        """Publish what packs may cost, by place and period. An authority or a county does that."""
+        found = read_prices(table, self._desk.days)
+        if not 0 < len(found) <= PRICES_MAX:
+            raise ConfigError(f"table: 1 to {PRICES_MAX} prices at a time")
+        body = built(lambda: PriceList(prices=found))
+        return ListedPrices(receipt=await self._desk.submit(body), prices=len(found))
+
+    @act(example=f"{PACK} 250.00 --quantity 21", words=_compared, good="good")
+    def check(
+        self,
+        gtin: Gtin,
+        amount: Money,
+        *,
+        currency: Currency = "",
+        quantity: Annotated[int, Says(help="so many tablets or doses of it", limit=1_000_000)] = 0,
+    ) -> Compared:
+        """Is this price right? Ask before you pay."""
+        state, code = self._desk.state(), read_code(self._desk, gtin)
+        listed = listed_price(state, code.gtin, self._place, self._desk.days.this_day())
+        money_of = self._currency(code.gtin, currency)
+        asked = minor_units(amount.strip(), money_of)
+        known = [row.amount for row in paid_for(state, code.gtin) if row.currency == money_of]
+        median, times = usual(known), times_usual(asked, known)
+        product = product_of(state, code.gtin)
+        if quantity and not (product and product.units):
+            raise ConfigError("quantity: nobody has published how many are in a pack")
+        may = listed.amount if listed and listed.currency == money_of else None
+        return Compared(
+            gtin=code.gtin,
+            name=product.name if product else "",
+            amount=asked,
+            currency=money_of,
+            listed=may,
+            until=day_text(listed.until - 1) if listed and listed.until else "",
+            usual=round(median) if median is not None else None,
+            times=f"{float(times):.3g}" if times else "",
+            part=part_of(asked, product.units, quantity) if product and quantity else None,
+            good=times is None and (may is None or asked <= may),
+        )
+
+    @act(example=f"{PACK} A0001 250.00")
+    async def paid(
+        self, gtin: Gtin, serial: str | None, amount: Money, *, currency: Currency = ""
+    ) -> Written:
+        """Note what a pack cost when it last moved: here, or to a patient.
+
+        It holds for all packs of the product that came together.
+        """
+        code = read_code(self._desk, gtin, serial=serial or "", needed=("serial",))
+        steps = pedigree(self._desk.state(), code.gtin, code.serial)
+        if not steps:
+            raise ConfigError("this pack is unknown here", hint="take it in first")
+        money_of = self._currency(code.gtin, currency)
+        body = built(
+            lambda: PaidPrice(
+                gtin=code.gtin,
+                link=steps[-1],
+                amount=minor_units(amount.strip(), money_of),
+                currency=money_of,
+            )
+        )
+        return Written(receipt=await self._desk.submit(body))
+
+    @act(example=f"{PACK} A0001", words=_chain)
+    def chain(self, gtin: Gtin, serial: str = "") -> Chain:
+        """What a pack cost at each step from its maker to the patient."""
+        code = read_code(self._desk, gtin, serial=serial, needed=("serial",))
+        steps = pedigree(self._desk.state(), code.gtin, code.serial)
+        links = tuple(self._link(code.gtin, step) for step in steps)
+        return Chain(gtin=code.gtin, serial=code.serial, links=links)
+
+    def _link(self, gtin: str, step: bytes) -> Link:
+        entry, paid = self._desk.find(step), paid_at(self._desk.state(), gtin, step)
+        return Link(
+            what=STEPS.get(entry.kind, entry.kind) if entry else "unknown here",
+            by=self._desk.describe(entry.author) if entry else None,
+            at=Moment(entry.envelope.wall) if entry else None,
+            amount=paid.amount if paid else None,
+            currency=paid.currency if paid else "",
+        )
+
+    def _currency(self, gtin: str, typed: str) -> str:
+        """As it was typed, or that of the price list. Raises ``ConfigError`` without either."""
+        listed = listed_price(self._desk.state(), gtin, self._place, self._desk.days.this_day())
+        found = typed.strip().upper() or (listed.currency if listed else "")
+        if not found:
+            raise ConfigError("currency: which?", hint="such as --currency CNY")
+        return found
+
+    @property
+    def _place(self) -> str:
+        known = member(self._desk.state(), self._desk.key)
+        return known.place if known is not None else ""

@@ -1,0 +1,51 @@
+"""Products by their GTIN: what is in a pack, how it is kept, and who makes it.
+
+A pack's code says nothing of its contents. So an authority publishes what each GTIN stands for, and
+a manufacturer does so for its own: a GTIN belongs to the place that makes it. Other functions ask
+``product_of(state, gtin)``; ``None`` means that nobody has said, and not that it does not exist.
+
+``rows.py`` has the table, ``stability.py`` how warm a product may be for how long, ``rules.py`` the
+transaction, ``table_file.py`` the file that people write, ``service.py`` is ``node.products``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.supply.products.rows import (
+    FREEZE_DRIED,
+    FREEZE_SENSITIVE,
+    HEAT_MARKED,
+    KEPT_COLD,
+    ORAL_POLIO,
+    Product,
+    is_maker,
+    product_of,
+    products,
+)
+from p2pmed.medical.supply.products.stability import Band, Degrees, hundredths
+
+__all__ = [
+    "FREEZE_DRIED",
+    "FREEZE_SENSITIVE",
+    "FUNCTION",
+    "HEAT_MARKED",
+    "KEPT_COLD",
+    "ORAL_POLIO",
+    "Band",
+    "Degrees",
+    "Product",
+    "hundredths",
+    "is_maker",
+    "product_of",
+    "products",
+]
+
+FUNCTION: Final = Function(
+    name="product",
+    help="what a GTIN stands for: name, contents, maker",
+    service="p2pmed.medical.supply.products.service:Products",
+    attribute="products",
+    places=GOODS,
+)

@@ -1,0 +1,147 @@
+"""``node.products``: what GTINs stand for, published and found."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from itertools import islice
+from typing import Annotated, Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.roles import OVERSEERS, Role
+from p2pmed.medical.answers import Written
+from p2pmed.medical.columns import columns, verdict_lines
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import built
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.products.rows import Product, makers_of, products
+from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
+from p2pmed.medical.supply.products.stability import band_text
+from p2pmed.medical.supply.products.table_file import read_products
+from p2pmed.mesh.membership import member
+from p2pmed.sentences import joined, say, say_count
+from p2pmed.values import Value
+
+__all__ = ["Catalogue", "Described", "Products"]
+
+FILE_CHARS_MAX: Final = 200_000
+SHOWN_MAX: Final = 200
+
+
+class Described(Written, kw_only=True):
+    """Products that were published."""
+
+    products: int
+
+
+class Known(Value, kw_only=True):
+    """A product, as it was published."""
+
+    gtin: str
+    name: str
+    unit: str
+    units: int
+    maker: str
+    keeping: tuple[str, ...]
+    stability: tuple[str, ...] = ()
+    """For how long it may be warmer: ``8..25=72h``."""
+    outside_days: int = 0
+    """For how long its label allows to take it out of the cold chain on purpose."""
+    doubtful: bool = False
+    """Another manufacturer says something else of this GTIN."""
+
+
+class Catalogue(Value):
+    """Products that were found."""
+
+    products: tuple[Known, ...]
+
+
+def _described(answer: Mapping[str, Any]) -> list[str]:
+    return [say_count(answer["products"], "product"), *verdict_lines(answer)]
+
+
+def _listed(answer: Mapping[str, Any]) -> list[str]:
+    rows = [
+        (
+            row["gtin"],
+            row["name"],
+            say_count(row["units"], row["unit"]),
+            joined(" ", (*row["keeping"], *row["stability"])),
+            say("outside for {0}", say_count(row["outside_days"], "day"))
+            if row["outside_days"]
+            else "",
+            say("UNCERTAIN: so says {0}, and another manufacturer differs", row["maker"])
+            if row["doubtful"]
+            else "",
+        )
+        for row in answer["products"]
+    ]
+    return columns(rows, empty=say("no such product was published"))
+
+
+class Products:
+    """What GTINs stand for."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(example="products.csv", words=_described)
+    async def publish(
+        self,
+        table: Annotated[
+            str,
+            Says(
+                form="text",
+                limit=FILE_CHARS_MAX,
+                help="a table with the columns gtin, name, unit, units, maker, keeping, stability, "
+                "outside",
+            ),
+        ],
+    ) -> Described:
+        """Say what GTINs stand for.
+
+        An authority, a county or a regulator does that for all, and a manufacturer for its own.
+        """
+        me = member(self._desk.state(), self._desk.key)
+        makes = me is not None and Role.MANUFACTURER.value in me.roles
+        if me is not None and OVERSEERS.isdisjoint(me.roles) and not makes:
+            raise ConfigError("only an authority or the manufacturer says what a GTIN stands for")
+        found = read_products(table, maker=me.place if me is not None and makes else "")
+        if not 0 < len(found) <= PRODUCTS_MAX:
+            raise ConfigError(f"table: 1 to {PRODUCTS_MAX} products at a time")
+        if me is not None and makes:
+            self._are_free(found, me.place)
+        body = built(lambda: DescribeProducts(products=found))
+        return Described(receipt=await self._desk.submit(body), products=len(found))
+
+    def _are_free(self, found: Sequence[Product], place: str) -> None:
+        for each in found:
+            makers = makers_of(self._desk.state(), each.gtin)
+            if makers and place not in makers:
+                raise ConfigError(
+                    f"{each.gtin} belongs to {makers[0]}",
+                    hint="if it is yours, an authority publishes it with you as its maker",
+                )
+
+    @act(name="list", example="amoxicillin", words=_listed)
+    def find(
+        self, text: Annotated[str, Says(help="part of a name or of a GTIN", limit=80)] = ""
+    ) -> Catalogue:
+        """Find products by their name or GTIN."""
+        wanted = text.casefold().split()
+        found = (
+            Known(
+                gtin=each.gtin,
+                name=each.name,
+                unit=each.unit,
+                units=each.units,
+                maker=each.maker,
+                keeping=each.keeping,
+                stability=tuple(map(band_text, each.stability)),
+                outside_days=each.outside_days,
+                doubtful=not certain,
+            )
+            for each, certain in products(self._desk.state())
+            if all(word in f"{each.name} {each.gtin}".casefold() for word in wanted)
+        )
+        return Catalogue(tuple(islice(found, SHOWN_MAX)))

@@ -1,0 +1,134 @@
+"""Stock: one book of signed movements, which vaccines, supplies and waste share.
+
+A movement says that so much of an item and lot went from one end to another. Ends are stores, teams
+and wards, and also patients, waste, losses, the outside, and what is on its way to a place. So all
+balances of an item add up to zero, in whatever order movements come. What has happened is never
+refused: a negative balance asks for a count.
+
+Another function uses it so:
+
+* ``await record(desk, Asked(goods=..., quantity=..., source=..., target=...))`` writes one down and
+  answers with what is left and what to look at. ``End(place, Kept.TEAM, "A")`` is an end.
+* ``moves_of(state, item=..., lot=..., quantity=..., source=..., target=..., reason=...)`` makes
+  the movements of a quantity, one for each gift in it.
+* ``StockMove(day=..., moves=..., told=(), first=False)`` is the transaction. To move goods together
+  with a record, write both by one ``node.submit_all``; ``StockUndo(moved=id, reason=...)`` takes
+  all of it back.
+* A type of its own can carry movements: its ``apply`` calls ``book``, its ``check`` ``is_party``.
+* ``balance``, ``shelves``, ``history`` and ``item_of`` ask the state; ``counted`` says a quantity
+  in the item's own words. A team spends only what was moved to it.
+* ``norm`` and ``norms_under`` have the numbers that an authority publishes, such as tolerances.
+
+``bodies.py`` and ``rules.py`` are the types of transactions, ``rows.py`` their tables.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.supply.stockbook.answers import Moved
+from p2pmed.medical.supply.stockbook.bodies import (
+    SHELVES,
+    End,
+    Kept,
+    Move,
+    StockCount,
+    StockItem,
+    StockMove,
+    StockUndo,
+    Unit,
+)
+from p2pmed.medical.supply.stockbook.finding import (
+    Goods,
+    end_text,
+    find_end,
+    find_goods,
+    own_place,
+    which_lot,
+)
+from p2pmed.medical.supply.stockbook.keeping import is_held, kept_cold
+from p2pmed.medical.supply.stockbook.lineage import coded, warm_percent, ways_of
+from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, record
+from p2pmed.medical.supply.stockbook.norms import CLASSES, norm, norms_under
+from p2pmed.medical.supply.stockbook.patients import patient_of
+from p2pmed.medical.supply.stockbook.publishing import write
+from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity
+from p2pmed.medical.supply.stockbook.queries import (
+    Shelf,
+    balance,
+    expiry_of,
+    history,
+    item_of,
+    items,
+    shelves,
+)
+from p2pmed.medical.supply.stockbook.reasons import Why
+from p2pmed.medical.supply.stockbook.rows import BookRow, held_in
+from p2pmed.medical.supply.stockbook.rules import KEEPERS, answers_for, book, is_party
+from p2pmed.medical.supply.stockbook.sharing import moves_of
+from p2pmed.medical.supply.stockbook.signing import Second, Signed, second_signed, who
+from p2pmed.medical.supply.stockbook.words import moved as moved_lines
+
+__all__ = [
+    "CLASSES",
+    "FUNCTION",
+    "KEEPERS",
+    "SHELVES",
+    "Asked",
+    "BookRow",
+    "End",
+    "Goods",
+    "Kept",
+    "Move",
+    "Moved",
+    "Second",
+    "Shelf",
+    "Signed",
+    "StockCount",
+    "StockItem",
+    "StockMove",
+    "StockUndo",
+    "UnfitLot",
+    "Unit",
+    "Why",
+    "answers_for",
+    "balance",
+    "book",
+    "coded",
+    "counted",
+    "end_text",
+    "expiry_of",
+    "find_end",
+    "find_goods",
+    "held_in",
+    "history",
+    "is_held",
+    "is_party",
+    "item_of",
+    "items",
+    "kept_cold",
+    "moved_lines",
+    "moves_of",
+    "norm",
+    "norms_under",
+    "own_place",
+    "patient_of",
+    "read_quantity",
+    "record",
+    "second_signed",
+    "shelves",
+    "warm_percent",
+    "ways_of",
+    "which_lot",
+    "who",
+    "write",
+]
+
+FUNCTION: Final = Function(
+    name="stock",
+    help="what lies where: receive, move, count",
+    service="p2pmed.medical.supply.stockbook.service:Stock",
+    attribute="stock",
+    places=GOODS,
+)

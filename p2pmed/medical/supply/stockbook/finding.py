@@ -1,0 +1,163 @@
+"""What people type about stock: an item, a lot, an end of a movement.
+
+Rule: one thing or a question. A scan says the item, the lot and the expiry date together.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.supply.drugs import pack_readings, typed_code, typed_expiry
+from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
+from p2pmed.medical.supply.stockbook.lineage import warm_percent
+from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of, items
+from p2pmed.medical.supply.stockbook.sharing import there
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.values import Value, replace
+
+__all__ = ["Goods", "end_text", "find_end", "find_goods", "own_place", "which_lot"]
+
+GTIN_DIGITS: Final = 14
+TOLD_MAX: Final = 5
+_SCAN: Final = re.compile(r"\A(\(|\]|https?:|urn:|\d[\d -]{7,})", re.IGNORECASE)
+_END: Final = re.compile(r"\A(ward|team)[ :]+(.+)\Z", re.IGNORECASE | re.DOTALL)
+_WORDS: Final = {
+    "store": Kept.STORE,
+    "waste": Kept.WASTE,
+    "lost": Kept.LOSS,
+    "outside": Kept.OUTSIDE,
+}
+
+
+class Goods(Value, kw_only=True):
+    """An item, and what a scan or somebody said of its lot."""
+
+    code: str
+    item: StockItem | None
+    """``None`` for what has no name yet."""
+    lot: str = ""
+    serial: str = ""
+    expiry: int = 0
+
+    @property
+    def name(self) -> str:
+        """For people."""
+        return self.item.name if self.item else self.code
+
+
+def own_place(desk: Desk) -> str:
+    """Where this device stands."""
+    return desk.describe(desk.key).place or ""
+
+
+def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
+    """The item that somebody names or scans. Raises ``ConfigError`` unless it is one."""
+    found = _scanned(desk, text) if _SCAN.match(text.strip()) else _named(desk, text)
+    last = typed_expiry(expiry, desk.days) if expiry else found.expiry
+    return replace(found, lot=typed_code(lot) or found.lot, expiry=last)
+
+
+def _scanned(desk: Desk, text: str) -> Goods:
+    readings = pack_readings(text) if not text.strip().isdecimal() else ()
+    if len(readings) > 1:
+        raise ConfigError(
+            "scan: a code in it has no end", hint="type the item and the lot as the pack shows them"
+        )
+    typed = text.strip()
+    gtin = readings[0].gtin if readings else typed.rjust(GTIN_DIGITS, "0")
+    codes = [(each, (each.item, *each.gtins)) for each in items(desk.state())]
+    known = [each for each, names in codes if gtin in names or typed in names]
+    if len(known) > 1:
+        names = ", ".join(each.name for each in known[:TOLD_MAX])
+        raise ConfigError(f"item: this code belongs to {names}", hint="type which one it is")
+    if not known:
+        raise ConfigError(
+            f"item: {gtin} has no name here yet", hint="name it first: `p2pmed stock item`"
+        )
+    code = readings[0] if readings else None
+    return Goods(
+        code=known[0].item,
+        item=known[0],
+        lot=code.lot if code else "",
+        serial=code.serial if code else "",
+        expiry=(code.expiry or 0) if code else 0,
+    )
+
+
+def _named(desk: Desk, text: str) -> Goods:
+    wanted = text.strip().casefold()
+    known = item_of(desk.state(), text.strip())
+    if known is None and wanted:
+        every = list(items(desk.state()))
+        same = [each for each in every if wanted in (each.item.casefold(), each.name.casefold())]
+        like = same or [each for each in every if wanted in each.name.casefold()]
+        if len(like) > 1:
+            names = ", ".join(f"{each.name} ({each.item})" for each in like[:TOLD_MAX])
+            raise ConfigError(f"item: {text.strip()[:40]!r} could be {names}")
+        known = like[0] if like else None
+    if known is None:
+        raise ConfigError(
+            f"item: nothing is called {text.strip()[:40]!r} here",
+            hint="name it first: `p2pmed stock item`",
+        )
+    return Goods(code=known.item, item=known)
+
+
+def find_end(desk: Desk, text: str, place: str) -> End:
+    """``store``, ``ward 2``, ``team A``, ``waste``, ``lost``, or another place, by its name.
+
+    Raises ``ConfigError``.
+    """
+    typed = text.strip()
+    kind = _WORDS.get(typed.casefold() or "store")
+    if kind is not None:
+        return End(place=place, kind=kind)
+    within = _END.match(typed)
+    if within is not None:
+        kind = Kept.WARD if within[1].casefold() == "ward" else Kept.TEAM
+        return End(place=place, kind=kind, name=within[2].strip()[:60])
+    to = desk.facility(typed)
+    if not any(row.place == to for _, row in MEMBERS.scan(desk.state())):
+        hint = "write store, ward 2, team A, waste, lost, outside, or another place's name"
+        raise ConfigError(f"no such place: {typed[:40]!r}", hint=hint)
+    return End(place=place, kind=Kept.STORE) if to == place else End(place=to, kind=Kept.WAY)
+
+
+def end_text(end: End, here: str = "") -> str:
+    """An end in words; with its place, unless that is ``here``."""
+    match end.kind:
+        case Kept.WAY:
+            return "on its way here" if end.place == here else f"on its way to {end.place}"
+        case Kept.WARD | Kept.TEAM:
+            word = f"{end.kind.name.lower()} {end.name}"
+        case Kept.LOSS:
+            word = "lost"
+        case Kept.PATIENT:
+            word = "patients"
+        case _:
+            word = end.kind.name.lower()
+    return word if end.place == here else f"{word} at {end.place}"
+
+
+def which_lot(desk: Desk, goods: Goods, source: End) -> str:
+    """The lot that is meant: the one that was said, or the only one there.
+
+    Raises ``ConfigError`` that names the lots, the one that expires first before the others.
+    """
+    if goods.lot:
+        return goods.lot
+    state = desk.state()
+    held = there(state, source, goods.code)
+    lots = list(dict.fromkeys(each.lot for each in held if each.quantity > 0))
+    if len(lots) > 1:
+        warm = {lot: warm_percent(desk, goods.code, lot, source.place) for lot in lots}
+        last = {lot: expiry_of(state, goods.code, lot) or 10**9 for lot in lots}
+        first = sorted(lots, key=lambda lot: (-warm[lot], last[lot], lot))
+        raise ConfigError(
+            f"lot: which one? There are {', '.join(each or 'none printed' for each in first)}",
+            hint=f"use {first[0]} first" if first[0] else "",
+        )
+    return lots[0] if lots else ""

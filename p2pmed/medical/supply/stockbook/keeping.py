@@ -1,0 +1,102 @@
+"""What the cold chain asks of stock, and what stock asks of it: lots that are set aside."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import TypeAlias
+
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.desk import Days, Desk
+from p2pmed.medical.supply.coldchain import Stay, holds_of
+from p2pmed.medical.supply.drugs import lot_standing
+from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept
+from p2pmed.medical.supply.stockbook.finding import own_place
+from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, passed
+from p2pmed.medical.supply.stockbook.queries import history, shelves
+
+__all__ = ["is_held", "kept_cold"]
+
+Goods: TypeAlias = tuple[str, str]
+"""An item's code, and a lot."""
+Between: TypeAlias = tuple[int, int]
+"""The first and the last day."""
+
+
+def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False) -> Iterator[Stay]:
+    """When lots were at this place between two moments, by days, also those that are used up; with
+    ``shipped``, when they were on their way here.
+
+    An item without a GTIN has no published way to be kept, and is left out.
+    """
+    state, place, days = desk.state(), own_place(desk), desk.days
+    first, last = _day_at(days, since_ms), _day_at(days, until_ms)
+    lay = _on_the_way if shipped else _lay
+    for (code, lot), (came, left) in sorted(lay(state, place, first, last).items()):
+        since, until = max(since_ms, days.begins_ms(came)), min(until_ms, days.begins_ms(left + 1))
+        for item in coded(state, code, lot):
+            yield Stay(item=item, since=since, until=until)
+
+
+def _on_the_way(state: Readable, place: str, first: int, last: int) -> dict[Goods, Between]:
+    """Items and lots that had been sent here by the last day, and not come before the first."""
+    way = End(place=place, kind=Kept.WAY)
+    awaited = {(each.item, each.lot) for each in shelves(state, place) if each.end == way}
+    sent = set[Goods]()
+    for _, row in history(state, place):
+        for move in () if row.undone else row.moves:
+            if move.target == way and row.day <= last:
+                sent.add((move.item, move.lot))
+            elif move.source == way and row.day >= first:
+                awaited.add((move.item, move.lot))
+    return dict.fromkeys(sent & awaited, (first, last))
+
+
+def _lay(state: Readable, place: str, first: int, last: int) -> dict[Goods, Between]:
+    """Items and lots that were on a shelf between two days: from when, and until when."""
+    before, after, days = Counter[Goods](), Counter[Goods](), dict[Goods, list[int]]()
+    for each in shelves(state, place):
+        before[each.item, each.lot] += each.quantity if each.end.kind in SHELVES else 0
+    for _, row in history(state, place, first):
+        for move in () if row.undone else row.moves:
+            goods, (came, went) = (move.item, move.lot), passed(move, place)
+            if came and not went and move.source.kind is Kept.LOSS:
+                continue  # what was found later had been there
+            change = move.quantity * (came - went)
+            before[goods] -= change
+            if row.day <= last and (came or went):
+                after[goods] += change
+                days.setdefault(goods, []).append(row.day)
+    return {
+        goods: (
+            first if before[goods] else min(days[goods]),
+            last if before[goods] + after[goods] else max(days[goods]),
+        )
+        for goods in before
+        if before[goods] or goods in days
+    }
+
+
+def _day_at(days: Days, moment_ms: int) -> int:
+    """The day there at a moment."""
+    day = moment_ms // DAY_MS + 1
+    while days.begins_ms(day) > moment_ms:
+        day -= 1
+    return day
+
+
+def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
+    """Why a lot is set aside at a place, or everywhere by a recall; empty if it is not. What was
+    held where it lay before is held here too, until somebody there or the county has decided.
+    """
+    state = desk.state()
+    codes = list(coded(state, code, lot))
+    if any(lot_standing(state, each.gtin, lot)[1] for each in codes):
+        return "recalled"
+    for item in codes:
+        for _, row in holds_of(state, item, place):
+            return row.reason.replace("-", " ")
+        for row in carried_holds(desk, item, place):
+            return f"{row.reason.replace('-', ' ')}, at {row.place}"
+    return ""

@@ -1,0 +1,143 @@
+"""One movement: from what somebody said to an entry, and to what they should look at."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built, day_text
+from p2pmed.medical.supply.stockbook.answers import Moved
+from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, StockMove
+from p2pmed.medical.supply.stockbook.finding import Goods, end_text, own_place, which_lot
+from p2pmed.medical.supply.stockbook.keeping import is_held
+from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
+from p2pmed.medical.supply.stockbook.publishing import write
+from p2pmed.medical.supply.stockbook.quantities import counted
+from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
+from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
+from p2pmed.medical.supply.stockbook.sharing import moves_of
+from p2pmed.values import Discreet
+
+__all__ = ["Asked", "UnfitLot", "record"]
+
+
+class Asked(Discreet, kw_only=True):
+    """What is to be written down."""
+
+    goods: Goods
+    quantity: int
+    source: End
+    target: End
+    gift: bytes | None = None
+    """``None``: those that lie there, each with its share."""
+    patient: bytes | None = None
+    reason: Why | None = None
+    evidence: str = ""
+    day: int | None = None
+    happened: bool = False
+    """It has gone already: also what nobody should use is written down."""
+
+
+class UnfitLot(ConfigError):
+    """Goods that are expired, held or recalled would be used, and nobody said that they were."""
+
+
+async def record(desk: Desk, asked: Asked) -> Moved:
+    """Write it down. Raises ``ConfigError`` where something has to be said first."""
+    return _told(desk, asked, await write(desk, _written(desk, asked)))
+
+
+def _written(desk: Desk, asked: Asked) -> StockMove:
+    """The entry. Raises ``ConfigError`` where something has to be said first."""
+    if not asked.quantity:
+        raise ConfigError("quantity: nothing has moved", hint="to say what is there, count it")
+    if asked.source == asked.target:
+        raise ConfigError("to: it lies there already")
+    why = asked.reason or usual_reason(asked.source, asked.target)
+    if why is None:
+        raise ConfigError(
+            "reason: why is it waste?",
+            hint="give a reason: expired, broken, spoilt, opened or recalled",
+        )
+    today = desk.days.this_day()
+    if asked.day is not None and asked.day > today:
+        raise ConfigError("day: it has not come yet")
+    lot = _lot(desk, asked)
+    unfit = "" if asked.happened or asked.day not in (None, today) else _unfit(desk, asked, lot)
+    if unfit:
+        raise UnfitLot(unfit, hint="if it has gone there already, say so, and it is written down")
+    moves = moves_of(
+        desk.state(),
+        item=asked.goods.code,
+        lot=lot,
+        quantity=asked.quantity,
+        source=asked.source,
+        target=asked.target,
+        reason=why,
+        gift=asked.gift,
+        expiry=asked.goods.expiry,
+        evidence=asked.evidence,
+    )
+    gifts = [move.gift for move in moves if move.gift]
+    place, patient = own_place(desk), asked.patient
+    return built(
+        lambda: StockMove(
+            day=today if asked.day is None else asked.day,
+            moves=moves,
+            told=tell_place(desk, patient, place) if patient else (),
+            first=bool(patient and gifts) and not had_before(desk, patient or b"", gifts, place),
+        )
+    )
+
+
+def _told(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
+    """What went where, what is left, and what to look at."""
+    goods, place = asked.goods, own_place(desk)
+    body = desk.body(entry) if (entry := desk.find(receipt.id)) else None
+    lot = body.moves[0].lot if isinstance(body, StockMove) else goods.lot
+    left = balance(desk.state(), asked.source, goods.code, lot)
+    shelf = asked.source.kind in SHELVES
+    return Moved(
+        receipt=receipt,
+        item=goods.name,
+        quantity=counted(goods.item, asked.quantity),
+        lot=lot,
+        source=end_text(asked.source, place),
+        target="a patient" if asked.patient else end_text(asked.target, place),
+        left=counted(goods.item, left) if shelf and left >= 0 else "",
+        warnings=tuple(_warnings(desk, asked, lot, left)),
+    )
+
+
+def _lot(desk: Desk, asked: Asked) -> str:
+    if asked.source.kind in (Kept.OUTSIDE, Kept.LOSS):
+        return asked.goods.lot
+    return which_lot(desk, asked.goods, asked.source)
+
+
+def _warnings(desk: Desk, asked: Asked, lot: str, left: int) -> Iterator[str]:
+    at = end_text(asked.source, own_place(desk))
+    if left < 0 and asked.source.kind in SHELVES:
+        more = counted(asked.goods.item, -left)
+        yield f"The book has {more} too few at {at}. It is written down; count what is there."
+    if left < 0 and asked.source.kind is Kept.WAY:
+        yield "More has come than was sent, or its sender's entry is not here yet."
+    way = End(place=own_place(desk), kind=Kept.WAY)
+    if asked.source.kind is Kept.OUTSIDE and balance(desk.state(), way, asked.goods.code) > 0:
+        yield "Some of this was sent here by another place. If these are those, undo and say so."
+    unfit = _unfit(desk, asked, lot)
+    if unfit:
+        yield unfit
+
+
+def _unfit(desk: Desk, asked: Asked, lot: str) -> str:
+    """Why goods should not go to where they are used; empty if they may."""
+    if asked.target.kind not in (Kept.PATIENT, Kept.WARD, Kept.TEAM):
+        return ""
+    held = is_held(desk, asked.goods.code, lot, own_place(desk))
+    if held:
+        return f"This lot is set aside ({held}): do not use it."
+    last = expiry_of(desk.state(), asked.goods.code, lot)
+    expired = last and desk.days.this_day() > last
+    return f"It expired on {day_text(last)}: do not use it." if expired else ""

@@ -1,0 +1,131 @@
+"""Numbers and classes that a country decides: published by an authority, with a start value each.
+
+Rule: what an authority has published counts, by name; of waste classes, all of its own and none of
+the start values. Until then the start values of ``norms.json`` do, so that nobody waits for a
+table, and answers say that nobody has confirmed them.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from functools import cache
+from importlib.resources import files
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.fields import Code, twice_fault
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.wire.codec import Count, Wire
+
+__all__ = ["CLASSES", "KINDS", "Norm", "StockNorms", "norm", "norms_under", "read_norms"]
+
+NORMS_MAX: Final = 200
+CLASSES: Final = "waste.class."
+"""Beginnings of names that stand for one list: who publishes one line, publishes all."""
+
+Line = Annotated[str, msgspec.Meta(max_length=160)]
+
+
+class Norm(Wire):
+    """One line."""
+
+    name: Code
+    value: Count
+    text: Line = ""
+
+
+class StockNorms(Wire):
+    """``stock.norms``: these count from now on; a line without value and text is withdrawn."""
+
+    norms: Annotated[tuple[Norm, ...], msgspec.Meta(min_length=1, max_length=NORMS_MAX)]
+    source: Line
+
+    @property
+    def fault(self) -> str:
+        """A name that stands twice."""
+        return twice_fault("norms", [each.name for each in self.norms])
+
+
+class _Row(Newest):
+    norm: Norm
+
+
+_NORMS: Final = Table("stock_norm", _Row, b"ko")
+"""Key: the norm's name."""
+
+
+@cache
+def _start() -> Mapping[str, Norm]:
+    text = files("p2pmed.medical.supply.stockbook").joinpath("norms.json").read_text("utf-8")
+    return {each.name: each for each in read_norms(json.loads(text)).norms}
+
+
+def norm(state: Readable, name: str) -> int:
+    """A number; 0 if there is none."""
+    row = _NORMS.get(state, name.encode())
+    known = row.norm if row else _start().get(name)
+    return known.value if known else 0
+
+
+def norms_under(state: Readable, start: str) -> tuple[dict[str, Norm], bool]:
+    """A list by what follows ``start`` in its names, and whether an authority published it."""
+    rows = {key.decode(): row.norm for key, row in _NORMS.scan(state)}
+    own = any(name.startswith(CLASSES) for name in rows)
+    first = {n: each for n, each in _start().items() if not (own and n.startswith(CLASSES))}
+    whole, published = {**first, **rows}, any(name.startswith(start) for name in rows)
+    found = {
+        name.removeprefix(start): each
+        for name, each in sorted(whole.items())
+        if name.startswith(start) and (each.value or each.text)
+    }
+    return found, published
+
+
+def read_norms(table: Any) -> StockNorms:
+    """The norms of a file. Raises ``ConfigError``."""
+    rows = table.get("norms") if isinstance(table, Mapping) else None
+    if not isinstance(rows, list) or not isinstance(table.get("source"), str):
+        raise ConfigError("norms: a file with its source, and a list of norms")
+    try:
+        norms = tuple(_norm(row) for row in rows)
+        return msgspec.convert([norms, table["source"]], StockNorms)
+    except (msgspec.ValidationError, TypeError) as error:
+        raise ConfigError(f"norms: {error}", hint="each has a name, a value and a text") from None
+
+
+def _norm(row: Any) -> Norm:
+    given: dict[str, Any] = {"value": 0, "text": "", **row}
+    if set(given) != {"name", "value", "text"}:
+        raise TypeError("a line has a field that no norm has")
+    return msgspec.convert([given["name"], given["value"], given["text"]], Norm)
+
+
+def _check(act: Act[StockNorms], view: View) -> Checked:
+    return Rejection.MALFORMED if act.body.fault else None
+
+
+def _apply(act: Act[StockNorms], view: View) -> None:
+    hlc, entry_id = act.entry.envelope.hlc, act.entry.id
+    for each in act.body.norms:
+        put_newest(_NORMS, view, _Row(hlc=hlc, id=entry_id, norm=each), each.name.encode())
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="stock.norms",
+        body=StockNorms,
+        check=_check,
+        apply=_apply,
+        ordered=False,
+        roles=OVERSEERS,
+        since=5,
+        rules="Refused if a name stands twice in it; of each name, the newest line counts.",
+    ),
+)

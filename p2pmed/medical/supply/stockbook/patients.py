@@ -1,0 +1,59 @@
+"""Which patient got something: sealed to the place that gave it, and to nobody else."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.identity import sealing
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.telling import READERS_MAX, tell_key
+from p2pmed.medical.supply.stockbook.bodies import Kept, StockMove
+from p2pmed.medical.supply.stockbook.queries import history
+
+__all__ = ["had_before", "patient_of", "tell_place"]
+
+DOMAIN: Final = "stock"
+
+
+def tell_place(desk: Desk, patient: bytes, place: str) -> tuple[Wrapped, ...]:
+    """The patient's pseudonym for a place. Raises ``ConfigError`` if nobody there can read it."""
+    readers = desk.readers_at(place)[:READERS_MAX]
+    if not readers:
+        raise ConfigError(
+            "patient: nobody at this place could read later who it was",
+            hint="give it to the ward, or let a clinic's device write it",
+        )
+    return tell_key(patient, readers, domain=DOMAIN, network=desk.network, name=desk.key)
+
+
+def patient_of(desk: Desk, entry_id: bytes) -> bytes | None:
+    """Who got what an entry of the book gave; ``None`` for nobody, and for whoever may not know."""
+    entry = desk.find(entry_id)
+    body = desk.body(entry) if entry is not None else None
+    if entry is None or not isinstance(body, StockMove):
+        return None
+    secrets = desk.secrets()
+    for each in body.told:
+        if each.grantee in secrets:
+            try:
+                return sealing.unwrap(
+                    secrets[each.grantee],
+                    each.wrapped,
+                    domain=DOMAIN,
+                    context=(desk.network, entry.author),
+                )
+            except (Denied, DecodeError):
+                continue
+    return None
+
+
+def had_before(desk: Desk, patient: bytes, gifts: Collection[bytes], place: str) -> bool:
+    """Whether a patient got something of these gifts at a place before."""
+    for entry_id, row in history(desk.state(), place):
+        given = any(move.gift in gifts and move.target.kind is Kept.PATIENT for move in row.moves)
+        if given and not row.undone and patient_of(desk, entry_id) == patient:
+            return True
+    return False

@@ -1,0 +1,73 @@
+"""Quantities as people write and read them: one number is kept, in the smallest unit.
+
+Rule: doses, vials and packs are never confused. A number alone means the smallest unit; with a word
+it means what the word says, and the answer repeats both.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
+
+__all__ = ["counted", "read_quantity", "read_unit", "units_text"]
+
+_QUANTITY: Final = re.compile(r"\A(\d{1,10})\s*(\D.*)?\Z", re.DOTALL | re.ASCII)
+_UNIT: Final = re.compile(r"\A([^=/\d]+)(?:/([^=/\d]+))?(?:=(\d{1,10}))?\Z", re.ASCII | re.DOTALL)
+_HISSING: Final = ("s", "x", "ch", "sh")
+
+
+def counted(item: StockItem | None, quantity: int) -> str:
+    """``80 doses (8 vials)``; what has no name is counted in pieces."""
+    if item is None:
+        return f"{quantity}\u00a0piece{'' if quantity == 1 else 's'}"
+    told = _many(item.units[0], quantity)
+    for unit in sorted(item.units[1:], key=lambda each: -each.size):
+        whole, rest = divmod(abs(quantity), unit.size)
+        if whole and not rest:
+            return f"{told} ({_many(unit, whole)})"
+    return told
+
+
+def _many(unit: Unit, quantity: int) -> str:
+    return f"{quantity}\u00a0{unit.one if abs(quantity) == 1 else unit.many}"
+
+
+def read_quantity(text: str, item: StockItem | None) -> int:
+    """Smallest units in ``80``, ``80 doses`` or ``8 vials``. Raises ``ConfigError``."""
+    found = _QUANTITY.match(text.strip())
+    if found is None:
+        raise ConfigError("quantity: a whole number is needed", hint="such as 20, or 2 boxes")
+    number, word = int(found[1]), (found[2] or "").strip().casefold()
+    size = 1
+    if word:
+        units = item.units if item else (Unit(one="piece", many="pieces", size=1),)
+        sizes = {name.casefold(): each.size for each in units for name in (each.one, each.many)}
+        if word not in sizes:
+            raise ConfigError(f"quantity: this item is counted in {units_text(units)}")
+        size = sizes[word]
+    if number * size > QUANTITY_MAX:
+        raise ConfigError("quantity: more than can be")
+    return number * size
+
+
+def units_text(units: Iterable[Unit]) -> str:
+    """``doses, vials of 10``."""
+    return ", ".join(
+        each.many if each.size == 1 else f"{each.many} of {each.size}" for each in units
+    )
+
+
+def read_unit(text: str) -> Unit:
+    """``dose``, ``vial=10`` or ``foot/feet=3``. Raises ``ConfigError``."""
+    found = _UNIT.match(text.strip())
+    if found is None or found[3] == "0":
+        raise ConfigError(
+            f"unit: {text[:40]!r} is none", hint="write dose, vial=10, or foot/feet=3"
+        )
+    one = found[1].strip()
+    many = (found[2] or "").strip() or f"{one}{'es' if one.endswith(_HISSING) else 's'}"
+    return Unit(one=one, many=many, size=int(found[3] or 1))

@@ -1,0 +1,144 @@
+"""What is asked of the book: balances, lots, what moved, and what has to be counted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, StockItem
+from p2pmed.medical.supply.stockbook.rows import (
+    COUNTS,
+    ITEMS,
+    LEVELS,
+    LOTS,
+    MOVED,
+    BookRow,
+    Held,
+    days_of,
+    goods_key,
+    held_in,
+)
+from p2pmed.values import Value
+
+__all__ = [
+    "Shelf",
+    "balance",
+    "expiry_of",
+    "history",
+    "item_of",
+    "items",
+    "least_of",
+    "shelves",
+]
+
+LATE_DAYS: Final = 180
+"""So long before the newest count of a place late entries are looked for."""
+
+
+class Shelf(Value, kw_only=True):
+    """One lot at one end, with all gifts in it."""
+
+    end: End
+    item: str
+    lot: str
+    quantity: int
+    expiry: int
+    """The last day of use; 0 if nobody said."""
+    gifts: tuple[tuple[bytes, int], ...]
+    counted: int | None
+    """The day of the last count."""
+    to_count: str
+    """Why somebody has to count it: ``negative``, or ``late`` entries from before the count."""
+
+
+def balance(state: Readable, end: End, item: str, lot: str | None = None) -> int:
+    """How much of an item lies at one end, by the book."""
+    held = (each for each in held_in(state, end.place) if (each.end, each.item) == (end, item))
+    return sum(each.quantity for each in held if lot in (None, each.lot))
+
+
+def expiry_of(state: Readable, item: str, lot: str) -> int:
+    """The last day of use of a lot, in days since 1970; 0 if nobody said."""
+    row = LOTS.get(state, f"{item}\0{lot}".encode())
+    return row.expiry if row else 0
+
+
+def items(state: Readable) -> Iterator[StockItem]:
+    """All that has a name."""
+    for _, row in ITEMS.scan(state):
+        yield row.item
+
+
+def item_of(state: Readable, code: str) -> StockItem | None:
+    """What a code means."""
+    row = ITEMS.get(state, code.encode())
+    return row.item if row else None
+
+
+def least_of(state: Readable, place: str) -> dict[str, int]:
+    """How much of each item a place wants to have in its store."""
+    return {
+        key.decode(): row.least
+        for key, row in LEVELS.scan(state, f"{place}\0".encode())
+        if row.least
+    }
+
+
+def history(state: Readable, place: str, since: int = 0) -> Iterator[tuple[bytes, BookRow]]:
+    """The book of a place by day: ids, and what moved."""
+    for day, entry_id in days_of(state, place):
+        row = MOVED.get(state, entry_id) if day >= since else None
+        if row is not None:
+            yield entry_id, row
+
+
+def shelves(state: Readable, place: str, *, below: bool = False) -> list[Shelf]:
+    """What lies at a place, and what is on its way there: each lot with its gifts."""
+    found: dict[tuple[End, str, str], list[Held]] = {}
+    for each in held_in(state, place, below=below):
+        if each.end.kind in (*SHELVES, Kept.WAY):
+            found.setdefault((each.end, each.item, each.lot), []).append(each)
+    late = {
+        goods
+        for at in dict.fromkeys(end.place for end, _, _ in found)
+        for goods in _late(state, at)
+    }
+    return [_shelf(state, held, late) for held in found.values()]
+
+
+def _shelf(state: Readable, held: list[Held], late: set[bytes]) -> Shelf:
+    first, total = held[0], sum(each.quantity for each in held)
+    key = goods_key(first.end, first.item, first.lot)
+    count = COUNTS.get(state, key)
+    entry = MOVED.get(state, count.id) if count else None
+    if entry is None or entry.undone:
+        count = None
+    return Shelf(
+        end=first.end,
+        item=first.item,
+        lot=first.lot,
+        quantity=total,
+        expiry=expiry_of(state, first.item, first.lot),
+        gifts=tuple((each.gift, each.quantity) for each in held if each.gift),
+        counted=count.day if count else None,
+        to_count="negative" if total < 0 else "late" if key in late else "",
+    )
+
+
+def _late(state: Readable, place: str) -> Iterator[bytes]:
+    """Goods of which something was entered after a count, and had happened before it."""
+    counts = dict(COUNTS.scan(state, f"{place}\0".encode()))
+    first = min((row.hlc for row in counts.values()), default=None)
+    if first is None:
+        return
+    since = max(0, max(row.day for row in counts.values()) - LATE_DAYS)
+    for entry_id, row in history(state, place, since):
+        if row.hlc <= first or row.undone:
+            continue
+        for move in row.moves:
+            for end in (move.source, move.target):
+                key = goods_key(end, move.item, move.lot)
+                count = counts.get(key.removeprefix(f"{place}\0".encode()))
+                if count and entry_id != count.id and row.hlc > count.hlc and row.day < count.day:
+                    yield key

@@ -1,0 +1,54 @@
+"""Why goods move: built in, so that no count waits for somebody's settings."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from p2pmed.medical.supply.stockbook.bodies import End, Kept
+
+__all__ = ["Why", "usual_reason"]
+
+
+class Why(StrEnum):
+    """A reason; types of other functions may write codes of their own."""
+
+    RECEIVED = "received"
+    SENT = "sent"
+    ISSUED = "issued"
+    """To a ward or team."""
+    RETURNED = "returned"
+    USED = "used"
+    EXPIRED = "expired"
+    BROKEN = "broken"
+    SPOILT = "spoilt"
+    """By heat, frost or water."""
+    OPENED = "opened"
+    """What was left of an open vial or pack."""
+    RECALLED = "recalled"
+    LOST = "lost"
+    STOLEN = "stolen"
+    FOUND = "found"
+    COUNT = "count"
+    """A count differs from the book."""
+
+
+_BY_TARGET = {
+    Kept.WAY: Why.SENT,
+    Kept.OUTSIDE: Why.SENT,
+    Kept.TEAM: Why.ISSUED,
+    Kept.WARD: Why.ISSUED,
+    Kept.PATIENT: Why.USED,
+    Kept.LOSS: Why.LOST,
+}
+_BY_SOURCE = {
+    Kept.WAY: Why.RECEIVED,
+    Kept.OUTSIDE: Why.RECEIVED,
+    Kept.LOSS: Why.FOUND,
+}
+
+
+def usual_reason(source: End, target: End) -> Why | None:
+    """What the ends say by themselves; ``None`` where somebody has to say it: why is it waste?"""
+    if source.kind in _BY_SOURCE:
+        return _BY_SOURCE[source.kind]
+    return Why.RETURNED if target.kind is Kept.STORE else _BY_TARGET.get(target.kind)

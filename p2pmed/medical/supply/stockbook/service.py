@@ -1,0 +1,271 @@
+"""``node.stock``: what lies where, what moved, and counts.
+
+Rule: what has happened is written down, also if the book has less. Then the answer asks for a
+count. Nobody is asked for what can be worked out: a lot of which there is only one, a usual reason.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.identity.credentials import covers
+from p2pmed.medical.asked import Day, Patient
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built, find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.stockbook import words
+from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
+from p2pmed.medical.supply.stockbook.bodies import (
+    SHELVES,
+    Counted,
+    End,
+    Kept,
+    StockCount,
+    StockItem,
+    StockLevel,
+    StockRefusal,
+    StockUndo,
+)
+from p2pmed.medical.supply.stockbook.finding import (
+    end_text,
+    find_end,
+    find_goods,
+    own_place,
+    which_lot,
+)
+from p2pmed.medical.supply.stockbook.moving import Asked, record
+from p2pmed.medical.supply.stockbook.publishing import Published, write
+from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text
+from p2pmed.medical.supply.stockbook.queries import balance, item_of, items
+from p2pmed.medical.supply.stockbook.reasons import Why
+from p2pmed.medical.supply.stockbook.rows import MOVED, days_of, held_in
+from p2pmed.medical.supply.stockbook.sharing import moves_of
+from p2pmed.medical.supply.stockbook.showing import book_of, lying_at
+from p2pmed.mesh.membership import MEMBERS
+
+__all__ = ["Amount", "Item", "Stock"]
+
+STEPS_TOLD: Final = 50
+
+Item = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]
+Amount = Annotated[str, Says(help="20, or 2 boxes", limit=80)]
+LotTyped = Annotated[str, Says(help="as the pack shows it", limit=80)]
+ExpiryTyped = Annotated[str, Says(help="the last day of use, as the pack shows it", limit=40)]
+EndTyped = Annotated[
+    str, Says(help="store, ward 2, team A, waste, lost, or another place", limit=256)
+]
+Evidence = Annotated[
+    str, Says(help="what shows it: a delivery note's number; it names no patient", limit=160)
+]
+
+
+def _gift(desk: Desk, text: str) -> bytes:
+    held = dict.fromkeys(each.gift for each in held_in(desk.state(), own_place(desk)))
+    return find_one(filter(None, held), text, "gift", "see `p2pmed supplies gifts`")
+
+
+def _step(desk: Desk, text: str) -> bytes:
+    known = (entry_id for _, entry_id in days_of(desk.state(), own_place(desk)))
+    return find_one(known, text, "entry", "see `p2pmed stock book`")
+
+
+Gift = Annotated[bytes | None, Says(help="first digits of its pledge", find=_gift)]
+
+
+class Stock(Published):
+    """What a storekeeper does."""
+
+    @act(example='gloves-m "Gloves, medium" --unit glove --pack box=100')
+    async def item(
+        self,
+        code: Annotated[str, Says(help="short, without spaces: the national code", limit=64)],
+        name: Annotated[str, Says(limit=40)],
+        *,
+        unit: Annotated[str, Says(help="the smallest thing that is counted", limit=80)] = "piece",
+        packs: Annotated[
+            tuple[str, ...], Says(option="pack", help="a larger unit: box=100", items=4)
+        ] = (),
+        gtins: Annotated[
+            tuple[str, ...], Says(option="gtin", help="the number under its bar code", items=20)
+        ] = (),
+    ) -> Named:
+        """Name an item, and say what it is counted in."""
+        units = tuple(read_unit(each) for each in (unit, *packs))
+        numbers = tuple(each.strip().rjust(14, "0") for each in gtins)
+        body = built(lambda: StockItem(item=code, name=name, units=units, gtins=numbers))
+        if body.fault:
+            raise ConfigError(body.fault)
+        named = [each.item for each in items(self._desk.state()) if each.name == name]
+        if named and named != [code]:
+            raise ConfigError(
+                f"name: the item {named[0]} is called so", hint="give it another name"
+            )
+        known = item_of(self._desk.state(), code)
+        if known and known.units[0].one != units[0].one:
+            raise ConfigError(StockRefusal.UNIT.meaning, hint=f"it is {counted(known, 1)}")
+        receipt = await write(self._desk, body)
+        return Named(receipt=receipt, item=code, name=name, units=units_text(units))
+
+    @act(example="gloves-m 200")
+    async def least(self, item: Item, quantity: Amount) -> Receipt:
+        """Say how much of an item the store here should always have."""
+        goods = find_goods(self._desk, item)
+        return await write(
+            self._desk, StockLevel(item=goods.code, least=read_quantity(quantity, goods.item))
+        )
+
+    @act(example="gloves-m 300 --lot L1 --expiry 2028-06", words=words.moved)
+    async def receive(
+        self,
+        item: Item,
+        quantity: Amount,
+        *,
+        lot: LotTyped = "",
+        expiry: ExpiryTyped = "",
+        sent: Annotated[
+            bool, Says(help="another place here sent it, and has written that down")
+        ] = False,
+        gift: Gift = None,
+        evidence: Evidence = "",
+        day: Day | None = None,
+    ) -> Moved:
+        """Goods have come into the store."""
+        place = own_place(self._desk)
+        goods = find_goods(self._desk, item, lot, expiry)
+        source = End(place=place, kind=Kept.WAY if sent else Kept.OUTSIDE)
+        asked = Asked(
+            goods=goods,
+            quantity=read_quantity(quantity, goods.item),
+            source=source,
+            target=End(place=place, kind=Kept.STORE),
+            gift=gift if sent else gift or b"",
+            evidence=evidence,
+            day=day,
+        )
+        return await record(self._desk, asked)
+
+    @act(example='gloves-m "1 box" "ward 2"', words=words.moved)
+    async def move(
+        self,
+        item: Item,
+        quantity: Amount,
+        to: EndTyped = "",
+        *,
+        source: Annotated[EndTyped, Says(option="from")] = "store",
+        patient: Annotated[Patient | None, Says(help="who got it, instead of a place")] = None,
+        lot: LotTyped = "",
+        reason: Annotated[Why | None, Says(help="needed for waste")] = None,
+        evidence: Evidence = "",
+        day: Day | None = None,
+        happened: Annotated[
+            bool, Says(help="it has gone already, also if nobody should use it")
+        ] = False,
+    ) -> Moved:
+        """Goods went from one place to another, to a patient, or to waste."""
+        place = own_place(self._desk)
+        if bool(to) == (patient is not None):
+            raise ConfigError("to: where did it go? A place, or a patient")
+        begin = find_end(self._desk, source, place)
+        end = End(place=place, kind=Kept.PATIENT) if patient else find_end(self._desk, to, place)
+        goods = find_goods(self._desk, item, lot)
+        asked = Asked(
+            goods=goods,
+            quantity=read_quantity(quantity, goods.item),
+            source=begin,
+            target=end,
+            patient=patient,
+            reason=reason,
+            evidence=evidence,
+            day=day,
+            happened=happened,
+        )
+        return await record(self._desk, asked)
+
+    @act(example="gloves-m 280", words=words.counted)
+    async def count(
+        self,
+        item: Item,
+        quantity: Amount,
+        *,
+        at: EndTyped = "store",
+        lot: LotTyped = "",
+        reason: Annotated[Why, Says(help="if it differs from the book")] = Why.COUNT,
+        evidence: Evidence = "",
+    ) -> CountedShelf:
+        """So much lies on a shelf: the book follows, and keeps the difference."""
+        desk, place = self._desk, own_place(self._desk)
+        end, goods = find_end(desk, at, place), find_goods(desk, item, lot)
+        if end.kind not in SHELVES:
+            raise ConfigError("at: only a store, a ward or a team can be counted")
+        lot, there = which_lot(desk, goods, end), read_quantity(quantity, goods.item)
+        book = balance(desk.state(), end, goods.code, lot)
+        # Gloves are counted once a month, and what is gone was used.
+        loss = End(place=place, kind=Kept.PATIENT if reason is Why.USED else Kept.LOSS)
+        moves = moves_of(
+            desk.state(),
+            item=goods.code,
+            lot=lot,
+            quantity=abs(there - book),
+            source=end if there < book else loss,
+            target=loss if there < book else end,
+            reason=reason,
+            evidence=evidence,
+        )
+        body = StockCount(
+            day=desk.days.this_day(),
+            at=end,
+            counted=(Counted(item=goods.code, lot=lot, quantity=there),),
+            moves=moves,
+        )
+        return CountedShelf(
+            receipt=await write(self._desk, built(lambda: body)),
+            item=goods.name,
+            lot=lot,
+            at=end_text(end, place),
+            counted=counted(goods.item, there),
+            book=counted(goods.item, book),
+            difference=there - book,
+        )
+
+    @act(example="3f2a91c7")
+    async def undo(
+        self,
+        entry: Annotated[bytes, Says(help="first digits of its number: `stock book`", find=_step)],
+    ) -> Receipt:
+        """Take back an entry that was a mistake; the book keeps both."""
+        known = MOVED.get(self._desk.state(), entry)
+        if known is None or known.undone:
+            raise ConfigError("entry: it was taken back before" if known else "entry: unknown here")
+        return await write(self._desk, StockUndo(moved=entry, reason="mistake"))
+
+    @act(words=words.stocked)
+    def show(
+        self,
+        place: Annotated[str, Says(help="another place, or a county with all below it")] = "",
+        *,
+        item: Item = "",
+        lot: LotTyped = "",
+        gift: Gift = None,
+    ) -> Stocks:
+        """What is here, what is on its way, and what there is too little of."""
+        desk = self._desk
+        code = find_goods(desk, item, lot) if item else None
+        at = desk.facility(place) if place else own_place(desk)
+        found = lying_at(desk, at, code, below=bool(place), gift=gift)
+        known = (row.place for _, row in MEMBERS.scan(desk.state()))
+        if place and not found.lying and not any(covers(at, each) for each in known):
+            raise ConfigError(f"no place is called {place[:40]!r}", hint="is it an item? --item")
+        return found
+
+    @act(words=words.booked)
+    def book(
+        self,
+        item: Item = "",
+        *,
+        since: Day = 0,
+        steps: Annotated[int, Says(help="how many", limit=1_000)] = STEPS_TOLD,
+    ) -> Book:
+        """What came, went and was counted here, the newest first."""
+        code = find_goods(self._desk, item).code if item else ""
+        return book_of(self._desk, own_place(self._desk), code, since, steps)

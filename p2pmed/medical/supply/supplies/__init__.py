@@ -1,0 +1,24 @@
+"""Supplies that somebody gives: pledged, accepted or declined, received, allocated and followed.
+
+The goods are stock: movements in ``medical/supply/stockbook`` carry the pledge. This function has
+what comes before them, and what the giver is told. ``judging.py`` has the guidelines for donations,
+``sharing.py`` how much may still go where, ``following.py`` the giver's report. ``bodies.py`` and
+``rules.py`` are the types of transactions, ``rows.py`` their tables, ``service.py`` is
+``node.supplies``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="supplies",
+    help="gifts: pledge, accept, allocate, follow",
+    service="p2pmed.medical.supply.supplies.service:Supplies",
+    attribute="supplies",
+    places=GOODS,
+)

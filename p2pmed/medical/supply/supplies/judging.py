@@ -1,0 +1,65 @@
+"""What speaks against a gift, by the guidelines for donations of the WHO.
+
+Rule: a finding asks for a reason and stops nobody. Whoever needs nets takes them without a list.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.supply.supplies.bodies import Fact, GiftPledge, Goods
+
+__all__ = ["SENTENCES", "findings"]
+
+EMPTY: Final[Mapping[str, str]] = {}
+_OF_ALL: Final = {Fact.ASKED: "Nobody here has asked for it."}
+_OF: Final = {
+    Goods.SUPPLY: {},
+    Goods.MEDICINE: {
+        Fact.LISTED: "It is not known to be on the national list of medicines.",
+        Fact.QUALITY: "Its quality is not known to be approved.",
+        Fact.LABELLED: "Decline what has no readable label with name, lot, strength and expiry.",
+        Fact.UNUSED: "Decline medicines that patients have returned.",
+        Fact.NO_SAMPLES: "Decline free samples.",
+        Fact.PACKED: "It may lack a packing list, or be packed together with other goods.",
+    },
+    Goods.EQUIPMENT: {
+        Fact.VOLTAGE: "Does it fit the voltage here?",
+        Fact.MANUAL: "Is there a manual?",
+        Fact.SPARES: "Are there spare parts?",
+        Fact.REPAIRER: "Is there somebody who repairs it?",
+    },
+}
+
+SENTENCES: Final = (*_OF_ALL.values(), *(each for some in _OF.values() for each in some.values()))
+
+
+def findings(
+    pledge: GiftPledge,
+    today: int,
+    *,
+    days_to_expiry: int,
+    carton_kg: int,
+    names: Mapping[str, str] = EMPTY,
+) -> list[str]:
+    """What speaks against it, each as a sentence; the two numbers are published norms, ``names``
+    those of items by their codes.
+    """
+    return list(_findings(pledge, today, days_to_expiry, carton_kg, names))
+
+
+def _findings(
+    pledge: GiftPledge, today: int, days: int, carton_kg: int, names: Mapping[str, str]
+) -> Iterator[str]:
+    for fact, sentence in {**_OF_ALL, **_OF[pledge.goods]}.items():
+        if fact not in pledge.facts:
+            yield sentence
+    arrives = pledge.arrives or today
+    for line in pledge.lines:
+        if line.expiry and line.expiry < arrives + days:
+            name = names.get(line.item, line.item)
+            yield f"{name} expires on {day_text(line.expiry)}, too soon after it arrives."
+    if pledge.carton_kg > carton_kg:
+        yield f"A carton of {pledge.carton_kg} kg is too heavy: {carton_kg} kg at most."

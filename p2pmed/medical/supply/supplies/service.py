@@ -1,0 +1,297 @@
+"""``node.supplies``: gifts, from the pledge to the ward.
+
+Rule: what is planned is refused with a sentence; what has happened is written down by
+``node.stock``, which asks nobody for permission. The gift stays with the quantity wherever it goes.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.asked import Day
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built, find_one
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs import typed_expiry
+from p2pmed.medical.supply.stockbook import (
+    Asked,
+    End,
+    Kept,
+    Moved,
+    Second,
+    counted,
+    end_text,
+    find_end,
+    find_goods,
+    moved_lines,
+    own_place,
+    read_quantity,
+    record,
+    second_signed,
+    write,
+)
+from p2pmed.medical.supply.supplies import words
+from p2pmed.medical.supply.supplies.answers import Allocated, Decided, Followed, Gifts, Pledge
+from p2pmed.medical.supply.supplies.bodies import (
+    Fact,
+    GiftAllocate,
+    GiftDecide,
+    GiftPledge,
+    GiftRefusal,
+    GiftRequest,
+    Goods,
+    Pledged,
+)
+from p2pmed.medical.supply.supplies.rows import GIFTS, REQUESTS, GiftRow, allocated, received
+from p2pmed.medical.supply.supplies.sharing import allotted_to, left_for
+from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here
+
+__all__ = ["Supplies"]
+
+_LINE: Final = re.compile(r"\A(?P<item>[^=]+)=(?P<quantity>[^@]+)(?:@(?P<expiry>.+))?\Z", re.DOTALL)
+SEE: Final = "see `p2pmed supplies gifts`"
+
+
+def _gift(desk: Desk, text: str) -> bytes:
+    return find_one((key for key, _ in GIFTS.scan(desk.state())), text, "gift", SEE)
+
+
+def _request(desk: Desk, text: str) -> bytes:
+    return find_one((key for key, _ in REQUESTS.scan(desk.state())), text, "request", SEE)
+
+
+GiftId = Annotated[bytes, Says(help="first digits of its number: `supplies gifts`", find=_gift)]
+Item = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]
+Amount = Annotated[str, Says(help="20, or 2 boxes", limit=80)]
+EndTyped = Annotated[str, Says(help="ward 2, team A, or another place", limit=256)]
+
+
+class Supplies:
+    """Gifts: pledged, accepted, received, allocated, followed."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(words=words.listed)
+    def gifts(self) -> Gifts:
+        """Gifts to this place, how far each is, and who asks for some."""
+        return Gifts(tuple(gifts_here(self._desk)))
+
+    @act(example='"Rotary Kengtung" net=200 --fact asked-for', words=words.pledged)
+    async def pledge(
+        self,
+        giver: Annotated[str, Says(help="the organisation that gives", limit=160)],
+        items: Annotated[
+            tuple[str, ...],
+            Says(metavar="item", help="each as net=200, or soap=500@2028-06", items=100),
+        ],
+        *,
+        goods: Annotated[Goods, Says(help="other things are asked of each")] = Goods.SUPPLY,
+        facts: Annotated[
+            tuple[Fact, ...], Says(option="fact", help="what somebody made sure of", items=20)
+        ] = (),
+        arrives: Day = 0,
+        carton_kg: Annotated[int, Says(help="its heaviest carton", limit=100_000)] = 0,
+        wards: Annotated[
+            tuple[str, ...], Says(option="ward", help="for which alone it is", items=20)
+        ] = (),
+        place: Annotated[str, Says(help="to which it is given (default: this one)")] = "",
+    ) -> Pledge:
+        """Somebody wants to give something: note it before it travels."""
+        desk = self._desk
+        body = built(
+            lambda: GiftPledge(
+                giver=giver.strip(),
+                place=desk.facility(place) if place else own_place(desk),
+                goods=goods,
+                lines=tuple(map(self._line, items)),
+                arrives=arrives,
+                facts=tuple(dict.fromkeys(facts)),
+                carton_kg=carton_kg,
+                wards=wards,
+            )
+        )
+        found = against(self._desk, body)
+        return Pledge(receipt=await write(desk, body), giver=body.giver, findings=found)
+
+    def _line(self, text: str) -> Pledged:
+        found = _LINE.match(text.strip())
+        if found is None:
+            raise ConfigError(f"items: {text[:40]!r} has no quantity", hint="write it as net=200")
+        goods = find_goods(self._desk, found["item"])
+        last = typed_expiry(found["expiry"], self._desk.days) if found["expiry"] else 0
+        quantity = read_quantity(found["quantity"], goods.item)
+        return Pledged(item=goods.code, quantity=quantity, expiry=last)
+
+    @act(example="3f2a91c7", words=words.decided)
+    async def accept(
+        self,
+        gift: GiftId,
+        *,
+        reason: Annotated[str, Says(help="if something speaks against it", limit=160)] = "",
+    ) -> Decided:
+        """Accept a gift; what speaks against it needs a reason."""
+        row = self._row(gift)
+        found = against(self._desk, row.pledge)
+        if found and not reason.strip():
+            raise ConfigError(
+                " ".join(found), hint="decline it, or say why it is right all the same (--reason)"
+            )
+        return await self._decide(gift, row, accepted=True, reason=reason, found=found)
+
+    @act(example='3f2a91c7 "nobody can repair it here"', words=words.decided)
+    async def decline(
+        self, gift: GiftId, reason: Annotated[str, Says(help="the giver is told", limit=160)]
+    ) -> Decided:
+        """Decline a gift."""
+        return await self._decide(gift, self._row(gift), accepted=False, reason=reason, found=())
+
+    async def _decide(
+        self, gift: bytes, row: GiftRow, *, accepted: bool, reason: str, found: tuple[str, ...]
+    ) -> Decided:
+        if row.decided:
+            raise ConfigError(GiftRefusal.DECIDED.meaning)
+        body = built(lambda: GiftDecide(pledge=gift, accepted=accepted, reason=reason.strip()))
+        receipt = await write(self._desk, body)
+        return Decided(receipt=receipt, giver=row.pledge.giver, accepted=accepted, findings=found)
+
+    @act(example="3f2a91c7 net 200", words=moved_lines)
+    async def receive(
+        self,
+        gift: GiftId,
+        item: Item,
+        quantity: Amount,
+        *,
+        lot: Annotated[str, Says(help="as the pack shows it", limit=80)] = "",
+        expiry: Annotated[str, Says(help="the last day of use, as the pack shows it")] = "",
+        evidence: Annotated[str, Says(help="such as a delivery note's number", limit=160)] = "",
+    ) -> Moved:
+        """Some of a gift has come."""
+        row, place = self._row(gift), own_place(self._desk)
+        if not row.accepted:
+            raise ConfigError(GiftRefusal.NOT_ACCEPTED.meaning, hint="`p2pmed supplies accept`")
+        if row.pledge.place != place:
+            raise ConfigError(f"gift: it was given to {row.pledge.place}")
+        goods = find_goods(self._desk, item, lot, expiry)
+        if goods.code not in {line.item for line in row.pledge.lines}:
+            raise ConfigError(
+                "item: this gift has none of it", hint="receive it as `stock receive`"
+            )
+        asked = Asked(
+            goods=goods,
+            quantity=read_quantity(quantity, goods.item),
+            source=End(place=place, kind=Kept.OUTSIDE),
+            target=End(place=place, kind=Kept.STORE),
+            gift=gift,
+            evidence=evidence,
+        )
+        return await record(self._desk, asked)
+
+    @act(example='3f2a91c7 net 20 "ward 2"')
+    async def request(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Receipt:
+        """Ask for some of a gift; another person approves it."""
+        goods, end = find_goods(self._desk, item), self._end(to)
+        wanted = read_quantity(quantity, goods.item)
+        self._refuse_ward(self._row(gift), end)
+        body = built(lambda: GiftRequest(pledge=gift, item=goods.code, quantity=wanted, to=end))
+        return await write(self._desk, body)
+
+    @act(example="77c0", words=words.allocated)
+    async def approve(
+        self,
+        request: Annotated[bytes, Says(help="first digits of its number", find=_request)],
+        quantity: Annotated[str, Says(help="if it is less than was asked for", limit=80)] = "",
+        *,
+        second: Second = (),
+    ) -> Allocated:
+        """Let somebody else who asked have some of a gift."""
+        state = self._desk.state()
+        row = REQUESTS.get(state, request)
+        assert row is not None  # it was found
+        said = row.request
+        if any(each.request == request for _, each in allocated(state, said.pledge, said.item)):
+            raise ConfigError(GiftRefusal.APPROVED.meaning)
+        goods = find_goods(self._desk, said.item)
+        wanted = read_quantity(quantity, goods.item) if quantity else said.quantity
+        if wanted > said.quantity:
+            raise ConfigError(f"quantity: only {counted(goods.item, said.quantity)} were asked for")
+        return await self._allocate(said.pledge, said.item, wanted, said.to, request, second)
+
+    @act(example="3f2a91c7 net 50 shan/north", words=words.allocated)
+    async def quota(self, gift: GiftId, item: Item, quantity: Amount, place: EndTyped) -> Allocated:
+        """Let another place use so much of a gift without asking, also while it is cut off."""
+        goods, end = find_goods(self._desk, item), self._end(place)
+        if end.place == own_place(self._desk):
+            raise ConfigError(
+                "place: a quota is for another place", hint="a ward asks for its part"
+            )
+        wanted = read_quantity(quantity, goods.item)
+        return await self._allocate(gift, goods.code, wanted, end, b"", ())
+
+    async def _allocate(
+        self,
+        gift: bytes,
+        item: str,
+        quantity: int,
+        to: End,
+        request: bytes,
+        second: Second,
+    ) -> Allocated:
+        state, place = self._desk.state(), self._row(gift).pledge.place
+        spent = sum(row.quantity for _, row in allocated(state, gift, item))
+        left = received(state, gift, item, place) - spent
+        goods = find_goods(self._desk, item)
+        if quantity > left:
+            raise ConfigError(f"quantity: {counted(goods.item, left)} are left to allocate")
+        body = built(
+            lambda: GiftAllocate(
+                pledge=gift, item=item, quantity=quantity, to=to, request=request, signed=()
+            )
+        )
+        return Allocated(
+            receipt=await write(self._desk, second_signed(self._desk, body, second)),
+            item=goods.name,
+            quantity=counted(goods.item, quantity),
+            to=end_text(to, own_place(self._desk)),
+        )
+
+    @act(example='3f2a91c7 net 20 "ward 2"', words=moved_lines)
+    async def hand_out(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Moved:
+        """Hand out what was allocated, or what the quota of this place allows."""
+        desk, place = self._desk, own_place(self._desk)
+        goods, end = find_goods(desk, item), find_end(desk, to, place)
+        wanted = read_quantity(quantity, goods.item)
+        left = left_for(desk.state(), gift, goods.code, place, end)
+        if wanted > left:
+            raise ConfigError(
+                f"quantity: {counted(goods.item, left)} of this gift may go there",
+                hint="ask for more: `p2pmed supplies request`; what has gone already is written "
+                "down with `p2pmed stock move`",
+            )
+        store = End(place=place, kind=Kept.STORE)
+        asked = Asked(goods=goods, quantity=wanted, source=store, target=end, gift=gift)
+        return await record(desk, asked)
+
+    @act(example="3f2a91c7 net", words=words.followed)
+    def follow(self, gift: GiftId, item: Item) -> Followed:
+        """What its giver may know: in which wards and weeks it was used, and never by whom."""
+        return followed(self._desk, gift, find_goods(self._desk, item).code)
+
+    # --- how ------------------------------------------------------------------------------
+
+    def _row(self, gift: bytes) -> GiftRow:
+        row = GIFTS.get(self._desk.state(), gift)
+        if row is None:
+            raise ConfigError(GiftRefusal.UNKNOWN.meaning)
+        return row
+
+    def _end(self, text: str) -> End:
+        """Where something is to be: of another place, its store."""
+        return allotted_to(find_end(self._desk, text, own_place(self._desk)))
+
+    def _refuse_ward(self, row: GiftRow, end: End) -> None:
+        wards = row.pledge.wards
+        if wards and end.kind is Kept.WARD and end.name not in wards:
+            raise ConfigError(f"to: the gift is for {', '.join(wards)}")

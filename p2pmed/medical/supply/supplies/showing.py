@@ -1,0 +1,155 @@
+"""Gifts in words: how far each is, and what its giver may know."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.supply.stockbook import (
+    SHELVES,
+    End,
+    Kept,
+    StockItem,
+    counted,
+    end_text,
+    held_in,
+    item_of,
+    norm,
+    own_place,
+)
+from p2pmed.medical.supply.supplies.answers import Asking, Followed, Gift, Given, Spent
+from p2pmed.medical.supply.supplies.bodies import GiftPledge
+from p2pmed.medical.supply.supplies.following import Group, expired_of, merged, used_of
+from p2pmed.medical.supply.supplies.judging import findings
+from p2pmed.medical.supply.supplies.rows import (
+    ALLOCATED,
+    GIFTS,
+    REQUESTS,
+    GiftRow,
+    allocated,
+    received,
+)
+
+__all__ = ["against", "followed", "gift_of", "gifts_here"]
+
+
+def gifts_here(desk: Desk) -> Iterator[Gift]:
+    """Those for this place, and those that it has some of."""
+    place, state = own_place(desk), desk.state()
+    near = {each.gift for each in held_in(state, place)}
+    for gift, row in GIFTS.scan(state):
+        if row.pledge.place == place or gift in near or row.by == desk.key:
+            yield gift_of(desk, gift, row)
+
+
+def against(desk: Desk, pledge: GiftPledge) -> tuple[str, ...]:
+    """What speaks against a gift today."""
+    state, today = desk.state(), desk.days.this_day()
+    days, weight = norm(state, "gift.days-to-expiry"), norm(state, "gift.carton-kg")
+    known = (item_of(state, line.item) for line in pledge.lines)
+    names = {item.item: item.name for item in known if item}
+    return tuple(findings(pledge, today, days_to_expiry=days, carton_kg=weight, names=names))
+
+
+def gift_of(desk: Desk, gift: bytes, row: GiftRow) -> Gift:
+    """One gift."""
+    state, pledge = desk.state(), row.pledge
+    rows, came, left = [], 0, 0
+    for line in pledge.lines:
+        item = item_of(state, line.item)
+        store = End(place=pledge.place, kind=Kept.STORE)
+        there = sum(
+            each.quantity
+            for each in held_in(state, pledge.place)
+            if (each.end, each.item, each.gift) == (store, line.item, gift)
+        )
+        got = received(state, gift, line.item, pledge.place)
+        given = sum(each.quantity for _, each in allocated(state, gift, line.item))
+        came, left = came + got, left + there
+        rows.append(
+            Given(
+                item=item.name if item else line.item,
+                code=line.item,
+                pledged=counted(item, line.quantity),
+                received=counted(item, got),
+                allocated=counted(item, given),
+                in_store=counted(item, there),
+            )
+        )
+    if came:
+        standing = "received" if left > 0 else "used up"
+    else:
+        standing = ("accepted" if row.accepted else "declined") if row.decided else "pledged"
+    return Gift(
+        id=gift,
+        giver=pledge.giver,
+        place=pledge.place,
+        state=standing,
+        findings=() if row.decided else against(desk, pledge),
+        items=tuple(rows),
+        asking=tuple(_asking(desk, gift)),
+    )
+
+
+def _asking(desk: Desk, gift: bytes) -> Iterator[Asking]:
+    state, staff = desk.state(), desk.staff()
+    approved = {row.request for _, row in ALLOCATED.scan(state, gift)}
+    for request, row in REQUESTS.scan(state):
+        said = row.request
+        if said.pledge == gift and request not in approved:
+            item = item_of(state, said.item)
+            yield Asking(
+                id=request,
+                item=item.name if item else said.item,
+                quantity=counted(item, said.quantity),
+                to=end_text(said.to, own_place(desk)),
+                who=staff.get(row.who) or desk.describe(row.who).name or row.place,
+            )
+
+
+def followed(desk: Desk, gift: bytes, code: str) -> Followed:
+    """What the giver may know of one item. Raises ``ConfigError`` if it was not given."""
+    state, row = desk.state(), GIFTS.get(desk.state(), gift)
+    if row is None or code not in {line.item for line in row.pledge.lines}:
+        raise ConfigError("item: this gift has none of it")
+    item = item_of(state, code)
+    held = [each for each in held_in(state, below=True) if (each.gift, each.item) == (gift, code)]
+    named, told = used_of(state, gift, code)
+    for group, quantity in merged(named, norm(state, "gift.patients")).items():
+        told[group] = told.get(group, 0) + quantity
+    lying: dict[Group, int] = {}
+    for each in held:
+        if each.end.kind in (*SHELVES, Kept.WAY):
+            group = Group(each.end.place, end_text(each.end, each.end.place))
+            lying[group] = lying.get(group, 0) + each.quantity
+    gone = Counter[Kept]()
+    for each in held:
+        gone[each.end.kind] += each.quantity
+    expired = expired_of(state, gift, code)
+    return Followed(
+        giver=row.pledge.giver,
+        item=item.name if item else code,
+        received=counted(item, -gone[Kept.OUTSIDE]),
+        in_store=tuple(_spent(item, lying)),
+        used=tuple(_spent(item, told)),
+        expired=counted(item, expired),
+        lost=counted(item, gone[Kept.LOSS] + gone[Kept.WASTE] - expired),
+    )
+
+
+def _spent(item: StockItem | None, groups: Mapping[Group, int]) -> Iterator[Spent]:
+    for group, quantity in sorted(groups.items(), key=lambda each: _order(each[0])):
+        yield Spent(
+            place=group.place,
+            ward=group.ward,
+            week=day_text(group.week) if group.week is not None else "",
+            quantity=counted(item, quantity),
+        )
+
+
+def _order(group: Group) -> tuple[bool, str, str, int]:
+    """Sums of what is left over come last."""
+    return not group.place, group.place, group.ward, group.week or 10**9

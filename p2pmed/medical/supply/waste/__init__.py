@@ -1,0 +1,23 @@
+"""Medical waste: bags by class and weight, from the room to the plant.
+
+What is in a bag is no longer stock: ``medical/supply/stockbook`` books it as ``waste``. A bag is
+sealed once, and each hand-over has two signatures. ``ways.py`` works out what each bag lacks, and
+``weighing.py`` whether weights agree. Classes and tolerances are published norms of stock.
+``bodies.py`` and ``rules.py`` are the types of transactions, ``service.py`` is ``node.waste``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.medical.function import GOODS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="waste",
+    help="bags of medical waste: seal, hand over, treat",
+    service="p2pmed.medical.supply.waste.service:Waste",
+    attribute="waste",
+    places=GOODS,
+)

@@ -1,0 +1,219 @@
+"""Waste as transactions: each bag has a row, and so has each step on its way.
+
+Rule: no step is refused, since the bag is gone. What lacks a signature or a kilogram is worked out
+when somebody asks, and stays on a list. Implements ``spec/stock.md``, clauses 12 and 13.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import IntEnum
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.stockbook import KEEPERS, who
+from p2pmed.medical.supply.waste.bodies import (
+    Line,
+    SomeGrams,
+    WasteGive,
+    WasteSeal,
+    WasteSettle,
+    WasteTake,
+    WasteTreat,
+)
+from p2pmed.wire.codec import Bytes32, TimeMs, Wire
+
+__all__ = ["BAGS", "GIVEN", "KINDS", "BagRow", "GivenRow", "Step", "StepRow", "steps_of"]
+
+
+class Step(IntEnum):
+    """What happened to a bag after it was sealed."""
+
+    GIVEN = 0
+    TAKEN = 1
+    TREATED = 2
+    REPLACED = 3
+    """Another bag stands for it, with the right class, weight or number."""
+    SETTLED = 4
+    """Somebody explained what it lacked."""
+
+
+class BagRow(Wire):
+    """One sealed bag."""
+
+    seal: WasteSeal
+    place: Line
+    who: Bytes32
+
+
+class StepRow(Wire):
+    """One step of one bag."""
+
+    step: Step
+    at: TimeMs
+    place: Line
+    """Whose device wrote it."""
+    who: Bytes32
+    """The person who signed, or the device that nobody had signed in to."""
+    to: Line
+    grams: SomeGrams
+    give: Annotated[bytes, msgspec.Meta(max_length=32)]
+    """The hand-over that it is part of."""
+
+
+class GivenRow(Wire):
+    """One hand-over, and the weight of all that came of it."""
+
+    give: WasteGive
+    place: Line
+    who: Bytes32
+    taken: SomeGrams
+    came: tuple[Bytes32, ...]
+    """The bags that were weighed together."""
+
+
+BAGS: Final = Table("waste_bag", BagRow, b"wb")
+"""Key: id of the seal (32)."""
+_STEPS: Final = Table("waste_step", StepRow, b"ws")
+"""Key: bag (32) + hybrid clock (8) + id of the entry (32)."""
+GIVEN: Final = Table("waste_given", GivenRow, b"wg")
+"""Key: id of the hand-over (32)."""
+
+
+def steps_of(state: Readable, bag: bytes) -> list[StepRow]:
+    """What happened to a bag, in the order in which it was written."""
+    return [row for _, row in _STEPS.scan(state, bag)]
+
+
+def _note(act: Act[Any], view: View, bag: bytes, step: Step, **fields: Any) -> None:
+    usual: dict[str, Any] = {"to": "", "grams": 0, "give": b""}
+    said = {**usual, **fields}
+    row = StepRow(step=step, place=act.member.place, who=who(act) or b"", at=act.body.at, **said)
+    _STEPS.put(view, row, bag, act.entry.envelope.hlc.to_bytes(8, "big"), act.entry.id)
+
+
+def _check(act: Act[Any], view: View) -> Checked:
+    return Rejection.MALFORMED if act.body.fault or act.entry.envelope.subject else None
+
+
+def _apply_seal(act: Act[WasteSeal], view: View) -> None:
+    BAGS.put(view, BagRow(seal=act.body, place=act.member.place, who=who(act) or b""), act.entry.id)
+    if act.body.replaces:
+        _note(act, view, act.body.replaces, Step.REPLACED)
+
+
+def _apply_give(act: Act[WasteGive], view: View) -> None:
+    row = GivenRow(give=act.body, place=act.member.place, who=who(act) or b"", taken=0, came=())
+    GIVEN.put(view, row, act.entry.id)
+    for bag in act.body.bags:
+        _note(act, view, bag, Step.GIVEN, to=act.body.to, give=act.entry.id)
+
+
+def _check_take(act: Act[WasteTake], view: View) -> Checked:
+    if who(act) is None:
+        return Rejection.SIGNATURE_WRONG
+    return _check(act, view) or (
+        None if GIVEN.get(view, act.body.give) else Rejection.REFERENCE_MISSING
+    )
+
+
+def _apply_take(act: Act[WasteTake], view: View) -> None:
+    body = act.body
+    row = GIVEN.get(view, body.give)
+    assert row is not None  # the check has read it
+    came = tuple(each.bag for each in body.bags)
+    # Of two that weighed all together, one counts: the same in any order.
+    if body.grams and (body.grams, came) > (row.taken, row.came):
+        GIVEN.put(view, msgspec.structs.replace(row, taken=body.grams, came=came), body.give)
+    for each in body.bags:
+        _note(act, view, each.bag, Step.TAKEN, grams=each.grams, give=body.give)
+
+
+def _apply_treat(act: Act[WasteTreat], view: View) -> None:
+    for bag in act.body.bags:
+        _note(act, view, bag, Step.TREATED, to=act.body.how)
+
+
+def _apply_settle(act: Act[WasteSettle], view: View) -> None:
+    _note(act, view, act.body.bag, Step.SETTLED, to=act.body.reason)
+
+
+def _seal_follows(body: WasteSeal, state: Readable) -> Iterator[bytes]:
+    yield body.replaces
+
+
+def _settle_follows(body: WasteSettle, state: Readable) -> Iterator[bytes]:
+    yield body.bag
+
+
+def _take_follows(body: WasteTake, state: Readable) -> Iterator[bytes]:
+    yield body.give
+
+
+def _addressee(body: WasteGive) -> str:
+    return body.to
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="waste.seal",
+        body=WasteSeal,
+        check=_check,
+        apply=_apply_seal,
+        follows=_seal_follows,
+        ordered=False,
+        roles=KEEPERS,
+        since=5,
+        rules="Two bags with one number are two bags. Nothing of a bag is changed later: a new "
+        "one names it.",
+    ),
+    Kind(
+        name="waste.give",
+        body=WasteGive,
+        check=_check,
+        apply=_apply_give,
+        ordered=False,
+        roles=KEEPERS,
+        calls=_addressee,
+        since=5,
+        rules="The first signature of a hand-over.",
+    ),
+    Kind(
+        name="waste.take",
+        body=WasteTake,
+        check=_check_take,
+        apply=_apply_take,
+        follows=_take_follows,
+        ordered=False,
+        roles=KEEPERS,
+        since=5,
+        rules="Refused `signature_wrong`, `reference_missing` without the hand-over. Signed "
+        "by the person who gave, it counts as one signature.",
+    ),
+    Kind(
+        name="waste.treat",
+        body=WasteTreat,
+        check=_check,
+        apply=_apply_treat,
+        ordered=False,
+        roles=KEEPERS,
+        since=5,
+        rules="Refused only if a bag stands twice in it.",
+    ),
+    Kind(
+        name="waste.settle",
+        body=WasteSettle,
+        check=_check,
+        apply=_apply_settle,
+        follows=_settle_follows,
+        ordered=False,
+        roles=KEEPERS,
+        since=5,
+        rules="It closes a bag whatever that lacks; the reason stays beside it.",
+    ),
+)

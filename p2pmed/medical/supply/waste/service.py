@@ -1,0 +1,252 @@
+"""``node.waste``: bags from the room to the plant, with two signatures at each hand-over."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.asked import When
+from p2pmed.medical.desk import Desk, Receipt
+from p2pmed.medical.finding import built, find_one, moment_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs import typed_code
+from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, write
+from p2pmed.medical.supply.waste import words
+from p2pmed.medical.supply.waste.answers import Bags, HandedOver, Sealed, Treated
+from p2pmed.medical.supply.waste.bodies import (
+    BAGS_MAX,
+    WasteGive,
+    WasteSeal,
+    WasteSettle,
+    WasteTake,
+    WasteTreat,
+    Weighed,
+)
+from p2pmed.medical.supply.waste.rules import BAGS, GIVEN, BagRow
+from p2pmed.medical.supply.waste.showing import bags_at, classes, open_bags
+from p2pmed.medical.supply.waste.ways import HOUR_MS, Missing
+from p2pmed.medical.supply.waste.weighing import kilograms, read_weight
+from p2pmed.mesh.membership import MEMBERS
+
+__all__ = ["Waste"]
+
+DIGITS = 8
+
+Numbers = Annotated[
+    tuple[str, ...],
+    Says(metavar="bag", help="its number; left empty: ALL that are here", items=BAGS_MAX),
+]
+Weight = Annotated[str, Says(help="in kilograms: 2.1", limit=20)]
+
+
+def _given(desk: Desk, text: str) -> bytes:
+    return find_one((key for key, _ in GIVEN.scan(desk.state())), text, "hand-over", "`waste list`")
+
+
+class Waste:
+    """What a ward, a carrier and a plant do."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(name="list", words=words.listed)
+    def bags(
+        self, place: Annotated[str, Says(help="another place (default: this one)")] = ""
+    ) -> Bags:
+        """Bags that are not closed, and what each lacks."""
+        desk = self._desk
+        return bags_at(desk, desk.facility(place) if place else own_place(desk))
+
+    @act(example='0012 sharps 2.1 --room "ward 2"', words=words.sealed)
+    async def seal(
+        self,
+        number: Annotated[str, Says(help="on its seal or label", limit=40)],
+        kind: Annotated[str, Says(help="its class: `waste list` has them", limit=64)],
+        weight: Weight,
+        *,
+        room: Annotated[str, Says(help="where it was filled", limit=160)] = "",
+        instead_of: Annotated[
+            str, Says(help="the bag whose number, class or weight was wrong", limit=40)
+        ] = "",
+        at: When = None,
+    ) -> Sealed:
+        """Close a bag or box, three quarters full, and weigh it."""
+        desk, typed = self._desk, typed_code(number)
+        known = {each.name: each for each in classes(desk)[0]}
+        waste = known.get(kind.strip().casefold().replace(" ", "-"))
+        if waste is None:
+            raise ConfigError(f"kind: no class {kind[:40]!r}", hint=f"one of {', '.join(known)}")
+        here = open_bags(desk, own_place(desk))
+        replaced = self._one(instead_of, [each[:2] for each in here]) if instead_of else b""
+        sealed_at = self._moment(at)
+        body = built(
+            lambda: WasteSeal(
+                number=typed,
+                waste=waste.name,
+                grams=read_weight(weight),
+                room=room,
+                at=sealed_at,
+                replaces=replaced,
+            )
+        )
+        until = moment_text(sealed_at + waste.hours * HOUR_MS) if waste.hours else None
+        return Sealed(
+            receipt=await write(desk, body),
+            number=typed,
+            weight=kilograms(body.grams),
+            colour=waste.colour,
+            until=until,
+            twice=any(row.seal.number == typed and bag != replaced for bag, row, _ in here),
+        )
+
+    @act(example='"Truck 7" 0012 0013', words=words.handed_over)
+    async def give(
+        self,
+        to: Annotated[str, Says(help="the plant, or the carrier's name or number plate")],
+        bags: Numbers = (),
+        *,
+        at: When = None,
+    ) -> HandedOver:
+        """Hand bags over; whoever takes them signs too."""
+        desk, chosen = self._desk, self._chosen(bags)
+        if not chosen:
+            raise ConfigError("bags: none is here that could leave")
+        body = built(
+            lambda: WasteGive(
+                bags=tuple(dict.fromkeys(chosen)),
+                to=desk.facility(to).strip(),
+                at=self._moment(at),
+            )
+        )
+        return HandedOver(
+            receipt=await write(desk, body),
+            bags=len(body.bags),
+            weight=self._weight(body.bags),
+            to=f"given to {body.to}",
+            left=(),
+            missing=(Missing.TAKER.value,),
+        )
+
+    @act(example="77c0 --weight 60.9 --missing 0013", words=words.handed_over)
+    async def take(
+        self,
+        hand_over: Annotated[bytes, Says(help="first digits of its number", find=_given)],
+        *,
+        missing: Annotated[
+            tuple[str, ...], Says(help="a bag that has not come", items=BAGS_MAX)
+        ] = (),
+        weight: Annotated[str, Says(help="of all of them together", limit=20)] = "",
+        weighed: Annotated[
+            tuple[str, ...], Says(option="bag", help="one by one: 0012=2.05", items=BAGS_MAX)
+        ] = (),
+        at: When = None,
+        second: Second = (),
+    ) -> HandedOver:
+        """Bags have come: the second signature, by another person than the first."""
+        desk, row = self._desk, GIVEN.get(self._desk.state(), hand_over)
+        assert row is not None  # it was found
+        rows = [(bag, found) for bag in row.give.bags if (found := BAGS.get(desk.state(), bag))]
+        lacking = {self._one(each, rows) for each in missing}
+        grams = {}
+        for each in weighed:
+            name, _, typed = each.partition("=")
+            grams[self._one(name, rows)] = read_weight(typed)
+        came = [bag for bag in row.give.bags if bag not in lacking]
+        if not came:
+            raise ConfigError("missing: then nothing has come")
+        body = built(
+            lambda: WasteTake(
+                give=hand_over,
+                bags=tuple(Weighed(bag=bag, grams=grams.get(bag, 0)) for bag in came),
+                grams=read_weight(weight) if weight else 0,
+                at=self._moment(at),
+                signed=(),
+            )
+        )
+        receipt = await write(desk, second_signed(desk, body, second))
+        ways = {bag: way for bag, _, way in open_bags(desk, row.place) if bag in came}
+        sealed = {bag: found.seal.grams for bag, found in rows}
+        open_still = dict.fromkeys(each.value for way in ways.values() for each in way.missing)
+        return HandedOver(
+            receipt=receipt,
+            bags=len(came),
+            weight=kilograms(body.grams or sum(grams.get(bag) or sealed[bag] for bag in came)),
+            to=f"taken from {row.place}",
+            left=tuple(seal.seal.number for bag, seal in rows if bag in lacking),
+            missing=tuple(open_still),
+        )
+
+    @act(example="burnt 0012 0013")
+    async def treat(
+        self,
+        how: Annotated[str, Says(help="burnt, steam, buried", limit=64)],
+        bags: Numbers = (),
+        *,
+        at: When = None,
+    ) -> Treated:
+        """Note that bags were treated, and are no danger any more."""
+        desk, chosen = self._desk, self._chosen(bags)
+        if not chosen:
+            raise ConfigError("bags: none is here that could be treated")
+        body = built(
+            lambda: WasteTreat(
+                bags=tuple(dict.fromkeys(chosen)),
+                how=how.strip().casefold().replace(" ", "-"),
+                at=self._moment(at),
+            )
+        )
+        return Treated(receipt=await write(desk, body), bags=len(body.bags))
+
+    @act(example='0011 "the ward scale was wrong by 0.7 kg"')
+    async def settle(
+        self,
+        bag: Annotated[str, Says(help="its number", limit=40)],
+        reason: Annotated[str, Says(help="what it was; it names no patient", limit=160)],
+    ) -> Receipt:
+        """Close a bag after looking into what it lacked: a weight, a signature, the bag itself."""
+        desk = self._desk
+        here = [each[:2] for each in open_bags(desk, own_place(desk))]
+        body = WasteSettle(bag=self._one(bag, here), reason=reason.strip(), at=desk.now_ms())
+        return await write(desk, built(lambda: body))
+
+    # --- how ------------------------------------------------------------------------------
+
+    def _moment(self, at: int | None) -> int:
+        now = self._desk.now_ms()
+        if at is not None and at > now:
+            raise ConfigError("at: that is still to come")
+        return now if at is None else at
+
+    def _chosen(self, numbers: Sequence[str]) -> list[bytes]:
+        """The bags of these numbers that are in hand; without numbers, all of this place.
+
+        A carrier without a device of its own signs on that of a place, also for what it brings.
+        """
+        place, state = own_place(self._desk), self._desk.state()
+        places = {row.place for _, row in MEMBERS.scan(state)}
+        held = [
+            each[:2]
+            for each in open_bags(self._desk, "" if numbers else place)
+            if each[2].state in ("sealed", "collected")
+            and (each[2].holder == place or (numbers and each[2].holder not in places))
+        ]
+        return [self._one(each, held) for each in numbers] or [bag for bag, _ in held]
+
+    def _one(self, text: str, among: Sequence[tuple[bytes, BagRow]]) -> bytes:
+        """The bag of that number, or with these first digits. Raises ``ConfigError``."""
+        typed = text.strip().casefold()
+        same = [bag for bag, row in among if row.seal.number.casefold() == typed]
+        same = same or [
+            bag for bag, _ in among if len(typed) >= DIGITS and bag.hex().startswith(typed)
+        ]
+        if len(same) > 1:
+            digits = " or ".join(bag.hex()[:DIGITS] for bag in same)
+            raise ConfigError(f"bag: two have the number {text[:40]}", hint=f"type {digits}")
+        if not same:
+            raise ConfigError(f"bag: none here has the number {text[:40]!r}")
+        return same[0]
+
+    def _weight(self, bags: Sequence[bytes]) -> str:
+        rows = (BAGS.get(self._desk.state(), bag) for bag in bags)
+        return kilograms(sum(row.seal.grams for row in rows if row))
