@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from p2pmed.cli.codes import check_label, check_output, write_code
 from p2pmed.cli.derived import ask_act, show_act
+from p2pmed.cli.parsing import machine_words
 from p2pmed.cli.session import add_file, add_flag
 from p2pmed.errors import ConfigError
+from p2pmed.medical.columns import lines_in
+from p2pmed.sentences import say
 
 __all__ = ["add_files"]
 
@@ -59,17 +63,19 @@ def _make(parsed: argparse.Namespace) -> int:
 
 def _sheet(answer: Mapping[str, Any], font: Path | None, paper: str) -> bytes:
     from p2pmed.medical.patient.summaries.words import notes, shown
-    from p2pmed.node.printing.sheets import Sheet, print_sheet
+    from p2pmed.node.printing.sheets import Sheet, marked_lines, print_sheet
 
-    return print_sheet(
-        Sheet(
-            person=answer["person"],
-            made_ms=answer["made_ms"],
-            maker=answer["maker"],
-            headings=[(each["title"], shown(each)) for each in answer["headings"]],
-            notes=notes(answer),
-            code=answer["code"],
-        ),
-        font=font,
-        paper=paper,
+    sheet = Sheet(
+        person=answer["person"],
+        made_ms=answer["made_ms"],
+        maker=answer["maker"],
+        headings=[(each["title"], shown(each)) for each in answer["headings"]],
+        notes=notes(answer),
+        code=answer["code"],
     )
+    printed = print_sheet(sheet, font=font, paper=paper)
+    if marked_lines(sheet, font=font):
+        warning = say("lines marked [!] have no reliable font here: print from the clinic's pages")
+        words = machine_words()
+        print(*(lines_in([warning], words) if words else [warning]), file=sys.stderr)
+    return printed

@@ -16,11 +16,14 @@ from typing import Final
 
 __all__ = ["drawn"]
 
-KINDS: Final = {"L": "L", "R": "R", "AL": "R", "NSM": "M", "EN": "N", "AN": "N"}
-"""What counts of a character's direction: left, right, a mark on a letter, a digit."""
-STRETCH: Final = re.compile(r"R(?:[^L]*[RMN])?")
-PIECE: Final = re.compile(r"\d+(?:[.,:/-]\d+)*|.", re.DOTALL)
-"""What is turned as a whole: a number, or one character."""
+KINDS: Final = {"L": "L", "R": "R", "AL": "R", "NSM": "M", "EN": "N", "AN": "N", "ET": "T"}
+"""What counts of a character's direction: left, right, a mark on a letter, a digit, or a sign that
+belongs to a number, such as % or °."""
+SEPARATORS: Final = ".,:/-\u066b\u066c"
+"""Inside a number; their kind is ``S``."""
+STRETCH: Final = re.compile(r"R(?:[^L]*(?:[RM]|NT*))?")
+PIECE: Final = re.compile(r"T*N+(?:SN+)*T*|.")
+"""What is turned as a whole: a number with its signs, or one character."""
 LETTER: Final = re.compile("\u0644[\u0622\u0623\u0625\u0627]|.", re.DOTALL)
 """Lam and alef are written as one."""
 JOINED: Final = (range(0xFB50, 0xFBB2), range(0xFBD3, 0xFBEA), range(0xFBFC, 0xFC00))
@@ -36,16 +39,20 @@ def drawn(line: str) -> str:
     if "R" not in _kinds(line):
         return line
     line = _joined(line)
-    pieces, end = [], 0
-    for found in STRETCH.finditer(_kinds(line)):
-        turned = reversed(PIECE.findall(line[found.start() : found.end()]))
+    kinds, pieces, end = _kinds(line), list[str](), 0
+    for found in STRETCH.finditer(kinds):
+        spans = [each.span() for each in PIECE.finditer(kinds, *found.span())]
+        turned = (line[start:stop] for start, stop in reversed(spans))
         pieces += [line[end : found.start()], "".join(turned).translate(BRACKETS)]
         end = found.end()
     return "".join((*pieces, line[end:]))
 
 
 def _kinds(line: str) -> str:
-    return "".join(KINDS.get(unicodedata.bidirectional(char), " ") for char in line)
+    return "".join(
+        "S" if char in SEPARATORS else KINDS.get(unicodedata.bidirectional(char), " ")
+        for char in line
+    )
 
 
 def _joined(line: str) -> str:

@@ -3,18 +3,20 @@
 Rule of this file: the page holds what the summary's headings say, in order, newest first, and
 who made it when; a reader checks the code, not the paper. The same summary gives the same bytes.
 Made by reportlab (BSD; the extra ``print``), which is loaded when something is printed. What is
-not Latin is set in a font file of this machine that has it, embedded and reduced to the characters
-that occur, if there is one (``FONTS``, or the caller's); else in one that PDF viewers bring
-themselves (``STSong-Light``). Where the name may so be missing, it stands in Latin letters too.
-No font is shipped.
+not Latin is set in the font files of this machine that have it (the caller's, then ``FONTS``),
+embedded and reduced to the characters that occur; else in one that PDF viewers bring themselves
+(``STSong-Light``). A line whose letters may be missing or misplaced is marked, never left blank;
+such a name stands in Latin letters too. No font is shipped.
 Implements ``spec/summary.md``, clause 16.
 """
 
 from __future__ import annotations
 
 import contextlib
+import re
 import struct
-from collections.abc import Iterable, Sequence
+import unicodedata
+from collections.abc import Mapping, Sequence
 from io import BytesIO
 from pathlib import Path
 from typing import Any, Final
@@ -28,10 +30,21 @@ from p2pmed.node.printing.bidi import drawn
 from p2pmed.node.printing.papers import PAPERS, Paper
 from p2pmed.values import replace
 
-__all__ = ["PAGES_MAX", "Sheet", "print_sheet"]
+__all__ = ["PAGES_MAX", "Sheet", "marked_lines", "print_sheet"]
 
 PAGES_MAX: Final = 20
 NO_FONT: Final = "(this machine has no font for the name: print again with --font)"
+MARK: Final = "[!]"
+MARKED: Final = (
+    f"{MARK} marks a line that this computer's fonts cannot print reliably: letters may be missing"
+    " or misplaced. Read that line in the record, or print from the clinic's pages."
+)
+NO_LETTER: Final = "?"
+SHAPED: Final = re.compile(
+    "[\u0700-\u074f\u07c0-\u07ff\u0900-\u0dff\u0f00-\u109f\u1780-\u18af\ua9e0-\ua9ff\uaa60-\uaa7f]"
+)
+"""Scripts whose letters join or change places, which is not done here: Syriac, N'Ko, those of
+India and Sri Lanka, Tibetan, Burmese, Khmer and Mongolian."""
 FONT_BYTES_MAX: Final = 40 * 1024 * 1024
 BODY, SMALL, HEAD, TITLE = 9.5, 8.0, 11.5, 16.0
 LEADING: Final = 1.35
@@ -46,15 +59,22 @@ FONTS: Final = (
     "/usr/share/fonts/truetype/arphic/uming.ttc",
     "/usr/share/fonts/truetype/dejavu/DejaVuSans.ttf",
     "/usr/share/fonts/truetype/freefont/FreeSans.ttf",
+    "/usr/share/fonts/truetype/freefont/FreeSerif.ttf",
+    "/usr/share/fonts/truetype/padauk/Padauk-Regular.ttf",
+    *(
+        f"/usr/share/fonts/truetype/noto/NotoSans{script}-Regular.ttf"
+        for script in ("Myanmar", "Devanagari", "Bengali", "Thai", "Lao", "Khmer", "Ethiopic")
+    ),
     "C:/Windows/Fonts/msyh.ttc",
     "C:/Windows/Fonts/simhei.ttf",
     "C:/Windows/Fonts/arial.ttf",
     "C:/Windows/Fonts/Nirmala.ttf",
+    "C:/Windows/Fonts/mmrtext.ttf",
     "/System/Library/Fonts/Supplemental/Arial Unicode.ttf",
     "/System/Library/Fonts/STHeiti Light.ttc",
 )
 """Fonts with TrueType outlines, where Debian, Windows and macOS put them: first those with Chinese,
-then those with Arabic, Hebrew and Georgian, or the scripts of India."""
+then those with Arabic, Hebrew and Georgian, or the scripts of South and South-East Asia."""
 NOTE: Final = "Scan the code with `p2pmed verify --qr` to check who signed this."
 
 
@@ -88,17 +108,21 @@ class Sheet:
     @property
     def wide(self) -> frozenset[str]:
         """The characters that Helvetica does not have, in the forms in which they are drawn."""
+        return frozenset(char for text in self.texts for char in drawn(text) if not _is_latin(char))
+
+    @property
+    def texts(self) -> tuple[str, ...]:
+        """Every line that comes from the record."""
         lines = [line for title, found in self.headings for line in (title, *found)]
-        texts = (*self.person.values(), self.maker, *self.notes, *lines)
-        return frozenset(char for text in texts for char in drawn(text) if not _is_latin(char))
+        return (*self.person.values(), self.maker, *self.notes, *lines)
 
     def __repr__(self) -> str:
         return f"<Sheet of {len(self.headings)} headings>"
 
 
 def print_sheet(sheet: Sheet, *, font: Path | None = None, paper: str = "a4") -> bytes:
-    """The PDF, for a paper of ``PAPERS``. ``font`` is a TrueType file to embed in the place of the
-    viewer's own.
+    """The PDF, for a paper of ``PAPERS``. ``font`` is a TrueType file that is tried before this
+    machine's.
 
     Raises ``ConfigError`` if reportlab is not installed, or the font cannot be embedded.
     """
@@ -106,12 +130,12 @@ def print_sheet(sheet: Sheet, *, font: Path | None = None, paper: str = "a4") ->
         from reportlab.pdfgen.canvas import Canvas
     except ImportError:
         raise Extra.PRINT.missing() from None
-    wide, on = _wide_font(font, sheet), PAPERS[paper]
+    fonts, on = _fonts(font, sheet), PAPERS[paper]
     while True:
         into = BytesIO()
         canvas = Canvas(into, pagesize=(on.width, on.height), invariant=1, pageCompression=1)
         canvas.setTitle(f"Patient summary as of {day_of(sheet.made_ms)}")
-        page = _Page(canvas, wide, on)
+        page = _Page(canvas, fonts, on)
         page.head(sheet)
         for title, lines in sheet.headings:
             page.heading(title, lines)
@@ -122,35 +146,51 @@ def print_sheet(sheet: Sheet, *, font: Path | None = None, paper: str = "a4") ->
         on = replace(on, height=on.height - page.unused)  # the paper ends where the words do
 
 
-def _wide_font(path: Path | None, sheet: Sheet) -> str:
-    """The name of a registered font for what Helvetica does not have."""
+def marked_lines(sheet: Sheet, *, font: Path | None = None) -> int:
+    """How many lines ``print_sheet`` marks because their letters may be missing or misplaced."""
+    fonts = _fonts(font, sheet)
+    return sum(_is_doubtful(text, fonts) for text in sheet.texts)
+
+
+def _fonts(path: Path | None, sheet: Sheet) -> dict[str, str]:
+    """A registered font for each character that Helvetica lacks and some font has."""
     from reportlab.pdfbase import pdfmetrics
     from reportlab.pdfbase.cidfonts import UnicodeCIDFont
 
+    def letters(name: str) -> set[str]:
+        glyphs = pdfmetrics.getFont(name).face.charToGlyph
+        return {char for char in wanted if glyphs.get(ord(char))}
+
+    # Lines are measured before Arabic letters are joined, so both forms need a font.
+    wanted = {char for text in sheet.texts for char in text if not _is_latin(char)} | sheet.wide
+    fonts: dict[str, str] = {}
     if path is not None:
-        return _embedded(path)
-    if sheet.is_latin:
-        return LATIN
-    pdfmetrics.registerFont(UnicodeCIDFont(VIEWERS_OWN))
-    fonts = []
-    for known in map(Path, FONTS):
-        if known.is_file():
-            with contextlib.suppress(ConfigError, OSError):
-                fonts.append(_embedded(known))
-                if not _missing(fonts[-1], sheet.wide):
-                    return fonts[-1]
-    return min((*fonts, VIEWERS_OWN), key=lambda font: len(_missing(font, sheet.wide)))
+        given = _embedded(path)
+        fonts = dict.fromkeys(letters(given), given)
+        wanted -= fonts.keys()
+    has: dict[str, set[str]] = {}
+    for known in filter(Path.is_file, map(Path, FONTS)):
+        if not wanted or wanted in has.values():
+            break
+        with contextlib.suppress(ConfigError, OSError):
+            name = _embedded(known)
+            has[name] = letters(name)
+    for name in sorted(has, key=lambda each: -len(has[each])):
+        fonts = dict.fromkeys(has[name], name) | fonts
+    if chinese := [char for char in wanted if char not in fonts and _is_in(char, "gbk")]:
+        pdfmetrics.registerFont(UnicodeCIDFont(VIEWERS_OWN))
+        fonts |= dict.fromkeys(chinese, VIEWERS_OWN)
+    return fonts
 
 
-def _missing(font: str, text: Iterable[str]) -> list[str]:
-    """The characters of ``text`` that neither Helvetica nor ``font`` has."""
-    from reportlab.pdfbase import pdfmetrics
+def _is_doubtful(text: str, fonts: Mapping[str, str]) -> bool:
+    """Whether letters of ``text`` may be missing on the paper, or stand in the wrong place."""
+    wide = (char for char in drawn(text) if not _is_latin(char) and not _is_invisible(char))
+    return any(SHAPED.match(char) or fonts.get(char, VIEWERS_OWN) == VIEWERS_OWN for char in wide)
 
-    wide = [char for char in text if not _is_latin(char)]
-    if font == VIEWERS_OWN:
-        return [char for char in wide if not _is_in(char, "gbk")]
-    glyphs = pdfmetrics.getFont(font).face.charToGlyph
-    return [char for char in wide if ord(char) not in glyphs]
+
+def _is_invisible(char: str) -> bool:
+    return unicodedata.category(char) == "Cf"
 
 
 def _embedded(path: Path) -> str:
@@ -193,9 +233,9 @@ def _is_in(text: str, encoding: str) -> bool:
 class _Page:
     """Where the pen stands."""
 
-    def __init__(self, canvas: Any, wide: str, paper: Paper) -> None:
+    def __init__(self, canvas: Any, fonts: Mapping[str, str], paper: Paper) -> None:
         self._canvas = canvas
-        self._wide = wide
+        self._fonts = fonts
         self._paper = paper
         self._y = paper.height - paper.margin
         self._right = paper.width - paper.margin
@@ -213,7 +253,7 @@ class _Page:
         self._code(sheet.code)
         name = sheet.person["name"] or "(no name)"
         self._write(name, TITLE)
-        if not _is_latin(name) and (self._wide == VIEWERS_OWN or _missing(self._wide, drawn(name))):
+        if _is_doubtful(name, self._fonts):
             # Where the viewer has no such font either, the sheet must still say whose it is.
             read = _in_latin(name)
             self._write(read if _is_latin(read) else NO_FONT, HEAD)
@@ -223,6 +263,8 @@ class _Page:
         self._write(f"Patient summary as of {day_of(sheet.made_ms)}", BODY)
         self._write(f"made by {sheet.maker}", BODY)
         self._write(NOTE, SMALL)
+        if any(_is_doubtful(text, self._fonts) for text in sheet.texts):
+            self._write(MARKED, BODY)
 
     def heading(self, title: str, lines: Sequence[str]) -> None:
         """One section: never its title alone at the foot of a page."""
@@ -241,6 +283,8 @@ class _Page:
     # --- the pen ------------------------------------------------------------------------------
 
     def _write(self, text: str, size: float, indent: float = 0.0) -> None:
+        if _is_doubtful(text, self._fonts):
+            text = f"{MARK} {text}"
         for line in self._broken(text, size, indent):
             self._need(size * LEADING)
             if self._pages > PAGES_MAX:
@@ -272,12 +316,12 @@ class _Page:
         """``text`` in lines that fit: at a space, or before any character of another script."""
         room, lines, line, width, space = self._right - self._paper.margin - indent, [], "", 0.0, -1
         for char in text:
-            width += sum(self._width(run, font, size) for run, font in self._runs(char))
+            width += self._room(char, size)
             if width > room and line:
                 cut = space if space > 0 else len(line)
                 lines.append(line[:cut].rstrip())
                 line, space = line[cut:].lstrip(), -1
-                width = sum(self._width(run, font, size) for run, font in self._runs(line + char))
+                width = sum(self._room(each, size) for each in line + char)
             line += char
             if char == " " or ord(char) > 0x2E80:
                 space = len(line)
@@ -287,12 +331,18 @@ class _Page:
         """Pieces of one font each: Helvetica for what it has."""
         runs: list[tuple[str, str]] = []
         for char in text:
-            font = LATIN if _is_latin(char) else self._wide
+            font, shown = self._fonts.get(char, LATIN), char
+            if font == LATIN and not _is_latin(char):
+                shown = "" if _is_invisible(char) else NO_LETTER
             if runs and runs[-1][1] == font:
-                runs[-1] = (runs[-1][0] + char, font)
+                runs[-1] = (runs[-1][0] + shown, font)
             else:
-                runs.append((char, font))
+                runs.append((shown, font))
         return runs
+
+    def _room(self, char: str, size: float) -> float:
+        """The width of one character; an Arabic letter is measured unjoined."""
+        return sum(self._width(run, font, size) for run, font in self._runs(char))
 
     def _width(self, text: str, font: str, size: float) -> float:
         return float(self._canvas.stringWidth(text, font, size))

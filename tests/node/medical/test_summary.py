@@ -237,3 +237,23 @@ def test_what_is_no_font_is_refused(tmp_path: Path) -> None:
     for path in (tmp_path / "font.ttf", tmp_path / "none.ttf", tmp_path):
         with pytest.raises(ConfigError):
             print_sheet(SHEET, font=path)
+
+
+@pytest.mark.parametrize("allergy", ["ပင်နီစီလင်", "पेनिसिलिन", "青霉素", "بنسلين"])
+def test_an_allergy_without_a_font_is_marked(monkeypatch: pytest.MonkeyPatch, allergy: str) -> None:
+    """The line has a mark, and the sheet says what it means: a blank reads as no allergy."""
+    monkeypatch.setattr(sheets, "FONTS", ())
+    person = {"name": "Mya", "birth_date": "", "gender": ""}
+    headings = [("Allergies", [f"{allergy}: high risk", "Peanut\u200e"])]
+    sheet = Sheet(person=person, made_ms=0, maker="clinic A", headings=headings, notes=[], code="A")
+    drawn = re.findall(rb"stream\s(.*?)~>", print_sheet(sheet), re.DOTALL)
+    page = b"".join(zlib.decompress(a85decode(each)) for each in drawn)
+    assert page.count(b"[!]") == 2
+    assert (b"???" in page) == (allergy != "青霉素")
+    assert sheets.marked_lines(sheet) == 1
+
+
+def test_letters_that_need_shaping_are_marked_though_a_font_has_them() -> None:
+    """Unshaped, the Burmese vowel ေ stands after its consonant. Thai needs no shaping."""
+    assert sheets._is_doubtful("ဆေး", dict.fromkeys("ဆေး", "a font"))
+    assert not sheets._is_doubtful("ยา", dict.fromkeys("ยา", "a font"))
