@@ -19,7 +19,7 @@ from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.extras import Extra
 from p2pmed.identity import sealing
 from p2pmed.medical.function import Says, act
-from p2pmed.node.tls import Authority, make_authority
+from p2pmed.node.tls import Authority, is_private, make_authority
 from p2pmed.sentences import joined, say
 from p2pmed.values import Value, replace
 from p2pmed.wire import codec
@@ -188,10 +188,10 @@ class Pages:
         return Authority(shared.certificate, key)
 
     def hosts(self, shared: Shared) -> tuple[str, ...]:
-        """Addresses and names of this machine now; from ``localhost`` on, those for itself."""
+        """Private addresses and names of this machine; from ``localhost`` on, those for itself."""
         config = self._node.desk.settings
         links = reachable(config.host, nearby=config.loopback)
-        addresses = sorted({ip for link in links for ip, _ in link.ipv4})
+        addresses = sorted({ip for link in links for ip, _ in link.ipv4 if is_private(ip)})
         return tuple(dict.fromkeys((*addresses, shared.name, "localhost", "127.0.0.1")))
 
     @property

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
     from cryptography.x509 import Certificate, ExtensionType, GeneralName
 
-__all__ = ["SERVER_DAYS", "Authority", "certify", "install", "make_authority"]
+__all__ = ["SERVER_DAYS", "Authority", "certify", "install", "is_private", "make_authority"]
 
 AUTHORITY_DAYS: Final = 3_650
 SERVER_DAYS: Final = 397
@@ -33,7 +33,8 @@ PRIVATE: Final = (
     *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"),
     *("169.254.0.0/16", "100.64.0.0/10", "127.0.0.0/8"),
 )
-NAME_CHARS_MAX: Final = 64
+NAME_BYTES_MAX: Final = 64
+"""Of a common name in UTF-8, as ``cryptography`` counts it."""
 
 
 class Authority(Discreet):
@@ -41,6 +42,11 @@ class Authority(Discreet):
 
     certificate: bytes
     key: bytes
+
+
+def is_private(address: str) -> bool:
+    """Whether the authority may certify an address. One other makes a whole certificate void."""
+    return any(ipaddress.ip_address(address) in ipaddress.ip_network(each) for each in PRIVATE)
 
 
 def make_authority(name: str, now_ms: int) -> Authority:
@@ -60,7 +66,6 @@ def make_authority(name: str, now_ms: int) -> Authority:
         (usage, True),
         (x509.SubjectKeyIdentifier.from_public_key(key.public_key()), False),
     ]
-    name = name[:NAME_CHARS_MAX]
     unsigned = _begun(name, name, key, AUTHORITY_DAYS, now_ms, extensions)
     certificate = unsigned.sign(key, hashes.SHA256())
     return Authority(certificate.public_bytes(Encoding.DER), _spelled(key))
@@ -119,7 +124,8 @@ def _begun(
     from cryptography import x509
 
     def named(text: str) -> x509.Name:
-        return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, text)])
+        short = text.encode()[:NAME_BYTES_MAX].decode(errors="ignore")
+        return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, short)])
 
     now = datetime.fromtimestamp(now_ms / 1_000, UTC)
     made = x509.CertificateBuilder().subject_name(named(subject)).issuer_name(named(issuer))

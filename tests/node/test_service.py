@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.node.home.firewall import open_firewall
 from p2pmed.node.home.service import unit_text
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.web.asking import ask, is_served
@@ -42,6 +43,19 @@ def test_a_home_that_no_service_could_name_is_refused(tmp_path: Path) -> None:
     """A quotation mark would end the path in the unit file."""
     with pytest.raises(ConfigError, match="path"):
         unit_text(tmp_path / 'a"b', program="p2pmed", user="root", secret=None)
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="ufw is Linux's")
+def test_ufw_is_found_in_any_language(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It answers in the language of its environment, so it is asked in none."""
+    ufw = tmp_path / "ufw"
+    ufw.write_text(
+        '#!/bin/sh\n[ "${LANGUAGE:-$LC_ALL}" = C ] && echo Status: active || echo Estado: activo\n'
+    )
+    ufw.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("LANGUAGE", "es")
+    assert open_firewall(7420) == ("ufw", [])
 
 
 async def test_a_start_without_passphrase_waits_for_a_person(tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ A node needs its own TCP port, UDP on the same port (beacons), and UDP 5353 (mul
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from collections.abc import Sequence
@@ -31,12 +32,18 @@ def open_firewall(port: int) -> tuple[str, list[str]]:
 
 
 def _said(program: str, *arguments: str) -> str:
-    """What a program prints; empty if it is not there or fails."""
+    """What a program prints, in English; empty if it is not there or fails."""
     found = shutil.which(program)
     if found is None:
         return ""
     done = subprocess.run(
-        [found, *arguments], capture_output=True, text=True, timeout=WAIT_S, check=False
+        [found, *arguments],
+        env={**os.environ, "LC_ALL": "C", "LANGUAGE": "C"},  # Python's gettext asks LANGUAGE first
+        capture_output=True,
+        text=True,
+        errors="replace",
+        timeout=WAIT_S,
+        check=False,
     )
     return done.stdout if done.returncode == 0 else ""
 

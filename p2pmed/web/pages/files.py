@@ -26,6 +26,16 @@ PATIENCE_S: Final = 3.0
 """How long a page waits for a file that comes from a neighbour."""
 SIDES: Final = {"small": 900, "whole": 8_192}
 """Pixels of an X-ray that is drawn: on its entry's page, and by itself."""
+ENDINGS: Final = {
+    "application/pdf": ".pdf",
+    "application/vnd.oasis.opendocument.text": ".odt",
+    "application/vnd.openxmlformats-officedocument.wordprocessingml.document": ".docx",
+    "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet": ".xlsx",
+    "image/heic": ".heic",
+    "image/tiff": ".tiff",
+    "text/plain": ".txt",
+}
+"""Of files to be kept, so that they open. The sender names the type, so no program is listed."""
 
 
 def add_files(site: Site) -> None:
@@ -86,7 +96,7 @@ async def send_file(site: Site, request: web.Request, picture: Picture) -> web.S
         return web.Response(body=await in_thread(xrays.drawn, raw, side), content_type="image/jpeg")
     headers = {"Content-Type": picture.type}
     if picture.shows in ("", "x-ray"):
-        name = "x-ray.dcm" if picture.shows else "file"
+        name = "x-ray.dcm" if picture.shows else f"file{ENDINGS.get(picture.type, '')}"
         headers["Content-Type"] = "application/octet-stream"
         headers["Content-Disposition"] = f'attachment; filename="{name}"'
     if picture.link is None:

@@ -1,33 +1,39 @@
 """A code on a photograph: a card, a pack or a slip, decoded on this computer.
 
 Rule: a photograph is read and not kept. Its code goes into the field that a scanner would fill.
-A photograph with several codes is refused: nobody guesses which pack was meant.
+A photograph with several codes is refused: nobody guesses which pack was meant. A shop's bar code
+beside the full code of the same product is no second code.
 """
 
 from __future__ import annotations
 
 import io
+import re
 from collections.abc import Mapping
 from typing import Any, Final
 
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.extras import Extra
+from p2pmed.medical.supply.drugs.elements import GTIN, elements_of
 from p2pmed.values import Discreet
 from p2pmed.web.pages.uploads import BYTES_MAX, parts
 
 __all__ = ["Upload", "opened_photo", "posted", "read_form", "read_photo"]
 
-PIXELS_MAX: Final = 64_000_000
-"""A picture may unpack to a thousand times its file."""
+PIXELS_MAX: Final = 65_000_000
+"""A picture may unpack to a thousand times its file. Phones of 64 megapixels make 9248 by 6936."""
 FORMATS: Final = ("JPEG", "PNG", "WEBP")
 """Of others, some are programs: PostScript is one."""
 SIDE: Final = 3_000
 """Larger photographs are made smaller: codes stay readable, also for an old laptop."""
 PHOTO: Final = "photo"
 FILES_MAX: Final = 8
+GTIN_DIGITS: Final = 14
+_RETAIL: Final = re.compile(r"[0-9]{8,14}")
+"""EAN and UPC: a GTIN and nothing else."""
 
 
 class Upload(Discreet, kw_only=True):
@@ -76,13 +82,21 @@ def opened_photo(raw: bytes) -> Any:
             if picture.width * picture.height > PIXELS_MAX:
                 raise ConfigError("the photograph is too large", hint="at most 64 megapixels")
             picture.draft("RGB", (SIDE, SIDE))
-            picture.thumbnail((SIDE, SIDE))
-            upright = ImageOps.exif_transpose(picture).convert("RGB")
+            shown = _in_8_bits(picture)
+            shown.thumbnail((SIDE, SIDE))
+            upright = ImageOps.exif_transpose(shown).convert("RGB")
             bare = Image.new("RGB", upright.size)
             bare.paste(upright)
             return bare
     except (OSError, ValueError, SyntaxError, Image.DecompressionBombError):
         raise ConfigError("this file is no photograph", hint="take a JPEG or PNG") from None
+
+
+def _in_8_bits(picture: Any) -> Any:
+    """Greys of 16 bits, scaled: Pillow would make white of all above 255."""
+    if not picture.mode.startswith("I"):
+        return picture
+    return picture.point(lambda grey: grey / 257).convert("L")
 
 
 def read_photo(raw: bytes) -> str:
@@ -92,9 +106,20 @@ def read_photo(raw: bytes) -> str:
 
     codes = zxingcpp.read_barcodes(grey, text_mode=zxingcpp.TextMode.Plain)
     texts = {code.text for code in codes if code.text}
+    products = {gtin for text in texts if not _RETAIL.fullmatch(text) for gtin in _gtins(text)}
+    texts = {text for text in texts if text.zfill(GTIN_DIGITS) not in products}
     if len(texts) != 1:
         raise ConfigError(
             f"{len(texts)} codes are on the photograph" if texts else "no code was found",
             hint="photograph one code, close and in good light, until it fills half the picture",
         )
     return texts.pop()
+
+
+def _gtins(text: str) -> set[str]:
+    """The product that a pack's code names; none for any other code."""
+    try:
+        ways = elements_of(text)
+    except InvalidTransaction:
+        return set()
+    return {value.zfill(GTIN_DIGITS) for way in ways for name, value in way if name == GTIN}

@@ -11,7 +11,7 @@ import segno
 import zxingcpp
 
 from p2pmed.errors import ConfigError
-from p2pmed.web.pages.photos import read_photo
+from p2pmed.web.pages.photos import PIXELS_MAX, opened_photo, read_photo
 
 from .test_medicines import GTIN
 from .test_own import _with_card
@@ -117,3 +117,29 @@ async def test_a_pharmacy_needs_none_for_prescriptions(clinic: Any) -> None:
     issued = await clinic.node.prescriptions.issue(made.patient, "Ibuprofen 400 mg", "1", days=5)
     _, page = await sent(clinic, "/dispense", photograph(issued.code))
     assert "Hand it out" in page
+
+
+@pytest.mark.parametrize("beside", ["9506000134352", "4006381333931"])
+def test_a_bar_code_of_the_same_product_is_no_second_code(beside: str) -> None:
+    """The fuller code is taken; the bar code of another product still refuses the photograph."""
+    full = "https://id.example/01/09506000134352/21/A1"
+    if beside in full:
+        assert read_photo(photograph(full, beside)) == full
+        return
+    with pytest.raises(ConfigError, match="2 codes"):
+        read_photo(photograph(full, beside))
+
+
+def test_greys_of_16_bits_are_scaled() -> None:
+    """Black, middle grey and white stay so, and the picture is turned as its camera says."""
+    picture, taken, exif = Image.new("I;16", (3, 1)), io.BytesIO(), Image.Exif()
+    picture.putdata([0, 128 * 257, 65_535])
+    exif[0x0112] = 6
+    picture.save(taken, "PNG", exif=exif)
+    opened = opened_photo(taken.getvalue()).convert("L")
+    assert (opened.size, list(opened.tobytes())) == ((1, 3), [0, 128, 255])
+
+
+def test_a_phone_of_64_megapixels_is_not_too_large() -> None:
+    """Its pictures have a little more than 64 million."""
+    assert PIXELS_MAX >= 9_248 * 6_936

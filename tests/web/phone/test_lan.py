@@ -9,6 +9,7 @@ import ssl
 from collections.abc import AsyncIterator
 from hashlib import sha256
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import aiohttp
@@ -16,6 +17,7 @@ import pytest
 from cryptography import x509
 
 from p2pmed.errors import ConfigError
+from p2pmed.node import pages
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
@@ -164,6 +166,24 @@ def test_the_authority_vouches_for_private_names_only(tmp_path: Path) -> None:
         days = certificate.not_valid_after_utc - certificate.not_valid_before_utc
         assert days.days <= 825
         assert shakes_hands(context, authority.certificate, hosts[0]) is good
+
+
+@pytest.mark.parametrize("name", ["勐" * 22, "a" + "မ" * 64, "Ж" * 40])
+def test_a_clinic_of_any_name_is_certified(name: str) -> None:
+    """Certificates count bytes, not letters; the machine's own name may be too long as well."""
+    now, host = 1_800_000_000_000, "m" * 63 + ".local"
+    authority, context = make_authority(name, now), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    install(context, *certify(authority, [host], now))
+    assert shakes_hands(context, authority.certificate, host)
+
+
+def test_an_address_that_is_not_private_is_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    """In the certificate, a modem's address would make browsers refuse the clinic's own too."""
+    links = [SimpleNamespace(ipv4=[("192.168.77.5", 24), ("198.51.100.7", 24)])]
+    monkeypatch.setattr(pages, "reachable", lambda *_, **__: links)
+    node: Any = SimpleNamespace(desk=SimpleNamespace(settings=Config()))
+    hosts = pages.Pages(node).hosts(pages.Shared(7443, "mu.local", b"", b""))
+    assert hosts == ("192.168.77.5", "mu.local", "localhost", "127.0.0.1")
 
 
 def shakes_hands(server: ssl.SSLContext, authority: bytes, name: str) -> bool:

@@ -259,6 +259,9 @@ lock();
 say(kept ? '' : 'none');
 look();
 setInterval(look, 60000);
-navigator.serviceWorker?.register('/day/worker.js').catch(() => {});
+// A browser whose warning was clicked away refuses the worker, and with it the page when away.
+// Out of reach of the clinic, registering may fail though the worker of before serves the page.
+Promise.resolve().then(() => navigator.serviceWorker.register('/day/worker.js'))
+  .catch(() => { $('untrusted').hidden = !!navigator.serviceWorker?.controller; });
 navigator.storage?.persist?.(); // never awaited: Firefox answers when the person does
 document.body.dataset.ready = '1';
