@@ -50,6 +50,11 @@ class Tasks:
         return b"" if begun.anonymous else begun.person
 
     @property
+    def person(self) -> bytes:
+        """The key of whoever is at the device, the keeper's too; empty while it is locked."""
+        return self._begun.person if self._begun else b""
+
+    @property
     def is_attended(self) -> bool:
         """Whether this task does what somebody asked for, not the node's own upkeep."""
         return not _unattended.get()

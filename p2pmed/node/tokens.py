@@ -3,24 +3,33 @@
 A token is 32 random bytes, told once; the home keeps its digest (``tokens.json``, readable by its
 owner). It names the acts that its program may ask for, and the person in whose name it writes.
 What it reads is open only while that person, or the home's own keeper, has the node unlocked.
+
+Nobody gives more than they have: a token in another person's name needs that person's PIN, and a
+token that a program makes is no wider than the program's own. A token ends with its person, its
+maker and the token that made it. Whatever goes on after a request (a stream, a subscription, an
+export) belongs to the token's ``id``, and asks ``holds`` before it tells anything.
 """
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import secrets
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
+from contextvars import ContextVar
 from fnmatch import fnmatchcase
 from hashlib import sha256
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 import msgspec
 
-from p2pmed.errors import ConfigError, StorageError
+from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.medical.function import Says, act
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.storage.files import read_file, replace_file
-from p2pmed.values import Value
+from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -51,6 +60,8 @@ EPCIS_WRITE: Final = "epcis.write"
 TOKENS_MAX: Final = 256
 SECRET_BYTES: Final = 32
 DAY_MS: Final = 86_400_000
+LOOK_S: Final = 1.0
+"""How soon a silent stream is closed after its token has ended."""
 
 
 class Token(Value, kw_only=True):
@@ -66,6 +77,12 @@ class Token(Value, kw_only=True):
     """When it ends; 0: never."""
     patient: bytes = b""
     """The only one whose record it reads; empty: all whom its person may read."""
+    id: str = ""
+    """The digest of its secret: a later token of the same name has another."""
+    maker: str = ""
+    """The member of staff who made it, or whose token did; empty if that is not known."""
+    ended: bool = False
+    """It has expired, or its person, its maker or the token that made it is gone."""
 
     def allows(self, operation: str) -> bool:
         """Whether its program may ask for this."""
@@ -80,7 +97,7 @@ class MadeToken(Value, kw_only=True):
 
 
 class AllTokens(Value):
-    """Every token that holds."""
+    """Every token that was not revoked."""
 
     tokens: tuple[Token, ...]
 
@@ -94,7 +111,15 @@ class _Kept(Value):
     person: str = ""
     staff: str = ""
     until_ms: int = 0
+    made_ms: int = 0
+    """0 in rows of versions that recorded no maker."""
+    maker: str = ""
+    maker_key: str = ""
+    parents: tuple[str, ...] = ()
+    """Digests of the token that made it, and of those that made that one."""
 
+
+_asking: ContextVar[Token | None] = ContextVar("asking", default=None)
 
 May: TypeAlias = Annotated[
     tuple[str, ...],
@@ -114,17 +139,38 @@ class Tokens:
         self._lent: dict[str, Token] = {}
         """Tokens that end with the session, by the digest of their secret."""
 
-    @act(example="'lab program' --may 'claim.*' --staff 'Ma Aye'", does="Make")
-    def create(
+    @act(name="create", example="'lab program' --may 'claim.*' --staff 'Ma Aye' --pin", does="Make")
+    async def make(
         self,
         name: Annotated[str, Says(help="the program, for people", limit=64)],
         *,
         may: May = ("*",),
         staff: Annotated[str, Says(help="the member of staff in whose name it writes")] = "",
+        pin: Annotated[
+            str, Says(form="secret", help="that person's PIN or passphrase", limit=CHARS_MAX)
+        ] = "",
         days: Annotated[int, Says(help="for how long; 0: until it is revoked", limit=3_650)] = 0,
     ) -> MadeToken:
         """Let a program use this node; its secret is shown once."""
-        kept = self._kept()
+        sessions, asking = self._node.sessions, _asking.get()
+        own = asking.person if asking else sessions.person
+        if not staff:  # only the keeper, who has no name, lets a program work without one
+            staff = sessions.actor.hex()
+        elif (person := staff_files.file_of(self._home, staff)[0].person) != own:
+            if not pin.strip():
+                raise Denied(
+                    "a token in another person's name needs that person's PIN or passphrase",
+                    hint="let them type it; on the command line, add --pin",
+                )
+            async with sessions.signing(pin.strip(), person.hex()):
+                sessions.refuse_another()
+        return self.create(name, may=may, staff=staff, days=days)
+
+    def create(
+        self, name: str, *, may: tuple[str, ...] = ("*",), staff: str = "", days: int = 0
+    ) -> MadeToken:
+        """As ``make``, for the Python program that has opened the home: it is asked for no PIN."""
+        kept, may = self._kept(), may or ("*",)
         if not name.strip() or any(row.name == name for row in kept):
             raise ConfigError("a token of that name is there already, or it has no name")
         if len(kept) >= TOKENS_MAX:
@@ -136,18 +182,40 @@ class Tokens:
         row = _Kept(
             digest=_digest(secret),
             name=name,
-            may=may or ("*",),
+            may=may,
             person=file.person.hex() if file else "",
             staff=file.name if file else "",
             until_ms=now + days * DAY_MS if days else 0,
+            made_ms=now,
+            maker=self._node.sessions.status()["staff"] or "",
+            maker_key=self._node.sessions.person.hex(),
         )
+        if asking := _asking.get():
+            row = self._within(asking, row, kept)
         self._keep([*kept, row])
         return MadeToken(token=_told(row), secret=secret)
+
+    def _within(self, asking: Token, row: _Kept, kept: Sequence[_Kept]) -> _Kept:
+        """``row`` as a program may make it: it ends no later. Raises ``Denied`` if it is wider."""
+        parent = next((each for each in kept if each.digest == asking.id), None)
+        if parent is None or not self._holds(parent, kept):
+            raise Denied("this needs a token that holds")
+        for name in row.may:
+            if not any(_covers(own, name) for own in parent.may):
+                raise Denied(f"this token does not allow {name[:64]}")
+        return replace(
+            row,
+            until_ms=min(filter(None, (row.until_ms, parent.until_ms)), default=0),
+            maker=parent.staff or parent.maker,
+            maker_key=parent.person or parent.maker_key,
+            parents=(parent.digest, *parent.parents),
+        )
 
     @act()
     def list(self) -> AllTokens:
         """Programs that may use this node."""
-        return AllTokens(tuple(_told(row) for row in self._kept()))
+        kept = self._kept()
+        return AllTokens(tuple(_told(row, ended=not self._holds(row, kept)) for row in kept))
 
     @act(example="'lab program'", does="Stop")
     def revoke(self, name: Annotated[str, Says(help="the program's")]) -> AllTokens:
@@ -161,21 +229,59 @@ class Tokens:
 
     def of(self, secret: str) -> Token | None:
         """The token with this secret, if it holds now."""
-        digest, now = _digest(secret), self._node.desk.clock.wall_ms()
-        if digest in self._lent:
-            lent = self._lent[digest]
-            return lent if now < lent.until_ms else None
-        for row in self._kept():
-            if secrets.compare_digest(row.digest, digest):
-                holds = not row.until_ms or now < row.until_ms
-                return _told(row) if holds and self._has_its_person(row) else None
-        return None
+        return self._holding(_digest(secret))
 
-    def _has_its_person(self, row: _Kept) -> bool:
-        """Whether nobody is named, or somebody who may still unlock: no program writes in the name
-        of a person who left.
+    def holds(self, token_id: str) -> bool:
+        """Whether the token of this ``id`` holds now; none does while their file is damaged."""
+        try:
+            return self._holding(token_id) is not None
+        except StorageError:
+            return False
+
+    async def ended(self, token_id: str) -> None:
+        """Return when the token of this ``id`` holds no more, for whatever reason."""
+        while self.holds(token_id):  # noqa: ASYNC110 (a clock and files end it, and tell nobody)
+            await asyncio.sleep(LOOK_S)
+
+    @contextlib.contextmanager
+    def using(self, token: Token) -> Iterator[None]:
+        """What this task does in the block is asked by ``token``. Raises ``Denied`` if it has ended
+        since it was shown, or as ``node.sessions.acting``.
         """
-        return not row.person or staff_files.is_staff(self._home, bytes.fromhex(row.person))
+        if not self.holds(token.id):
+            raise Denied("this needs a token that holds")
+        before = _asking.set(token)
+        try:
+            with self._node.sessions.acting(token.person):
+                yield
+        finally:
+            _asking.reset(before)
+
+    def former_ids(self) -> dict[str, str]:
+        """The ``id`` by name, of tokens of versions that bound subscriptions to the name."""
+        return {row.name: row.digest for row in self._kept() if not row.made_ms}
+
+    def _holding(self, digest: str) -> Token | None:
+        if lent := self._lent.get(digest):
+            holds = self._node.desk.clock.wall_ms() < lent.until_ms
+            return lent if holds and self._is_staff(lent.person.hex()) else None
+        kept = self._kept()
+        row = next((each for each in kept if secrets.compare_digest(each.digest, digest)), None)
+        return _told(row) if row and self._holds(row, kept) else None
+
+    def _holds(self, row: _Kept, kept: Sequence[_Kept]) -> bool:
+        now = self._node.desk.clock.wall_ms()
+        parents = [each for each in kept if each.digest in row.parents]
+        return len(parents) == len(row.parents) and all(
+            (not each.until_ms or now < each.until_ms)
+            and self._is_staff(each.person)
+            and self._is_staff(each.maker_key)
+            for each in (row, *parents)
+        )
+
+    def _is_staff(self, person: str) -> bool:
+        """Whether nobody is named, or somebody who may still unlock."""
+        return not person or staff_files.is_staff(self._home, bytes.fromhex(person))
 
     def lend(
         self, name: str, *, may: tuple[str, ...], person: bytes, patient: bytes, seconds: int
@@ -186,6 +292,7 @@ class Tokens:
         if len(self._lent) >= TOKENS_MAX:
             raise ConfigError("too many programs read here", hint="wait until one has ended")
         self._lent[_digest(secret)] = Token(
+            id=_digest(secret),
             name=name,
             may=may,
             person=person,
@@ -238,8 +345,23 @@ def _digest(secret: str) -> str:
     return sha256(secret.encode("utf-8", "replace")).hexdigest()
 
 
-def _told(row: _Kept) -> Token:
+def _covers(own: str, asked: str) -> bool:
+    """Whether the pattern ``own`` allows all that ``asked`` does, also acts of later versions."""
+    if not _is_pattern(asked):
+        return fnmatchcase(asked, own)
+    start = own.removesuffix("*")
+    return own == asked or (own != start and not _is_pattern(start) and asked.startswith(start))
+
+
+def _is_pattern(name: str) -> bool:
+    return any(each in name for each in "*?[")
+
+
+def _told(row: _Kept, *, ended: bool = False) -> Token:
     return Token(
+        id=row.digest,
+        maker=row.maker,
+        ended=ended,
         name=row.name,
         may=row.may,
         person=bytes.fromhex(row.person),

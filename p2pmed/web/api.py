@@ -88,7 +88,7 @@ async def _act(node: Node, request: web.Request) -> web.StreamResponse:
         return problem(415, "the arguments are a JSON object", "Content-Type: application/json")
     try:
         values = read_values(await request.read())
-        with node.sessions.acting(token.person):
+        with node.tokens.using(token):
             found = _find(node, operation)
             if found is None:
                 return problem(404, f"no act is called {operation}", "see /v1/openapi.json")
@@ -150,13 +150,14 @@ async def _events(node: Node, request: web.Request) -> web.StreamResponse:
         headers={"Content-Type": "text/event-stream", "Cache-Control": "no-store"}
     )
     closing = asyncio.ensure_future(request.app[CLOSING].wait())
+    ended = asyncio.ensure_future(node.tokens.ended(token.id))
     try:
         await response.prepare(request)
         while True:
             await asyncio.wait(
-                {coming, closing}, timeout=BEAT_S, return_when=asyncio.FIRST_COMPLETED
+                {coming, closing, ended}, timeout=BEAT_S, return_when=asyncio.FIRST_COMPLETED
             )
-            if closing.done():
+            if closing.done() or not node.tokens.holds(token.id):
                 return response
             if not coming.done():
                 await response.write(b": beat\n\n")
@@ -167,6 +168,7 @@ async def _events(node: Node, request: web.Request) -> web.StreamResponse:
         return response  # the node closed, or nobody listens any more
     finally:
         closing.cancel()
+        ended.cancel()
         coming.cancel()
         with contextlib.suppress(asyncio.CancelledError, StopAsyncIteration, P2pmedError):
             await coming

@@ -14,7 +14,7 @@ import msgspec
 from p2pmed.errors import DecodeError, Denied
 from p2pmed.identity.sealing import derive, open_sealed, seal
 from p2pmed.medical.desk import Rows
-from p2pmed.values import Value
+from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -26,7 +26,7 @@ class Lasting(Value, kw_only=True):
     """What is kept of a subscription."""
 
     reader: str
-    """The name of its program's token."""
+    """The ``id`` of its program's token; earlier versions kept the name."""
 
 
 T = TypeVar("T", bound=Lasting)
@@ -57,7 +57,7 @@ class Kept(Generic[T]):
         rows = await self._desk.library.write(
             lambda rows: list(_made(rows).execute(asked, (self._kind,)))
         )
-        programs = {token.name for token in self._tokens.list().tokens}
+        former = self._tokens.former_ids()
         found = {}
         for name, sealed in rows:
             try:
@@ -67,7 +67,10 @@ class Kept(Generic[T]):
                 found[name] = msgspec.msgpack.decode(raw, type=self._shape)
             except (Denied, DecodeError, msgspec.DecodeError):  # of another device, or program
                 continue
-        over = [name for name, told in found.items() if told.reader not in programs]
+        for name, told in found.items():
+            if told.reader in former:
+                found[name] = replace(told, reader=former[told.reader])
+        over = [name for name, told in found.items() if not self._tokens.holds(told.reader)]
         await self.drop(over)
         return {name: told for name, told in found.items() if name not in over}
 

@@ -69,8 +69,8 @@ class _Server:
             needed = EPCIS_READ if request.method in READS else EPCIS_WRITE
             if not token.allows(needed):
                 raise EpcisError(403, f"this token does not allow {needed}")
-            asked = await _asked(request, token.name)
-            with self._node.sessions.acting(token.person):
+            asked = await _asked(request, token.id)
+            with self._node.tokens.using(token):
                 return await self._answer(asked)
         except P2pmedError as error:
             return problem(error)

@@ -1,7 +1,7 @@
 """Programs that are told of new events: by a call to an address, or over an open connection.
 
 Rule of this file: an event is told until its program has taken it, so a call that fails is made
-again, also after the node was started again.
+again, also after the node was started again. Calls and connections end with their token.
 """
 
 from __future__ import annotations
@@ -156,6 +156,8 @@ class Subscriptions:
             check_endpoint(wanted.dest, hosts, "dest")
         except InvalidTransaction as error:
             raise EpcisError(403, str(error), hint=error.hint) from None
+        holds = self._node.tokens.holds
+        await self._end([name for name, each in self._known.items() if not holds(each.reader)])
         if len(self._known) >= SUBSCRIPTIONS_MAX:
             raise EpcisError(403, f"there are {SUBSCRIPTIONS_MAX} subscriptions", hint="end one")
         index = self._node.epcis.index
@@ -229,6 +231,10 @@ class Subscriptions:
                     found, again = index.since(found, subscription.frontier), False
                     subscription.after = index.last
                 while found or (wanted.schedule and wanted.if_empty):
+                    if not self._node.tokens.holds(subscription.reader):
+                        self._known.pop(name, None)
+                        await self._kept.drop([name])
+                        return
                     some = found[:TOGETHER_MAX]
                     document = self._asking.document(
                         some, subscription.query, links=subscription.links, subscription=name
@@ -272,15 +278,19 @@ class Subscriptions:
         await self._node.epcis.index.catch_up()
         after = self._node.epcis.index.last
         closing = asyncio.ensure_future(self._closing.wait())
+        ended = asyncio.ensure_future(self._node.tokens.ended(asked.reader))
         try:
-            while not closing.done():
+            while not closing.done() and not ended.done():
                 heard = self._node.heard
-                if found := await self._new(query, after):
+                found = await self._new(query, after)
+                if not self._node.tokens.holds(asked.reader):
+                    return
+                if found:
                     after = max(found)
                     yield as_json(self._asking.document(found, name, links=asked.links))
                 news = asyncio.ensure_future(self._node.news(heard))
                 done, _ = await asyncio.wait(
-                    {news, closing}, timeout=BEAT_S, return_when=asyncio.FIRST_COMPLETED
+                    {news, closing, ended}, timeout=BEAT_S, return_when=asyncio.FIRST_COMPLETED
                 )
                 news.cancel()
                 if news in done and not news.result():
@@ -289,6 +299,7 @@ class Subscriptions:
                     yield b""
         finally:
             closing.cancel()
+            ended.cancel()
 
     async def stream(self, asked: Asked, name: str) -> web.StreamResponse:
         """As server-sent events."""

@@ -79,7 +79,7 @@ class Exports:
             return self._manifest(job, f"{asked.base}{EXPORT}/{rest[0]}")
         if rest[1] not in job.found:
             raise RestError(404, f"{EXPORT}: it has no such file")
-        lines = self._lines(job.found[rest[1]], asked.person)
+        lines = self._lines(job.found[rest[1]], asked)
         return web.Response(body=lines, headers={"Content-Type": NDJSON})
 
     def _begin(self, asked: Asked) -> Answer:
@@ -129,12 +129,14 @@ class Exports:
         }
         return json_answer(msgspec.json.encode(told), headers={"Content-Type": "application/json"})
 
-    async def _lines(self, found: array[int], person: bytes) -> AsyncIterator[bytes]:
+    async def _lines(self, found: array[int], asked: Asked) -> AsyncIterator[bytes]:
         """Resources, each on a line; as they are now."""
         index = self._store.index
         for at in range(0, len(found), OPENED_AT_ONCE):
-            with self._node.sessions.acting(person):
+            with self._node.sessions.acting(asked.person):
                 rows = await self._store.rows(index.table.names(found[at : at + OPENED_AT_ONCE]))
                 given = await self._store.open(rows, found=False)
+            if not self._node.tokens.holds(asked.reader):  # broken off: never taken for whole
+                raise RestError(401, "this needs a token that holds")
             # A line break within a text is escaped; others are spaces between members.
             yield b"".join(each.raw.replace(b"\n", b" ") + b"\n" for each in given)

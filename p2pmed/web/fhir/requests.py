@@ -56,7 +56,7 @@ class Asked(Discreet, kw_only=True):
     """The server's address as the client calls it, with a slash at its end."""
     body: bytes
     reader: str
-    """The name of the token that was shown."""
+    """The ``id`` of the token that was shown."""
     person: bytes
     """The key of the person in whose name the token reads and writes."""
     may_write: bool
@@ -114,7 +114,7 @@ async def read_asked(request: web.Request, token: Token) -> Asked:
         headers=request.headers,
         base=base_of(request),
         body=body,
-        reader=token.name,
+        reader=token.id,
         person=token.person,
         may_write=token.allows(FHIR_WRITE),
         request=request,

@@ -112,7 +112,7 @@ class _Server:
                 asked = confined(asked, token.patient)
             directory = directory_of(self._node) if token.patient else b""
             with (
-                self._node.sessions.acting(token.person),
+                self._node.tokens.using(token),
                 reading_only(token.patient, directory),
             ):
                 return await self._answer(asked)

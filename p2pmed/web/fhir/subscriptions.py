@@ -2,7 +2,7 @@
 
 Rule of this file: each subscription searches what arrives in the name of its person, while that
 person has the node unlocked, and catches up afterwards, also after the node was started again.
-Implements ``spec/fhir-rest.md``, clause 25.
+It ends with its token. Implements ``spec/fhir-rest.md``, clause 25.
 """
 
 from __future__ import annotations
@@ -189,6 +189,7 @@ class Subscriptions:
 
     async def _create(self, asked: Asked) -> Answer:
         wanted = read_subscription(asked.body, self._hosts)
+        await self._drop_ended()
         if len(self._known) >= SUBSCRIPTIONS_MAX:
             raise RestError(429, f"{SUBSCRIPTION}: there are {SUBSCRIPTIONS_MAX}", code="throttled")
         name = self._node.inner.world.entropy.token(16).hex()
@@ -223,12 +224,23 @@ class Subscriptions:
         ) as client:
             while self._known:
                 heard = self._node.heard
+                await self._drop_ended()
                 for subscription in list(self._known.values()):
                     if self._node.sessions.unlocked:
                         await self._tell(subscription, client)
                 if not await self._node.news(heard):
                     return
                 await asyncio.sleep(TOGETHER_S)
+
+    def _goes_on(self, subscription: Subscription) -> bool:
+        return subscription.id in self._known and self._node.tokens.holds(subscription.reader)
+
+    async def _drop_ended(self) -> None:
+        """Forget those whose token has ended."""
+        over = [name for name, each in self._known.items() if not self._goes_on(each)]
+        for name in over:
+            self._known.pop(name).news.set()
+        await self._kept.drop(over)
 
     async def _keep(self, subscription: Subscription) -> None:
         if subscription.id in self._known:  # it may have been ended meanwhile
@@ -262,6 +274,8 @@ class Subscriptions:
         if not subscription.wanted.endpoint:
             return
         for _ in range(TRIES):
+            if not self._goes_on(subscription):
+                return
             with contextlib.suppress(aiohttp.ClientError, TimeoutError):
                 async with client.post(
                     subscription.wanted.endpoint,
@@ -324,14 +338,17 @@ class Subscriptions:
             raise RestError(400, f"{SUBSCRIPTION}: a stream is not within a Bundle")
         heard = self._heard(asked, subscription)
         response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
-        with contextlib.suppress(ConnectionResetError):
+        ended = asyncio.ensure_future(self._node.tokens.ended(subscription.reader))
+        ended.add_done_callback(lambda _: subscription.news.set())
+        with contextlib.suppress(ConnectionResetError), contextlib.ExitStack() as stack:
+            stack.callback(ended.cancel)
             await response.prepare(asked.request)
             await response.write(_event(heard))
-            while subscription in self._known.values():
+            while self._goes_on(subscription):
                 if lost := subscription.lost(heard):
                     heard += lost
                     await response.write(_event(heard, "lost", _lost(lost)))
-                while names := subscription.after(heard):
+                while (names := subscription.after(heard)) and self._goes_on(subscription):
                     heard, name = names[0]
                     await response.write(_event(heard, "notification", {"reference": name}))
                 subscription.news.clear()

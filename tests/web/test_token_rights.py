@@ -1,0 +1,139 @@
+"""Nobody gives more than they have, and all that a token began ends with it."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from p2pmed.errors import Denied, Locked
+from p2pmed.node import tokens
+from p2pmed.node.home.setup import create_network, init_home, self_enrol
+from p2pmed.node.node import open_node
+from p2pmed.web.kept import Kept, Lasting
+from p2pmed.web.server import serve_http
+
+WORDS = "for these tests only"
+HERS = "seven other words"
+HIS = "another seven words"
+WANTED = {
+    "resourceType": "Subscription",
+    "status": "requested",
+    "reason": "results",
+    "criteria": "Patient",
+    "channel": {"type": "rest-hook"},
+}
+
+
+@pytest.fixture
+async def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """A node with a doctor, and a client that knows where it is served."""
+    monkeypatch.setattr(tokens, "LOOK_S", 0.01)
+    create_network(tmp_path / "authority", "Shan", WORDS, cheap=True)
+    home = tmp_path / "home"
+    init_home(home, name="a", roles=["clinic"], place="a", passphrase=WORDS, cheap=True)
+    self_enrol(tmp_path / "authority", WORDS, home, WORDS)
+    async with (
+        open_node(home, passphrase=WORDS, network=False) as node,
+        serve_http(node, 0) as port,
+        aiohttp.ClientSession(f"http://127.0.0.1:{port}") as client,
+    ):
+        await node.sessions.add("Dr Aye", HERS)
+        yield node, client
+
+
+def by(secret: str) -> dict[str, str]:
+    return {"Authorization": f"Bearer {secret}"}
+
+
+def rewrite(node: Any, **changed: Any) -> None:
+    file = node.sessions.folder / tokens.FILE
+    file.write_text(json.dumps([row | changed for row in json.loads(file.read_text())]))
+
+
+@pytest.mark.parametrize("how", ["revoked", "expired", "removed"])
+async def test_streams_and_subscriptions_end_with_their_token(served: Any, how: str) -> None:
+    """On every interface, and a new token of the same name inherits nothing."""
+    node, client = served
+    own = by(node.tokens.create("lab", staff="Dr Aye").secret)
+    async with client.post("/fhir/Subscription", json=WANTED, headers=own) as answer:
+        made = await answer.json(content_type=None)
+    query = {"name": "all", "query": {"eventType": ["ObjectEvent"]}}
+    async with client.post("/epcis/queries", json=query, headers=own) as answer:
+        assert answer.status == 201
+    paths = ("/v1/events", f"/fhir/Subscription/{made['id']}/$events", "/epcis/queries/all/events")
+    accept = {"Accept": "text/event-stream"}
+    streams = [await client.get(path, headers=own | accept) for path in paths]
+    assert [each.content_type for each in streams] == ["text/event-stream"] * 3
+    match how:
+        case "revoked":
+            node.tokens.revoke("lab")
+        case "expired":
+            rewrite(node, until_ms=1)
+        case "removed":
+            node.sessions.remove("Dr Aye")
+    other = by(node.tokens.create("desk").secret)
+    async with client.post("/v1/patient.register", json={"family": "Wang"}, headers=other) as new:
+        patient = (await new.json())["patient"]
+    async with asyncio.timeout(60):
+        assert not [each for each in streams if patient.encode() in await each.read()]
+    if how != "revoked":
+        assert node.tokens.list().tokens[0].ended
+        node.tokens.revoke("lab")
+    again = by(node.tokens.create("lab").secret)
+    async with client.get("/fhir/Subscription", headers=again) as answer:
+        assert (await answer.json(content_type=None))["total"] == 0
+
+
+async def test_a_subscription_of_an_earlier_version_stays_with_its_token(served: Any) -> None:
+    """It was kept by the token's name, and passes to no later token of that name."""
+    node, _ = served
+    old = node.tokens.create("lab").token
+    rewrite(node, made_ms=0, maker="", maker_key="")
+    kept = Kept(node, "test", Lasting)
+    await kept.keep("one", Lasting(reader="lab"))
+    assert await kept.all() == {"one": Lasting(reader=old.id)}
+    node.tokens.revoke("lab")
+    node.tokens.create("lab")
+    assert await kept.all() == {}
+
+
+async def test_a_token_in_a_colleagues_name_needs_her_words(served: Any) -> None:
+    """Its maker is recorded, cannot hide behind the device, and takes it along when removed."""
+    node, _ = served
+    await node.sessions.add("Front desk", HIS)
+    await node.sessions.unlock(HIS, name="Front desk")
+    for staff in ("Dr Aye", "keeper"):
+        with pytest.raises(Denied):
+            await node.tokens.make("printer", staff=staff)
+    with pytest.raises(Locked):
+        await node.tokens.make("printer", staff="Dr Aye", pin=HIS)
+    made = await node.tokens.make("printer", staff="Dr Aye", pin=HERS)
+    assert (made.token.staff, made.token.maker) == ("Dr Aye", "Front desk")
+    assert (await node.tokens.make("nameless")).token.staff == "Front desk"
+    assert node.tokens.of(made.secret)
+    node.sessions.remove("Front desk")
+    assert node.tokens.of(made.secret) is None
+
+
+async def test_a_token_makes_none_that_is_wider_or_lives_longer(served: Any) -> None:
+    """Nor one in the name of whoever is at the device."""
+    node, client = served
+    first = node.tokens.create("first", may=("token.*", "claim.*"), staff="Dr Aye", days=2)
+
+    async def made(**asked: Any) -> Any:
+        asked["name"] = "second"
+        async with client.post("/v1/token.create", json=asked, headers=by(first.secret)) as answer:
+            return await answer.json() if answer.status == 200 else answer.status
+
+    for may in ([], ["*"], ["patient.list"], ["c*"], ["claim.show", "events"]):
+        assert await made(may=may) == 403
+    assert await made(may=["claim.show"], staff="keeper") == 403
+    second = node.tokens.of(secret := (await made(may=["claim.s*"], days=9))["secret"])
+    assert (second.until_ms, second.staff) == (first.token.until_ms, "Dr Aye")
+    node.tokens.revoke("first")
+    assert node.tokens.of(secret) is None
