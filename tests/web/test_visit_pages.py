@@ -162,3 +162,15 @@ async def test_a_high_pressure_is_not_left_without_a_next_visit(served: Any) -> 
     assert (await node.visits.before(patient)).planned == day
     _, record = await page(client, handle)
     assert "<b>Next visit</b>" in record
+
+
+async def test_a_sign_at_the_door_survives_every_button(served: Any) -> None:
+    """It stands on the visit; a last period that cannot be is asked about."""
+    _, client, _ = served
+    _, today = await page(client, "/today")
+    handle = re.search(r'class="name" href="(/p/[\w-]+)"', today)[1]
+    path, form = await page(client, f"{handle}/arrive", sign=["Cannot be woken"], then=["visit"])
+    assert path == f"{handle}/visit"
+    assert "<bdi>Cannot be woken</bdi>" in form
+    _, saved = await page(client, f"{handle}/visit", last_period=["2001-01-01"])
+    assert "over 44 weeks ago" in saved

@@ -18,6 +18,7 @@ from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
 from p2pmed.medical.care.referrals.rules import Urgency
 from p2pmed.medical.care.referrals.service import Referral
+from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
 from p2pmed.medical.fhir.resources import occurred_day
@@ -43,7 +44,8 @@ ALONG_MAX: Final = 100
 REASON_MAX: Final = 250
 YEAR_MS: Final = 365 * DAY_MS
 NEEDED: Final = frozenset({"allergies", "medications", "not_to_be_given", "problems", "alerts"})
-RESULTS: Final = frozenset({"results", "vital_signs"})
+VITAL: Final = "vital_signs"
+RESULTS: Final = frozenset({"results", VITAL})
 """Headings of a summary that a referral brings along."""
 SECTION_TITLES: Final = frozenset(section.title for section in SECTIONS)
 CHOSEN_MAX: Final = 8
@@ -68,7 +70,9 @@ def add_referrals(site: Site) -> None:
         handle = request.query.get("for", "")
         if handle:
             person = await person_of(site.node, site.handles.patient(handle), handle)
-            return _letter(site, request, person, {}, None)
+            return _letter(
+                site, request, person, _urgent(site.node, person, "now" in request.query), None
+            )
         return await _lists(site, request)
 
     async def sent(request: web.Request) -> web.StreamResponse:
@@ -161,6 +165,12 @@ def _letter(
     )
 
 
+def _urgent(node: Node, person: Person, at_once: bool) -> dict[str, str]:
+    """The form of a patient with a danger sign: now, and the signs as the reason."""
+    signs = danger_signs((members for _, (_, members) in person.standing()), today(node))
+    return {"when": "EMERGENCY", "question": "\n".join(signs)} if signs or at_once else {}
+
+
 def _special(node: Node, person: Person) -> list[Happening]:
     """Curves and pictures, the newest first: each is chosen by itself."""
     found = [item for item in told(person) if is_shown(item) and not GONE.intersection(item.marks)]
@@ -242,7 +252,12 @@ async def _one(
         done=[
             (described, occurred_day(members))
             for described, members in along
-            if section_of(members) not in NEEDED and not is_certificate(members)
+            if section_of(members) not in (*NEEDED, VITAL) and not is_certificate(members)
+        ],
+        measured=[
+            (described, occurred_day(members))
+            for described, members in along
+            if section_of(members) == VITAL
         ],
         sender=place_named(node, _place_of(node, found.row.author)),
         receiver=place_named(node, found.row.to),

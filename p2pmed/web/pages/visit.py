@@ -69,7 +69,8 @@ def add_visit(site: Site, saved: Saved) -> None:
         patient = site.handles.patient(request.match_info["handle"])
         reasons, signs = texts_of(typed, "reason"), texts_of(typed, "sign")
         await visits.arrive(patient, reasons=reasons, signs=signs, pregnant="pregnant" in typed)
-        raise web.HTTPSeeOther("/today")
+        at_once = typed.get("then") == ["visit"]
+        raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/visit" if at_once else "/today")
 
     site.add("/p/{handle}/arrive", asked, changes=arrived, of="visits")
     site.add("/p/{handle}/visit", asked, changes=recorded, late=kept, of="visits")

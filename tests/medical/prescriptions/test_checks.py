@@ -351,3 +351,17 @@ def test_who_was_not_pregnant_may_be_by_now() -> None:
     assert "Could the patient be pregnant?" in old.found[0].text
     now = checked("Valproate 200 mg", {**status, "effectiveDateTime": "2027-03-10"}, person=YOUNG)
     assert levels(now) == []
+
+
+def test_a_pregnancy_that_a_visit_recorded_stops_a_medicine() -> None:
+    """By its code, as by a status."""
+    coded = {"coding": [{"code": "Z34.9"}]}
+    found = {"resourceType": "Condition", "code": coded, "recordedDate": "2027-02-01"}
+    assert levels(checked("Valproate 200 mg", found, person=YOUNG)) == [Level.STOP]
+
+
+def test_a_doubted_weight_raises_no_limit() -> None:
+    """The confirmed one counts, and the child is weighed again."""
+    pounds = weighs("18", TODAY) | {"status": "preliminary"}
+    found = checked("Paracetamol 500 mg", weighs("8"), pounds, person=CHILD, mg=1_500)
+    assert levels(found) == [Level.STOP, Level.ASK]

@@ -8,6 +8,7 @@ import pytest
 
 from p2pmed.medical.care.visits.danger import find_danger, signs_for, signs_in
 from p2pmed.medical.care.visits.numbers import read_numbers
+from p2pmed.medical.patient.chart import Age
 
 BABY, INFANT, TODDLER, SCHOOL, ADULT = 1, 6, 30, 90, 600
 
@@ -104,3 +105,33 @@ def test_of_an_unknown_age_everybody_s_signs_are_asked():
     assert danger(None, "a sign in other words").level == "first"
     warm = danger(None, temperature="37.5")
     assert (warm.level, len(warm.again)) == (None, 1)  # a baby's fever, and nobody else's
+
+
+def test_every_age_that_a_year_of_birth_allows_counts():
+    """A sign at all of them is one; at some, the age is asked and the child stays on the list."""
+    three, first_year = Age(youngest=35, oldest=47), Age(youngest=2, oldest=14)
+    assert danger(three, breaths="58").level == "next"
+    assert (danger(three, arm="10.5").level, danger(three, arm="10.5").again) == ("first", ())
+    assert "Hardly moves" not in signs_for(three)
+    assert not danger(first_year, breaths="55").again
+    unsure = danger(first_year, breaths="45")
+    assert (unsure.level, unsure.again[0][:8]) == ("next", "How old?")
+    assert danger(Age(youngest=0, oldest=11), breaths="65").level == "first"
+    assert danger(None, breaths="58").again
+
+
+def test_low_sugar_counts_at_every_age():
+    """A child's very low one at once; a newborn's is lower by nature."""
+    for months in (BABY, INFANT, TODDLER, SCHOOL, None):
+        assert danger(months, sugar="Lo").level == "first"
+    assert danger(SCHOOL, sugar="3.4").again
+    assert danger(BABY, sugar="3.4") == danger(BABY)
+
+
+def test_a_very_thin_child_is_seen_first():
+    """By weight and length of one day; a newborn is slim, and a grown arm is no question."""
+    assert danger(8, weight="5.0", height="69").words == ("Very thin for the length",)
+    assert danger(8, weight="5.0", earlier={"height": "69"}).level == "first"
+    assert danger(8, weight="7.0", height="69").level is None
+    assert danger(0, weight="2.7", height="49").level is None
+    assert read_numbers({"arm": "31"}, months=ADULT, last={})[0].question is None

@@ -11,7 +11,6 @@ from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import What, facts_of, kept
-from p2pmed.medical.care.visits.follow_up import is_pregnant
 from p2pmed.medical.care.visits.known import known_of
 from p2pmed.medical.care.visits.lists import listed_from, rows_of
 from p2pmed.medical.care.visits.numbers import read_numbers
@@ -147,11 +146,10 @@ def test_a_visit_s_form_says_how_sure_an_illness_is():
     ],
 )
 def test_an_illness_is_planned_for_by_its_own_code_list(system, code, needs):
-    """An inflamed pancreas is no high blood pressure, and an arthrosis no pregnancy."""
+    """An inflamed pancreas is no high blood pressure."""
     coding = {"code": code} | ({"system": system} if system else {})
     known = known_of([{"resourceType": "Condition", "code": {"coding": [coding]}}], DAY)
     assert bool(known.planned_for) is needs
-    assert is_pregnant(known.codes) is code.startswith("O1")
 
 
 def test_a_damaged_record_is_passed_over():

@@ -11,7 +11,6 @@ from p2pmed.medical.care.visits.facts import Fact, What, kept
 from p2pmed.medical.care.visits.follow_up import (
     contacts,
     days_until_next,
-    months_of,
     needs_of,
     next_contact,
     offered,
@@ -166,22 +165,6 @@ def test_when_somebody_comes_again():
     assert days_until_next(["I10", "E11.9"], good) == 28
     assert days_until_next(["S01"], good) == 0
     assert needs_of(["I10"]) == ("upper",)
-
-
-@pytest.mark.parametrize(
-    ("born", "months"),
-    [
-        ("1968-03-01", 705),
-        ("2025-12-25", 11),
-        ("2025-12", 12),
-        ("1955", 857),
-        ("2020", None),
-        ("", None),
-    ],
-)
-def test_an_age_is_told_only_where_it_is_known(born, months):
-    """Of a child whose year alone is known, nobody knows whether it is a baby."""
-    assert months_of(born, date(2026, 12, 24)) == months
 
 
 def test_when_a_pregnant_woman_comes():

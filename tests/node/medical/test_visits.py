@@ -389,3 +389,21 @@ async def test_who_has_come_and_has_a_new_date_is_no_longer_expected(opened_at):
     assert await clinic.phones.round() == [(who.patient, "Planned visit")]
     await clinic.visits.record(who.patient, weight="61", next_visit=day + 5)
     assert await clinic.phones.round() == []
+
+
+async def test_a_pregnancy_counts_from_its_record_until_after_the_birth(opened_at):
+    """Nobody ticks it again; the clinic's own birth notice ends it."""
+    clinic = await opened_at("clinic")
+    patient, day = await register(clinic, birth_date="1999"), clinic.desk.days.this_day()
+    await clinic.visits.record(patient, last_period=day - 280, at=ago(clinic, 90))
+    assert (await clinic.visits.before(patient)).weeks == 40
+    assert (await clinic.visits.record(patient, upper="168", lower="112")).danger.level == "first"
+    await clinic.certificates.born(patient, day - 2, sex="female", place="Mu clinic")
+    before = await clinic.visits.before(patient)
+    assert (before.pregnant, before.weeks, "Bleeds" in before.signs) == (False, None, True)
+    other = await register(clinic, "Na", birth_date="1999")
+    said = await clinic.visits.record(other, reasons=("Pregnancy check",), upper="170", lower="90")
+    assert said.danger.level == "first"
+    said = await clinic.visits.record(other, last_period=day + 60)
+    assert [each.name for each in said.questions] == ["last_period"]
+    assert (await clinic.visits.before(other)).weeks is None

@@ -63,9 +63,13 @@ async def test_a_patient_is_sent_on_and_the_answer_returns() -> None:
         await nodes[0].prescriptions.issue(patient, "Amlodipine 5 mg", "1", times=1, days=30)
         await nodes[0].certificates.sick(patient, nodes[0].desk.days.this_day())
         await nodes[0].visits.arrive(patient, signs=("Bleeds heavily", "Strong headache"))
+        await nodes[0].visits.record(patient, temperature="38.5")
         path = await village.find("Wang Mei")
         at = f"/refer?for={path.rpartition('/')[2]}"
-        assert "County" in await village.get(at)
+        empty = await village.get(at)
+        assert "County" in empty
+        assert 'value="EMERGENCY" checked' in empty
+        assert "Bleeds heavily, Strong headache</textarea>" in empty
         assert (await village.post(at, to="shan/county", question=""))[0] == 400
         form = {"to": "shan/county", "when": "URGENT", "with": ["needed", "results"]}
         _, where, page = await village.post(at, question="Sees worse at dusk. Why?", **form)
@@ -87,6 +91,7 @@ async def test_a_patient_is_sent_on_and_the_answer_returns() -> None:
         for told in ("Sees worse at dusk", *known):
             assert told in said
         assert "Sick note" not in page
+        assert "38.5" in said.partition("do not repeat")[0]
         strip = (await hospital.get(letter)).partition('id="allergy"')[2].partition("</div>")[0]
         assert "penicillin" in strip
         assert (await hospital.post(letter, act="answer", answer=" "))[0] == 400

@@ -12,17 +12,15 @@ from fractions import Fraction
 from typing import Final
 
 from p2pmed.medical.care.prescriptions.alike import plainly, share_a_word
-from p2pmed.medical.care.prescriptions.known import Allergy, Known, Taken, months_between
+from p2pmed.medical.care.prescriptions.known import CHILD_MONTHS, Allergy, Known, Taken
 from p2pmed.medical.care.prescriptions.quantities import spelled
 from p2pmed.medical.care.prescriptions.tables import Dose, Level, Substance
 from p2pmed.values import Discreet
 
 __all__ = ["ASK", "Checked", "Finding", "Order", "against_allergies", "check", "named_in"]
 
-CHILD_MONTHS: Final = 144
-"""Under twelve years a dose needs a weight."""
-WEIGHED_MONTHS: Final = ((12, 1), (60, 3), (CHILD_MONTHS, 12))
-"""Up to which age, how old a weight may be."""
+NEAR_WEEKS: Final = 4
+"""A course may last into the weeks in which a medicine does harm."""
 ASK: Final = "Ask: has any medicine ever made you ill?"
 
 
@@ -228,11 +226,9 @@ def _weigh_first(known: Known, today: str) -> Finding | None:
     """A child grows out of a dose."""
     if known.months is None or known.months >= CHILD_MONTHS:
         return None
-    allowed = next(old for until, old in WEIGHED_MONTHS if known.months < until)
     if known.weight is None:
         return Finding(level=Level.ASK, text="Weigh the child first.")
-    old = months_between(known.weight.day, today)
-    if old is not None and old <= allowed:
+    if not known.weigh_again:
         return None
     last = f"Last weight: {_round(known.weight.value / 1_000)} kg, {known.weight.day}."
     return Finding(level=Level.ASK, text=f"Weigh the child first. {last}")
@@ -240,8 +236,7 @@ def _weigh_first(known: Known, today: str) -> Finding | None:
 
 def _fits(row: Dose, known: Known) -> bool:
     """Whether a row is about this patient; without a weight, only one for any weight is."""
-    months = known.months
-    by_age = months is None or row.months_from <= months < (row.months_to or months + 1)
+    by_age = known.age.may_be(row.months_from, row.months_to or None)
     if known.weight is None:
         return by_age and not (row.grams_from or row.grams_to)
     grams = known.weight.value
@@ -279,7 +274,11 @@ def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
         weeks = f" from week {row.weeks_from} on" if row.weeks_from else ""
         asked = "" if known.pregnant else "Could the patient be pregnant? "
         text = f"{each.code} can harm an unborn child{weeks}. {asked}{row.instead}".strip()
-        found.append(Finding(level=row.level if known.pregnant else Level.ASK, text=text))
+        level = row.level if known.pregnant else Level.ASK
+        if known.pregnant and known.weeks is not None and known.weeks < row.weeks_from:
+            near = known.weeks + NEAR_WEEKS >= row.weeks_from
+            level = min(level, Level.ASK if near else Level.NOTE)
+        found.append(Finding(level=level, text=text))
     return found or None
 
 

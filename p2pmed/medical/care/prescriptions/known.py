@@ -16,32 +16,23 @@ from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart import Age, State, chart_of
 from p2pmed.values import Discreet
 
-__all__ = ["Allergy", "Known", "Measured", "Taken", "known_of", "months_between"]
+__all__ = ["CHILD_MONTHS", "Allergy", "Known", "Measured", "Taken", "known_of"]
 
 GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", "collaps", "shock")
-WEIGHT: Final = frozenset({"29463-7", "3141-9", "8335-2"})
 FILTRATION: Final = frozenset(
     {
         *("33914-3", "48642-3", "48643-1", "50044-7", "62238-1"),
         *("69405-9", "70969-1", "77147-7", "88293-6", "88294-4", "98979-8"),
     }
 )
-PREGNANCY: Final = "82810-3"
-"""LOINC: body weight; glomerular filtration rate; pregnancy status."""
-PREGNANT: Final = {"77386006": True, "LA15173-0": True, "60001007": False, "LA26683-5": False}
-HOLDS_DAYS: Final = {True: 300, False: 28, None: 0}
-"""For how long an answer about a pregnancy holds: who was not pregnant may be a month later."""
+"""LOINC: glomerular filtration rate."""
+CHILD_MONTHS: Final = 144
+"""Under twelve years a dose needs a weight."""
 UNSAID_DAYS: Final = 90
 """For how long something counts as taken that was handed out, if nobody said how long it lasts."""
-GRAMS: Final = {
-    **dict.fromkeys(("kg", "kgs", "kilogram", "kilograms"), Fraction(1_000)),
-    **dict.fromkeys(("g", "gram", "grams"), Fraction(1)),
-    **dict.fromkeys(("[lb_av]", "lb", "lbs", "pound", "pounds"), Fraction("453.59237")),
-    **dict.fromkeys(("[oz_av]", "oz", "ounces"), Fraction("28.349523125")),
-}
-"""By UCUM's codes and the words of those who send none."""
 BELOW: Final = Fraction(999, 1_000)
 """What is less than a limit is not the limit."""
 MEDICINES: Final = frozenset({"MedicationRequest", "MedicationStatement", "MedicationDispense"})
@@ -86,13 +77,17 @@ class Known(Discreet, kw_only=True):
     """Whether anybody has recorded an answer about allergies."""
     taken: tuple[Taken, ...] = ()
     months: int | None = None
-    """Age."""
+    """Age; of a year or month of birth, the youngest that somebody can be."""
+    age: Age = Age()
     weight: Measured | None = None
-    """In grams."""
+    """In grams; a doubted one only of a child who has no other, and is weighed again."""
+    weigh_again: bool = False
     filtration: Measured | None = None
     bears: bool = True
     """Whether the patient could be pregnant, for all that is known."""
     pregnant: bool | None = None
+    weeks: int | None = None
+    """Of the pregnancy."""
     closed: int = 0
     """Records that this device may not read."""
 
@@ -107,8 +102,8 @@ def known_of(
     """What ``records`` say (words for each, and its members) of ``person``, a FHIR Patient."""
     allergies: list[Allergy] = []
     taken: list[Taken] = []
-    measured: dict[str, Measured] = {}
-    asked, pregnant, said_on = False, None, ""
+    asked, records = False, list(records)
+    filtration: Measured | None = None
     for words, members in records:
         kind = plain(members.get("resourceType"))
         if not stands_in_summary(members):
@@ -121,25 +116,24 @@ def known_of(
         elif kind in MEDICINES:
             taken += _taken(words, members, today)
         elif kind == "Observation" and not is_of_another(members):
-            codes, day = set(codes_in(members.get("code"))), occurred_day(members)
-            for name, wanted in (("weight", WEIGHT), ("filtration", FILTRATION)):
-                value = _number(members, name) if codes & wanted else None
-                if value is not None and (name not in measured or measured[name].day <= day):
-                    measured[name] = Measured(value=value, day=day)
-            if PREGNANCY in codes and day >= said_on:
-                said = set(codes_in(members.get("valueCodeableConcept"))) & set(PREGNANT)
-                pregnant, said_on = (PREGNANT[min(said)] if said else None), day
-    months = _months(plain(person.get("birthDate")), today)
-    bears = plain(person.get("gender")) != "male" and (months is None or 132 <= months <= 660)
+            value, day = _filtration(members), occurred_day(members)
+            if value is not None and (filtration is None or filtration.day <= day):
+                filtration = Measured(value=value, day=day)
+    chart = chart_of(person, [(b"", members) for _, members in records], date.fromisoformat(today))
+    age, weight, state = chart.age, chart.weight, chart.pregnancy.state
+    usable = weight.state is State.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
     return Known(
         allergies=tuple(allergies),
         asked=asked,
         taken=_each_once(taken),
-        months=months,
-        weight=measured.get("weight"),
-        filtration=measured.get("filtration"),
-        bears=bears,
-        pregnant=pregnant if _days_since(said_on, today, HOLDS_DAYS[pregnant]) else None,
+        months=age.youngest if age.is_known else None,
+        age=age,
+        weight=Measured(value=weight.grams, day=weight.day) if weight.grams and usable else None,
+        weigh_again=weight.again,
+        filtration=filtration,
+        bears=state is not State.NONE,
+        pregnant={State.KNOWN: True, State.NONE: False}.get(state),
+        weeks=chart.pregnancy.weeks,
         closed=closed,
     )
 
@@ -207,30 +201,12 @@ def _quantity(value: Any) -> Fraction | None:
         return None
 
 
-def _number(members: Mapping[str, Any], name: str) -> Fraction | None:
+def _filtration(members: Mapping[str, Any]) -> Fraction | None:
     quantity = members.get("valueQuantity")
+    if not isinstance(quantity, dict) or FILTRATION.isdisjoint(codes_in(members.get("code"))):
+        return None
     value = _quantity(quantity)
-    if value is None or not isinstance(quantity, dict):
-        return None
-    if name != "weight":
-        return value * BELOW if quantity.get("comparator") == "<" else value
-    units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
-    found = next((GRAMS[each] for each in units if each in GRAMS), None)
-    return value * found if found else None
-
-
-def _months(birth: str, today: str) -> int | None:
-    """Age in whole months; of a year alone, the youngest that somebody can be."""
-    born = birth + "-12-31"[len(birth) - 4 :] if 4 <= len(birth) < 10 else birth
-    return months_between(born, today)
-
-
-def months_between(day: str, today: str) -> int | None:
-    """Whole months from one date to another; ``None`` if the first is not a whole date."""
-    if len(day) != len("2027-03-31"):
-        return None
-    months = (int(today[:4]) - int(day[:4])) * 12 + int(today[5:7]) - int(day[5:7])
-    return max(0, months - (today[8:10] < day[8:10]))
+    return value * BELOW if value is not None and quantity.get("comparator") == "<" else value
 
 
 def _date(text: str) -> date | None:
@@ -245,9 +221,3 @@ def _days_until(given: str, today: str, supply: int) -> int | None:
     if begun is None or now is None or not 0 <= supply <= 3_660:
         return None
     return (begun + timedelta(days=supply) - now).days
-
-
-def _days_since(day: str, today: str, most: int) -> bool:
-    """Whether ``day`` is known, and at most so many days ago."""
-    left = _days_until(day, today, most) if day else None
-    return left is not None and left >= 0

@@ -147,7 +147,7 @@ class BeforeVisit(Person, kw_only=True):
     """What a nurse should know before a visit begins."""
 
     months: int | None
-    """Age."""
+    """Age; of a year or month of birth, the middle."""
     measured: tuple[Measured, ...]
     allergies: tuple[str, ...]
     problems: tuple[str, ...]
@@ -172,6 +172,7 @@ class BeforeVisit(Person, kw_only=True):
     fields: tuple[str, ...]
     """Measurements to ask for first."""
     pregnant: bool
+    """Whether a record speaks for it; after a birth its signs are still asked about."""
     signs: Mapping[str, Level]
     """Danger signs to ask about."""
     note: str

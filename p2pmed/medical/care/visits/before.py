@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import contextlib
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import Any, Final
 
-from p2pmed.errors import ConfigError, Denied
+from p2pmed.errors import ConfigError, Denied, InvalidTransaction
 from p2pmed.medical.asked import Patient
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import BeforeVisit, Measured, Person
-from p2pmed.medical.care.visits.danger import PREGNANT, signs_for
+from p2pmed.medical.care.visits.danger import signs_for
 from p2pmed.medical.care.visits.day import DayLists
 from p2pmed.medical.care.visits.facts import Fact, What, when
 from p2pmed.medical.care.visits.fields import asked_first
 from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
-    is_pregnant,
-    months_of,
     next_contact,
     offered,
 )
@@ -31,6 +30,16 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import act
+from p2pmed.medical.patient.chart import (
+    TICK_WORDS,
+    TOLD_IN,
+    Age,
+    Pregnancy,
+    Source,
+    age_of,
+    chart_of,
+    could_bear,
+)
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.timeline import Mark
@@ -50,7 +59,7 @@ class Standing(Discreet, kw_only=True):
     """One patient, as an act about a visit finds them."""
 
     person: Person
-    months: int | None
+    age: Age
     about: About
     day: int
     """The visit's, by the clinic's calendar."""
@@ -69,6 +78,11 @@ class Standing(Discreet, kw_only=True):
     """Values of the same day."""
     told: tuple[str, ...]
     """Danger signs of that day that put nobody first by themselves."""
+
+    def pregnancy(self, records: Iterable[Source]) -> Pregnancy:
+        """On the visit's day, by ``records``."""
+        person = {"gender": self.person.gender, "birthDate": self.person.birth_date}
+        return chart_of(person, records, EPOCH + timedelta(days=self.day)).pregnancy
 
 
 class BeforeVisits(DayLists):
@@ -92,15 +106,17 @@ class BeforeVisits(DayLists):
         known = known_of(reversed(record), self._date(now.day - GIVEN_DAYS))
         plans = [f for f in now.facts if f.what is What.PLANNED and f.mine and f.day > now.day]
         came = next((fact for fact in now.facts if fact.record == now.arrived), None)
-        pregnant = is_pregnant(known.codes) or PREGNANT in now.told
+        pregnancy = now.pregnancy((b"", members) for members in record)
+        ticked = TICK_WORDS in now.told and not pregnancy.after
+        pregnant = pregnancy.is_likely or ticked
+        youngest = now.age.youngest if now.age.is_known else None
         days = days_until_next(known.codes, now.facts)
-        periods = sorted((f for f in now.facts if f.what is What.PERIOD), key=when)
-        begun = periods[-1].until if periods and pregnant else 0
+        begun = (pregnancy.begun - EPOCH).days if pregnancy.begun else 0
         if begun and (contact := next_contact(begun, now.day)):
             days = min(filter(None, (days, contact - now.day)))
         return BeforeVisit(
             **asdict(now.person),
-            months=now.months,
+            months=now.age.middle,
             measured=tuple(self._last(now.facts)),
             allergies=known.allergies,
             problems=known.problems,
@@ -112,13 +128,27 @@ class BeforeVisits(DayLists):
             danger=tuple(fact.text for fact in now.dangers),
             planned=self._date(plans[0].day) if plans else "",
             days=days,
-            offers=offered(now.months, days),
-            weeks=(now.day - begun) // 7 if begun else None,
-            fields=asked_first(now.months, known.codes),
+            offers=offered(youngest, days),
+            weeks=pregnancy.weeks,
+            fields=asked_first(youngest, known.codes, pregnant=pregnant or pregnancy.after),
             pregnant=pregnant,
-            signs=signs_for(now.months, pregnant=pregnant),
+            signs=signs_for(now.age, pregnant=pregnant or pregnancy.after),
             note=usual().note,
         )
+
+    async def _pregnancy(self, now: Standing, unwritten: Iterable[bytes] = ()) -> Pregnancy:
+        """By the person's whole record, and by resources that are about to be written."""
+        records: list[Source] = []
+        if could_bear(now.person.gender, now.age):
+            items = await self._node.timelines.of(now.about.patient, person=True)
+            told = [i for i in items if i.kind in TOLD_IN and GONE.isdisjoint(i.marks)]
+            for record, raw in (
+                *((i.id, i.resource) for i in told),
+                *((b"", r) for r in unwritten),
+            ):
+                with contextlib.suppress(InvalidTransaction):  # by the rules of another day
+                    records.append((record, parse(raw or b"{}", "record")))
+        return now.pregnancy(records)
 
     def _last(self, facts: tuple[Fact, ...]) -> list[Measured]:
         """The newest of each measurement, in the order of the form."""
@@ -166,7 +196,7 @@ class BeforeVisits(DayLists):
         known.sort(key=when)
         return Standing(
             person=person,
-            months=months_of(person.birth_date, EPOCH + timedelta(days=day)),
+            age=age_of(person.birth_date, EPOCH + timedelta(days=day)),
             about=About(patient=patient, visit=visit, at=text),
             day=day,
             facts=facts,

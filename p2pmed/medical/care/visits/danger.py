@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
+from itertools import pairwise
 from typing import Final
 
 from p2pmed.medical.care.visits.numbers import METER_WORDS, Reading
 from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
+from p2pmed.medical.patient.chart import TICK_WORDS, Age
 from p2pmed.values import Discreet
 
 __all__ = ["PREGNANT", "Danger", "find_danger", "groups_of", "signs_for", "signs_in"]
@@ -19,8 +21,9 @@ __all__ = ["PREGNANT", "Danger", "find_danger", "groups_of", "signs_for", "signs
 BABY_MONTHS: Final = 2
 CHILD_MONTHS: Final = 60
 ADULT_MONTHS: Final = 144
-YOUNG: Final = ("baby", "child")
-PREGNANT: Final = "Pregnant, or a child was born in the last six weeks"
+YOUNG: Final = {"baby": (0, BABY_MONTHS), "child": (BABY_MONTHS, CHILD_MONTHS)}
+THIN: Final = "Very thin for the length"
+PREGNANT: Final = TICK_WORDS
 """Told beside the signs: others count for such a woman."""
 BREATHES_FAST: Final = "Breathes fast"
 """Told by somebody who did not count; it counts until somebody does."""
@@ -37,21 +40,22 @@ class Danger(Discreet, kw_only=True):
     """What to measure once more, and when."""
 
 
-def groups_of(months: int | None, *, pregnant: bool = False) -> tuple[Who, ...]:
-    """Whose signs count for somebody of that age; of an unknown age, everybody's."""
+def groups_of(months: Age | int | None, *, pregnant: bool = False) -> tuple[Who, ...]:
+    """Whose signs count at any age that somebody can have."""
+    age = Age.of(months)
     groups: list[Who] = ["all"]
-    if months is None or months < BABY_MONTHS:
+    if age.may_be(*YOUNG["baby"]):
         groups.append("baby")
-    if months is None or BABY_MONTHS <= months < CHILD_MONTHS:
+    if age.may_be(*YOUNG["child"]):
         groups.append("child")
     if pregnant:
         groups.append("pregnant")
-    if months is None or months >= ADULT_MONTHS or pregnant:
+    if age.may_be(ADULT_MONTHS) or pregnant:
         groups.append("adult")
     return tuple(groups)
 
 
-def signs_for(months: int | None, *, pregnant: bool = False) -> dict[str, Level]:
+def signs_for(months: Age | int | None, *, pregnant: bool = False) -> dict[str, Level]:
     """The signs to ask somebody about, each with what it means alone."""
     found: dict[str, Level] = {}
     groups = groups_of(months, pregnant=pregnant)
@@ -62,7 +66,9 @@ def signs_for(months: int | None, *, pregnant: bool = False) -> dict[str, Level]
     return found
 
 
-def signs_in(tests: Iterable[str], months: int | None, *, pregnant: bool = False) -> list[str]:
+def signs_in(
+    tests: Iterable[str], months: Age | int | None, *, pregnant: bool = False
+) -> list[str]:
     """The danger signs that results are, such as ``Urine strip, ketones: 3+``."""
     asked = signs_for(months, pregnant=pregnant)
     return [sign for test in tests if (sign := usual().results.get(test, "")) in asked]
@@ -72,7 +78,7 @@ def find_danger(
     seen: Iterable[str],
     measured: Sequence[Reading],
     *,
-    months: int | None,
+    months: Age | int | None,
     pregnant: bool = False,
     earlier: Mapping[str, Decimal] | None = None,
     told_earlier: Iterable[str] = (),
@@ -83,7 +89,7 @@ def find_danger(
     must be heard. ``earlier`` are values of the same day, by measurement; of ``told_earlier``, the
     signs of that day, those count that need a value beside them.
     """
-    known = signs_for(months, pregnant=pregnant)
+    age, known = Age.of(months), signs_for(months, pregnant=pregnant)
     counted = any(each.name == "breaths" and each.value is not None for each in measured)
     told = {
         words: known.get(words, Level.FIRST)
@@ -93,32 +99,57 @@ def find_danger(
     told |= {words: Level.WITH for words in told_earlier if known.get(words) == Level.WITH}
     found: dict[str, Level] = {words: level for words, level in told.items() if level != "with"}
     again: dict[str, None] = {}
-    for reading, alarm in _alarms(measured, months, pregnant):
+    for reading, alarm, certain in _alarms(measured, age, pregnant):
         before = (earlier or {}).get(alarm.name)
         still = not alarm.twice or (before is not None and alarm.counts(before))
         what = f"{usual().measurement(reading.name).label} {reading.text}"
-        if months is None and alarm.who in YOUNG:
+        if not certain:
             again[f"How old? For a {alarm.who} this is a danger sign: {what}"] = None
+            if age.is_known:  # a small child in any case: it stays on the list meanwhile
+                found.setdefault(what, Level.NEXT)
         elif still and (told or not alarm.sign):
-            found[what] = alarm.level
+            found[what] = Level.FIRST if found.get(what) == Level.FIRST else alarm.level
         elif alarm.again:
             again[alarm.again] = None
+    if age.may_be(0, CHILD_MONTHS) and _is_thin(measured, earlier or {}):
+        found[THIN] = Level.FIRST
     worst = Level.FIRST if Level.FIRST in found.values() else Level.NEXT
     every = (*found, *(words for words in told if words not in found)) if found else ()
     return Danger(level=worst if found else None, words=every, again=tuple(again))
 
 
 def _alarms(
-    measured: Sequence[Reading], months: int | None, pregnant: bool
-) -> Iterator[tuple[Reading, Alarm]]:
-    """Values that count, each with the line of the table that says so."""
-    groups = groups_of(months, pregnant=pregnant)
+    measured: Sequence[Reading], age: Age, pregnant: bool
+) -> Iterator[tuple[Reading, Alarm, bool]]:
+    """Values that count, each with the line of the table that says so, and whether it is certain:
+    a small child's line is if some line counts at every age that the patient can have.
+    """
+    groups = groups_of(age, pregnant=pregnant)
     for reading in measured:
         value = _METER.get(reading.word, reading.value)
-        for alarm in usual().values:
-            fits = alarm.months is None or (
-                months is not None and alarm.months[0] <= months < alarm.months[1]
-            )
-            right = alarm.name == reading.name and alarm.who in groups and fits
-            if right and value is not None and alarm.counts(value):
-                yield reading, alarm
+        lines = [
+            (alarm, alarm.months or YOUNG.get(alarm.who))
+            for alarm in usual().values
+            if alarm.name == reading.name and alarm.who in groups
+            if value is not None and alarm.counts(value)
+        ]
+        always = all(
+            any(span is None or span[0] <= months < span[1] for _, span in lines)
+            for months in range(age.youngest, age.oldest + 1)
+        )
+        for alarm, span in lines:
+            if span is None or age.may_be(*span):
+                yield reading, alarm, always or alarm.who not in YOUNG
+
+
+def _is_thin(measured: Sequence[Reading], earlier: Mapping[str, Decimal]) -> bool:
+    """Whether a small child is severely wasted, by a number of now and the other of that day."""
+    now = {each.name: each.value for each in measured if each.name in ("weight", "height")}
+    weight, length = (now.get(name, earlier.get(name)) for name in ("weight", "height"))
+    if not now or weight is None or length is None:
+        return False
+    for (shorter, low), (longer, high) in pairwise(usual().thin):
+        if shorter <= length <= longer:
+            least = low + (high - low) * (length - shorter) / (longer - shorter)
+            return weight < least * (length / 100) ** 2
+    return False

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from p2pmed.medical.care.visits.follow_up import is_pregnant, needs_of
+from p2pmed.medical.care.visits.follow_up import needs_of
 
 __all__ = ["asked_first"]
 
 
-def asked_first(months: int | None, codes: Iterable[str]) -> tuple[str, ...]:
+def asked_first(
+    months: int | None, codes: Iterable[str], *, pregnant: bool = False
+) -> tuple[str, ...]:
     """Names of measurements, in the order of the form."""
     known = tuple(codes)
     if months is None:
@@ -17,9 +19,9 @@ def asked_first(months: int | None, codes: Iterable[str]) -> tuple[str, ...]:
     if months < 60:
         arm = ("arm",) if months >= 6 else ()
         return ("temperature", "breaths", "weight", "height", *arm)
-    names = ["upper", "lower"] if months >= 18 * 12 or is_pregnant(known) else []
+    names = ["upper", "lower"] if months >= 18 * 12 or pregnant else []
     if "sugar" in needs_of(known):
         names += ["sugar", "weight"]
-    elif is_pregnant(known):
+    elif pregnant:
         names.append("weight")
     return tuple(names) or ("temperature", "weight")

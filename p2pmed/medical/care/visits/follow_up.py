@@ -6,7 +6,6 @@ Rule: pure, and a proposal: the nurse chooses. The intervals are in ``usual.toml
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from datetime import date
 from typing import Final
 
 from p2pmed.medical.care.visits.facts import Fact, What
@@ -17,15 +16,12 @@ __all__ = [
     "contacts",
     "days_until_again",
     "days_until_next",
-    "is_pregnant",
     "is_urgent",
-    "months_of",
     "needs_of",
     "next_contact",
     "offered",
 ]
 
-PREGNANT: Final = ("O", "Z33", "Z34", "Z35")
 TUBERCULOSIS: Final = ("A15", "A16", "A17", "A18", "A19")
 BABY_MONTHS: Final = 12
 CHILD_MONTHS: Final = 60
@@ -57,11 +53,6 @@ def days_until_again(readings: Iterable[Reading]) -> int:
     )
 
 
-def is_pregnant(codes: Iterable[str]) -> bool:
-    """Whether one of these illnesses, by ICD-10, is a pregnancy."""
-    return any(code.startswith(PREGNANT) for code in codes)
-
-
 def contacts(last_period: int) -> list[int]:
     """The days on which a pregnant woman comes, by the first day of her last period."""
     return [last_period + 7 * week for week in usual().pregnancy.weeks]
@@ -79,25 +70,10 @@ def offered(months: int | None, usually: int) -> tuple[int, ...]:
     return tuple(sorted({*days, usually} - {0}))
 
 
-def is_urgent(codes: Iterable[str], months: int | None) -> bool:
+def is_urgent(codes: Iterable[str], months: int | None, *, pregnant: bool = False) -> bool:
     """Whether somebody who misses the next visit is called before others."""
-    return (months is not None and months < BABY_MONTHS) or any(
-        code.startswith((*PREGNANT, *TUBERCULOSIS)) for code in codes
-    )
-
-
-def months_of(birth_date: str, today: date) -> int | None:
-    """Somebody's age in whole months; ``None`` if it is not known well enough.
-
-    Of a year alone the middle counts: who is about 70 is a grown-up.
-    """
-    parts = [int(part) for part in birth_date.split("-") if part.isdecimal()]
-    if not 1 <= len(parts) <= 3:
-        return None
-    year, month, day = (*parts, *(7, 1)[len(parts) - 1 :])[:3]
-    months = (today.year - year) * 12 + today.month - month - (today.day < day)
-    uncertain = len(parts) == 1 and months < 13 * 12  # a baby, or a schoolchild?
-    return None if uncertain else max(0, months)
+    baby = months is not None and months < BABY_MONTHS
+    return pregnant or baby or any(code.startswith(TUBERCULOSIS) for code in codes)
 
 
 def _plans(codes: Iterable[str]) -> list[Plan]:

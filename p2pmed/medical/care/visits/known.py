@@ -11,16 +11,18 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from typing import Any, Final
 
+from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.follow_up import needs_of
+from p2pmed.medical.care.visits.resources import DANGER
 from p2pmed.medical.fhir.display import describe
-from p2pmed.medical.fhir.display.codes import codings_of, concept_text
+from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.no_allergy import none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_only_planned, is_over, stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.values import Discreet
 
-__all__ = ["Known", "known_of", "medicine_of"]
+__all__ = ["Known", "danger_signs", "known_of", "medicine_of"]
 
 MEDICINES: Final = ("MedicationRequest", "MedicationStatement", "MedicationDispense")
 STANDING: Final = ("active", "completed", "")
@@ -82,6 +84,26 @@ def known_of(resources: Iterable[Mapping[str, Any]], since: str) -> Known:
         lasts={name: day for name, day in _lasts(resources).items() if name in found["drug"]},
         allergies=tuple(filter(None, found["AllergyIntolerance"])),  # never cut
     )
+
+
+def danger_signs(resources: Iterable[Mapping[str, Any]], today: date) -> tuple[str, ...]:
+    """Why the patient is seen first, or was sent to hospital today. Marks that no visit made count
+    for a day: a hospital's may stand for years.
+    """
+    found, sent = [], f". {Ended.SENT.words}"
+    for members in resources:
+        kinds = [code for each in objects(members.get("category")) for code in codes_in(each)]
+        if members.get("resourceType") != "Flag" or "safety" not in kinds:
+            continue
+        text = concept_text(members.get("code"))
+        if members.get("status") == "active":
+            ours = any(each.get("system") == DANGER for each in codings_of(members.get("code")))
+            recent = occurred_day(members) >= (today - timedelta(days=1)).isoformat()
+            found += [text] if ours or recent else []
+        elif text.endswith(sent):
+            ended = [plain(each.get("end"))[:10] for each in objects([members.get("period")])]
+            found += [text.removesuffix(sent)] if today.isoformat() in ended else []
+    return tuple(dict.fromkeys(filter(None, found)))
 
 
 def _illness_codes(concept: Any) -> Iterator[str]:

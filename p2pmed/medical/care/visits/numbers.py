@@ -10,14 +10,24 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterator, Mapping
+from datetime import date
 from decimal import Decimal
 from typing import Final
 
 from p2pmed.medical.care.visits.units import by_other_units, in_our_unit, without_unit
 from p2pmed.medical.care.visits.usual import Limits, usual
+from p2pmed.medical.patient.chart import LONGEST_DAYS, Age
 from p2pmed.values import Discreet, replace
 
-__all__ = ["METER_WORDS", "Before", "Question", "Reading", "read_numbers", "shown"]
+__all__ = [
+    "METER_WORDS",
+    "Before",
+    "Question",
+    "Reading",
+    "doubt_of_period",
+    "read_numbers",
+    "shown",
+]
 
 METER_WORDS: Final = {"lo": "Lo", "low": "Lo", "hi": "Hi", "high": "Hi"}
 """What a sugar meter shows below and above what it can measure."""
@@ -81,17 +91,22 @@ def shown(value: Decimal) -> str:
 
 
 def read_numbers(
-    typed: Mapping[str, str], *, months: int | None, last: Mapping[str, Before], sure: bool = False
+    typed: Mapping[str, str],
+    *,
+    months: Age | int | None,
+    last: Mapping[str, Before],
+    sure: bool = False,
 ) -> list[Reading]:
     """What was typed into the fields of measurements, by their names; empty ones are left out.
 
     ``months`` is the person's age. ``sure``: somebody looked again, so that only what nobody can
     have is asked about.
     """
+    age = Age.of(months)
     given = {name: without_unit(name, _plain(text)) for name, text in typed.items() if text.strip()}
     if sure and (pair := _PAIR.fullmatch(given.get("upper", ""))):
         given |= {"upper": pair[1], "lower": pair[2]}
-    readings = {name: _read(name, text, months, last.get(name)) for name, text in given.items()}
+    readings = {name: _read(name, text, age, last.get(name)) for name, text in given.items()}
     _compare_pressures(readings, given)
     if sure:
         readings = {name: _without_doubt(each) for name, each in readings.items()}
@@ -101,6 +116,19 @@ def read_numbers(
         else replace(each, typed=typed[each.name].strip())
         for each in readings.values()
     ]
+
+
+def doubt_of_period(day: str, visit: str) -> tuple[Question, ...]:
+    """The question, if no pregnancy on the day of the ``visit`` has this last period; ISO dates."""
+    days = (date.fromisoformat(visit[:10]) - date.fromisoformat(day)).days
+    if 0 <= days <= LONGEST_DAYS:
+        return ()
+    text = (
+        f"Last period {day}? That is still to come. Record the right day"
+        if days < 0
+        else f"Last period {day}? That is over 44 weeks ago. Record the right day, or the birth"
+    )
+    return (Question(name="last_period", typed=day, text=text, recorded=False),)
 
 
 def _plain(text: str) -> str:
@@ -121,11 +149,11 @@ def _without_doubt(reading: Reading) -> Reading:
     )
 
 
-def _read(name: str, text: str, months: int | None, before: Before | None) -> Reading:
+def _read(name: str, text: str, age: Age, before: Before | None) -> Reading:
     if name == "sugar" and text.casefold() in METER_WORDS:
         return Reading(name=name, typed=text, word=METER_WORDS[text.casefold()])
     label, unit = usual().measurement(name).label, usual().measurement(name).shown
-    limits = usual().limits(name, months)
+    limits = usual().limits(name, age)
     if _NUMBER.fullmatch(text) is None:
         offers = tuple(_nearly(name, text, limits))
         what = f"{label} {text}? Perhaps {offers[0]}" if offers else f"{label}: a number is needed"
@@ -133,7 +161,7 @@ def _read(name: str, text: str, months: int | None, before: Before | None) -> Re
         return Reading(name=name, typed=text, question=asked)
     value = Decimal(text)
     possible = limits[0] <= value <= limits[3]
-    doubt = _doubt(name, value, limits, months, before)
+    doubt = _doubt(name, value, limits, age, before)
     if possible and not doubt:
         return Reading(name=name, typed=text, value=value)
     offers = tuple(dict.fromkeys(_meant(name, value, limits, before)))
@@ -167,9 +195,7 @@ def _asked(name: str, what: str, doubt: str, offers: tuple[str, ...]) -> str:
     return f"{what} {doubt or 'Type it again'}"
 
 
-def _doubt(
-    name: str, value: Decimal, limits: Limits, months: int | None, before: Before | None
-) -> str:
+def _doubt(name: str, value: Decimal, limits: Limits, age: Age, before: Before | None) -> str:
     """Why a value that can be is looked at again; empty if there is no reason."""
     if not limits[0] <= value <= limits[3]:
         return ""
@@ -177,7 +203,7 @@ def _doubt(
         return "That is unusual: measure again"
     if before is None:
         return ""
-    away, grown = abs(value - before.value), months is None or months >= ADULT_MONTHS
+    away, grown = abs(value - before.value), not age.is_known or age.youngest >= ADULT_MONTHS
     weighed = name == "weight" and grown and before.days <= WEIGHT_DAYS
     other = (weighed and away >= 5 and away * 10 >= before.value) or (
         name == "height" and (away >= 3 if grown else before.value - value >= 1)

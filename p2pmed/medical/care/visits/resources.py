@@ -14,13 +14,14 @@ from typing import Any, Final
 
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
-from p2pmed.medical.care.visits.numbers import Reading
+from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period
 from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.typed_words import is_suspected, test_and_result
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.patient.chart import PERIOD_WORDS
 from p2pmed.medical.record.typed_fields import (
     ICD_10,
     LOINC,
@@ -36,6 +37,7 @@ from p2pmed.medical.record.typed_fields import (
 from p2pmed.values import Discreet, Value
 
 __all__ = [
+    "DANGER",
     "PRESSURES",
     "About",
     "Next",
@@ -292,15 +294,20 @@ def sign(about: About, words: str) -> bytes:
 
 
 def last_period(about: About, day: str) -> bytes:
-    """The first day of a pregnant woman's last period: her next visits follow from it."""
+    """The first day of a pregnant woman's last period: her next visits follow from it. A day that
+    cannot be is kept as it was typed, and not as a value.
+    """
+    typed = Reading(name="last_period", typed=day)
+    is_possible = not doubt_of_period(day, about.at)
+    value: dict[str, Any] = {"valueDateTime": day} if is_possible else _value(typed)
     return fhir_json(
         resourceType="Observation",
-        status="final",
-        code=concept(Coding(LAST_PERIOD, LOINC, "First day of the last period")),
+        status="final" if is_possible else "preliminary",
+        code=concept(Coding(LAST_PERIOD, LOINC, PERIOD_WORDS)),
         subject=reference(about.patient),
         encounter=about.encounter,
         effectiveDateTime=about.at,
-        valueDateTime=day,
+        **value,
     )
 
 

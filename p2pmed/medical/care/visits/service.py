@@ -21,13 +21,15 @@ from p2pmed.medical.care.visits.before import Standing
 from p2pmed.medical.care.visits.danger import PREGNANT, Danger, find_danger, signs_in
 from p2pmed.medical.care.visits.facts import What
 from p2pmed.medical.care.visits.follow_up import days_until_again, is_urgent, needs_of
-from p2pmed.medical.care.visits.numbers import Reading, read_numbers
+from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period, read_numbers
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.chart import Pregnancy
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.values import replace
 
 __all__ = ["Numbers", "Visits"]
 
@@ -48,6 +50,7 @@ Closed: TypeAlias = Annotated[
     Texts,
     Says(option="closed-test", help="a test that others read only if the patient allows it"),
 ]
+OUTCOME: Final = "Is she still pregnant? Record her last period, or how the pregnancy ended"
 LEAVES: Final = "left without being seen"
 
 
@@ -85,7 +88,8 @@ class Visits(WithheldEntries):
         """Somebody has come, and waits; people with a danger sign are seen first."""
         now = await self._standing(patient, at)
         reasons = reasons or now.came_for or now.planned_for
-        danger = _danger(now, signs, (), pregnant=pregnant)
+        pregnancy = await self._pregnancy(now, _findings(now, reasons)) if signs else Pregnancy()
+        danger = _danger(now, pregnancy, signs, (), pregnant=pregnant)
         written = VisitRecords(self._node, patient)
         self._mark(written, now, danger)
         written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
@@ -131,7 +135,8 @@ class Visits(WithheldEntries):
         """Say when somebody comes again, without a visit."""
         now = await self._standing(patient, None)
         written = Together(self._node, patient)
-        written.add(self._planned(now, day, (await self.before(patient)).planned_for))
+        before = await self.before(patient)
+        written.add(self._planned(now, day, before.planned_for, pregnant=before.pregnant))
         return (await written.write())[-1]
 
     # --- the visit --------------------------------------------------------------------------
@@ -168,27 +173,31 @@ class Visits(WithheldEntries):
         """
         now = await self._standing(patient, at)
         readings = self._read(numbers, now, sure=sure)
-        signs = (*signs, *signs_in(tests, now.months, pregnant=pregnant))
-        danger = _danger(now, signs, readings, pregnant=pregnant)
+        begun = self._date(last_period) if last_period is not None else ""
+        found = _findings(now, reasons, diagnoses, (*tests, *closed), begun)
+        pregnancy = await self._pregnancy(now, found)
+        expects = pregnant or pregnancy.alarms or PREGNANT in now.told
+        signs = (*signs, *signs_in(tests, now.age, pregnant=expects))
+        danger = _danger(now, pregnancy, signs, readings, pregnant=pregnant)
         written = VisitRecords(self._node, patient)
         measured, saved = _offer_numbers(written, now.about, readings)
-        begun = self._date(last_period) if last_period is not None else ""
         told = ((fhir.condition, diagnoses), (fhir.test, tests), (fhir.closed_test, closed))
         more = ((fhir.note, (note,)), (fhir.taken, takes), (fhir.last_period, (begun,)))
         for resource, texts in (*told, *more):
             written.offer_words(now.about, resource, texts)
         written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
         if next_visit is not None:
-            written.add(self._planned(now, next_visit, [*reasons, *diagnoses]))
+            written.add(self._planned(now, next_visit, [*reasons, *diagnoses], pregnant=expects))
         if not (written or written.withheld or reasons or danger.level or gives or packs or done):
             raise ConfigError("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
         given, refused = await self._hand_out(patient, gives, packs)
         receipts = await self._finish(written, now, reasons, given)
+        doubts = doubt_of_period(begun, now.about.at) if begun else ()
         return Recorded(
             receipt=receipts[-1],
             measured=_told(saved, measured, receipts, self._date(now.day)),
-            questions=tuple(each.question for each in saved if each.question),
+            questions=(*(each.question for each in saved if each.question), *doubts),
             danger=danger,
             planned=self._date(next_visit) if next_visit is not None else "",
             given=tuple(drug for drug in gives if not any(r.startswith(drug) for r in refused)),
@@ -248,7 +257,9 @@ class Visits(WithheldEntries):
                 refused.append(f"{drug or code}: {error}")
         return (() if packs and named else gives), tuple(refused)
 
-    def _planned(self, now: Standing, day: int, problems: Sequence[str]) -> bytes:
+    def _planned(
+        self, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool
+    ) -> bytes:
         if day <= now.day:
             raise ConfigError("next: that is no later day", hint="such as 4w, or 2027-03-31")
         codes = [code for each in problems for code in fhir.codes_of(each)]
@@ -258,7 +269,9 @@ class Visits(WithheldEntries):
             end=end,
             needs=needs_of(codes),
             reasons=tuple(problems),
-            urgent=is_urgent(codes, now.months),
+            urgent=is_urgent(
+                codes, now.age.youngest if now.age.is_known else None, pregnant=pregnant
+            ),
         )
         return fhir.appointment(now.about, planned)
 
@@ -286,7 +299,7 @@ class Visits(WithheldEntries):
             raise ConfigError("that record is not of one number that a visit measures", hint=hint)
         reason = "typing-error" if changed else "measured-again"
         written.add(made[0], instead=record, reason=reason)
-        danger = _danger(now, (), readings)
+        danger = _danger(now, await self._pregnancy(now), (), readings)
         self._mark(written, now, danger)
         receipts = await written.write()
         numbered = {0: tuple(each.name for each in readings)}
@@ -300,7 +313,7 @@ class Visits(WithheldEntries):
 
     def _read(self, numbers: Numbers, now: Standing, *, sure: bool) -> list[Reading]:
         typed = {name: str(text) for name, text in numbers.items() if text}
-        return read_numbers(typed, months=now.months, last=now.last, sure=sure)
+        return read_numbers(typed, months=now.age, last=now.last, sure=sure)
 
     # --- danger signs -----------------------------------------------------------------------
 
@@ -331,17 +344,40 @@ def _offer_numbers(
     return measured, [each for each in readings if any(each.name in of for of in measured.values())]
 
 
+def _findings(
+    now: Standing, reasons: Texts, diagnoses: Texts = (), tests: Texts = (), period: str = ""
+) -> list[bytes]:
+    """What the visit is about to write, as far as the chart asks for it."""
+    makers = (
+        (fhir.condition, (*reasons, *diagnoses)),
+        (fhir.test, tests),
+        (fhir.last_period, (period,)),
+    )
+    return [
+        make(now.about, text.strip()) for make, texts in makers for text in texts if text.strip()
+    ]
+
+
 def _danger(
-    now: Standing, signs: Texts, readings: Sequence[Reading], *, pregnant: bool = False
+    now: Standing,
+    pregnancy: Pregnancy,
+    signs: Texts,
+    readings: Sequence[Reading],
+    *,
+    pregnant: bool = False,
 ) -> Danger:
-    return find_danger(
+    """``pregnant`` is the tick of this visit."""
+    ticked = pregnant or PREGNANT in now.told
+    danger = find_danger(
         signs,
         readings,
-        months=now.months,
-        pregnant=pregnant or PREGNANT in now.told,
+        months=now.age,
+        pregnant=ticked or pregnancy.alarms,
         earlier=now.earlier,
         told_earlier=now.told,
     )
+    asks = pregnancy.ask_outcome and not ticked
+    return replace(danger, again=(*danger.again, OUTCOME)) if asks else danger
 
 
 def _unsaid(now: Standing, signs: Texts, danger: Danger, *, pregnant: bool) -> list[str]:

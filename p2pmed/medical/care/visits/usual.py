@@ -15,6 +15,7 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from p2pmed.medical.patient.chart import Age
 from p2pmed.values import Value, field
 
 __all__ = ["Alarm", "Level", "Limits", "Measurement", "Plan", "Signs", "Usual", "Who", "usual"]
@@ -119,6 +120,8 @@ class Usual(Value, kw_only=True):
     measurements: tuple[Measurement, ...]
     signs: tuple[Signs, ...]
     values: tuple[Alarm, ...]
+    thin: tuple[tuple[Decimal, Decimal], ...]
+    """By a child's length in cm, the body mass index under which it is severely wasted."""
     plans: tuple[Plan, ...]
     pregnancy: Pregnancy
     offers_child: tuple[int, ...]
@@ -153,15 +156,15 @@ class Usual(Value, kw_only=True):
                     return label
         return ""
 
-    def limits(self, name: str, months: int | None) -> Limits:
-        """Of a measurement at an age; where nobody knows the age, the widest."""
-        every = self.measurement(name).limits
+    def limits(self, name: str, months: Age | int | None) -> Limits:
+        """Of a measurement at an age; where several ages are possible, the widest."""
+        every, age = self.measurement(name).limits, Age.of(months)
         if len(every) == 1:
             return every[0]
-        if months is None:
-            least, low, high, most = zip(*every, strict=True)
-            return min(least), min(low), max(high), max(most)
-        return every[sum(months >= begins for begins in self.ages) - 1]
+        columns = zip(every, self.ages, (*self.ages[1:], None), strict=True)
+        fitting = [each for each, begins, ends in columns if age.may_be(begins, ends)]
+        least, low, high, most = zip(*fitting, strict=True)
+        return min(least), min(low), max(high), max(most)
 
 
 @cache

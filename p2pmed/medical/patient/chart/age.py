@@ -1,0 +1,59 @@
+"""Age as an interval: a year or a month of birth means every day in it."""
+
+from __future__ import annotations
+
+from calendar import monthrange
+from datetime import date
+from typing import Final
+
+from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.values import Discreet
+
+__all__ = ["LIFE_MONTHS", "Age", "age_of"]
+
+LIFE_MONTHS: Final = 150 * 12
+
+
+class Age(Discreet, kw_only=True):
+    """In whole months, both ends included. An unknown age is every age."""
+
+    youngest: int = 0
+    oldest: int = LIFE_MONTHS
+
+    @classmethod
+    def of(cls, months: Age | int | None) -> Age:
+        """From exactly so many months, or from ``None`` for an unknown age."""
+        if isinstance(months, int):
+            return cls(youngest=months, oldest=months)
+        return cls() if months is None else months
+
+    @property
+    def is_known(self) -> bool:
+        """Whether at least the year of birth is."""
+        return self != Age()
+
+    @property
+    def middle(self) -> int | None:
+        """For showing, and never for a limit."""
+        return (self.youngest + self.oldest + 1) // 2 if self.is_known else None
+
+    def may_be(self, least: int, under: int | None = None) -> bool:
+        """Whether the patient can be at ``least`` so many months old, and ``under`` so many."""
+        return self.oldest >= least and (under is None or self.youngest < under)
+
+
+def age_of(birth_date: str, today: date) -> Age:
+    """Of somebody with this FHIR date of birth, which may be empty."""
+    first = last = first_day(birth_date)
+    if first is None or last is None:
+        return Age()
+    if len(birth_date) == len("2027"):
+        last = first.replace(month=12, day=31)
+    elif len(birth_date) == len("2027-03"):
+        last = first.replace(day=monthrange(first.year, first.month)[1])
+    return Age(youngest=_months(last, today), oldest=_months(first, today))
+
+
+def _months(born: date, today: date) -> int:
+    months = (today.year - born.year) * 12 + today.month - born.month
+    return max(0, months - (today.day < born.day))

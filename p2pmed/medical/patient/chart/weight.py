@@ -1,0 +1,80 @@
+"""The weight that a dose may rest on: the newest that nobody doubts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from datetime import date
+from fractions import Fraction
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart.age import Age
+from p2pmed.medical.patient.chart.sources import Source, State, first_day, moment_of
+from p2pmed.values import Discreet
+
+__all__ = ["Weight", "weight_of"]
+
+CODES: Final = frozenset({"29463-7", "3141-9", "8335-2"})
+"""LOINC: body weight."""
+GRAMS: Final = {
+    **dict.fromkeys(("kg", "kgs", "kilogram", "kilograms"), Fraction(1_000)),
+    **dict.fromkeys(("g", "gram", "grams"), Fraction(1)),
+    **dict.fromkeys(("[lb_av]", "lb", "lbs", "pound", "pounds"), Fraction("453.59237")),
+    **dict.fromkeys(("[oz_av]", "oz", "ounces"), Fraction("28.349523125")),
+}
+"""By UCUM's codes and the words of those who send none."""
+GOOD_DAYS: Final = ((2, 7), (12, 30), (60, 90), (144, 365))
+"""Under so many months of age, for how many days a weight holds."""
+
+
+class Weight(Discreet, kw_only=True):
+    """Known if it is confirmed; maybe if all that there is was doubted."""
+
+    state: State = State.UNKNOWN
+    grams: Fraction | None = None
+    day: str = ""
+    again: bool = True
+    """Whether to weigh again: there is none, a child has outgrown it, or a newer one is doubted.
+    It still shows a gross overdose."""
+    records: tuple[bytes, ...] = ()
+
+
+def weight_of(records: Iterable[Source], age: Age, today: date) -> Weight:
+    """Of two at one moment the confirmed one counts, and then the lighter."""
+    found = []
+    for record, members in records:
+        grams = _grams(members)
+        if grams is None:
+            continue
+        text = occurred_day(members)
+        day, sure = first_day(text) or date.min, members.get("status") != "preliminary"
+        if day <= today:
+            found.append((day, moment_of(members), sure, -grams, record, text))
+    if not found:
+        return Weight()
+    newest = max(found)
+    used = max((each for each in found if each[2]), default=newest)
+    day, _, sure, lighter, record, text = used
+    good = [days for under, days in GOOD_DAYS if age.is_known and age.may_be(0, under)]
+    return Weight(
+        state=State.KNOWN if sure else State.MAYBE,
+        grams=-lighter,
+        day=text,
+        again=not newest[2] or any((today - day).days > days for days in good),
+        records=(record,) if record else (),
+    )
+
+
+def _grams(members: Mapping[str, Any]) -> Fraction | None:
+    quantity = members.get("valueQuantity")
+    if not isinstance(quantity, dict) or CODES.isdisjoint(codes_in(members.get("code"))):
+        return None
+    units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
+    unit = next((GRAMS[each] for each in units if each in GRAMS), 0)
+    try:
+        grams = Fraction(str(quantity.get("value"))) * unit
+    except (ValueError, ZeroDivisionError):
+        return None
+    return grams if grams > 0 else None

@@ -1,0 +1,158 @@
+"""The chart: age as an interval, a pregnancy as an episode, and the weight that may be used."""
+
+from __future__ import annotations
+
+from datetime import date, timedelta
+from itertools import permutations
+
+import pytest
+
+from p2pmed.medical.care.visits import resources as fhir
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart import TICK_WORDS, Age, age_of, chart_of
+
+TODAY = date(2026, 12, 24)
+WOMAN = {"gender": "female", "birthDate": "1999-03-04"}
+
+
+def ago(days):
+    return (TODAY - timedelta(days=days)).isoformat()
+
+
+def written(make, text, days):
+    """What a visit wrote so many days ago."""
+    return parse(make(fhir.About(patient=bytes(16), visit="1", at=ago(days)), text), "record")
+
+
+def found(text, days=0):
+    return written(fhir.condition, text, days)
+
+
+def strip(result, days=0):
+    return written(fhir.test, f"Pregnancy test: {result}", days)
+
+
+def period(begun, days=0):
+    return written(fhir.last_period, ago(begun), days)
+
+
+def tick(days=0):
+    return written(fhir.sign, TICK_WORDS, days)
+
+
+def observed(code, days=0, **more):
+    said = {"code": {"coding": [{"code": code}]}, "effectiveDateTime": ago(days)}
+    return {"resourceType": "Observation", "status": "final", **said, **more}
+
+
+def coded(system, code, days=0, **more):
+    said = {"code": {"coding": [{"system": system, "code": code}]}, "onsetDateTime": ago(days)}
+    return {"resourceType": "Condition", **said, **more}
+
+
+def weighs(kilograms, days, **more):
+    return observed("29463-7", days, valueQuantity={"value": kilograms, "code": "kg"}, **more)
+
+
+def chart(records, person=WOMAN):
+    return chart_of(person, [(b"%d" % at, each) for at, each in enumerate(records)], TODAY)
+
+
+@pytest.mark.parametrize(
+    ("born", "youngest", "oldest"),
+    [("2025-12-25", 11, 11), ("2025-12", 11, 12), ("2023", 35, 47), ("2026", 0, 11)],
+)
+def test_a_year_or_month_of_birth_means_all_its_days(born, youngest, oldest):
+    """Both ends count; without a date every age is possible."""
+    assert age_of(born, TODAY) == Age(youngest=youngest, oldest=oldest)
+    assert age_of("", TODAY).middle is None
+
+
+FORM = {"resourceType": "QuestionnaireResponse", "questionnaire": "urn:p2pmed:form:antenatal|1"}
+SCT = "http://snomed.info/sct"
+
+
+@pytest.mark.parametrize(
+    ("records", "state", "weeks", "alarms"),
+    [
+        ([], "unknown", None, False),
+        ([found("Pregnancy check", 60)], "known", None, True),
+        ([found("怀孕")], "known", None, True),
+        ([found("Pregnant, 20 weeks")], "known", None, True),
+        ([found("wants a pregnancy"), found("Period late")], "unknown", None, False),
+        ([found("?pregnancy")], "maybe", None, True),
+        ([strip("positive", 200)], "known", None, True),
+        ([strip("positive", 301)], "unknown", None, False),
+        ([strip("negative")], "unknown", None, False),
+        ([strip("positive", 20), strip("negative")], "conflict", None, True),
+        ([FORM | {"authored": ago(30)}], "known", None, True),
+        ([observed("11778-8", 7, valueDateTime=ago(-42))], "known", 34, True),
+        ([period(224, 28)], "known", 32, True),
+        ([period(224, 28), period(210, 7)], "known", 30, True),
+        ([period(-60)], "maybe", None, True),
+        ([period(330, 100)], "unknown", None, True),
+        ([period(500, 300), strip("positive")], "known", None, True),
+        ([observed("8665-2", 9, valueDateTime=ago(20))], "unknown", None, False),
+        ([observed("8665-2", 90, valueDateTime=ago(99)), strip("+")], "known", None, True),
+        ([observed("8665-2", valueDateTime=ago(70)), strip("+")], "known", 10, True),
+        ([tick(42)], "maybe", None, True),
+        ([tick(43)], "unknown", None, False),
+        ([period(290, 90), found("Birth (O80)", 10), tick()], "none", None, True),
+        ([period(290, 90), found("Birth (O80)", 10), period(290)], "maybe", None, True),
+        ([found("Birth (O80)", 50), found("Check (Z39.2)", 8)], "unknown", None, False),
+        ([period(90, 30), found("Miscarriage", 9), strip("positive")], "maybe", None, True),
+        ([period(90, 30), found("?miscarriage (O03.9)")], "known", 12, True),
+        ([period(90, 30), found("Not pregnant")], "none", None, True),
+        ([found("Miscarriage", 100), period(70)], "known", 10, True),
+        ([found("Pregnancy check", -5)], "unknown", None, False),
+        ([coded(SCT, "72892002", 200, abatementDateTime=ago(50))], "unknown", None, False),
+        ([coded("icd-10", "O21.0", 90, abatementDateTime=ago(50))], "known", None, True),
+        ([coded("icpc-2", "W78")], "known", None, True),
+        ([coded("icd-10", "W78"), coded("urn:local", "O10")], "unknown", None, False),
+        ([strip("positive") | {"status": "entered-in-error"}], "unknown", None, False),
+    ],
+)
+def test_a_pregnancy_begins_and_ends_by_the_records(records, state, weeks, alarms):
+    """In whatever order they came."""
+    for some in permutations(records):
+        pregnancy = chart(some).pregnancy
+        assert (pregnancy.state, pregnancy.weeks, pregnancy.alarms) == (state, weeks, alarms)
+
+
+def test_a_pregnancy_without_an_end_is_asked_about():
+    """For a while, and until somebody answers; the chart names its records."""
+    assert chart([weighs(60, 0), period(330, 100)]).pregnancy.records == (b"1",)
+    assert chart([period(330, 100)]).pregnancy.ask_outcome
+    assert chart([tick(100)]).pregnancy.ask_outcome
+    assert not chart([tick(100), strip("negative")]).pregnancy.ask_outcome
+    assert not chart([period(330, 100), found("Birth (O80)", 50)]).pregnancy.ask_outcome
+    assert not chart([period(900, 700)]).pregnancy.ask_outcome
+
+
+def test_a_newborn_with_its_mother_s_code_is_not_pregnant():
+    """Nor is a man; a girl of ten is, if the record says so."""
+    records = [found("Pre-eclampsia (O14.9)")]
+    assert chart(records, {"birthDate": ago(3)}).pregnancy.state == "none"
+    assert chart(records, {"gender": "male"}).pregnancy.state == "none"
+    assert chart(records, {"birthDate": "2016-06-01"}).pregnancy.state == "known"
+    assert chart([], {"birthDate": "2016-06-01"}).pregnancy.state == "none"
+
+
+@pytest.mark.parametrize(
+    ("days_old", "records", "state", "grams", "again"),
+    [
+        (1300, [], "unknown", None, True),
+        (1300, [weighs(16, 7), weighs(15, 90)], "known", 16_000, False),
+        (1300, [weighs(16, 7), weighs(35, 0, status="preliminary")], "known", 16_000, True),
+        (1300, [weighs(16, 0), weighs(35, 7, status="preliminary")], "known", 16_000, False),
+        (1300, [weighs(35, 0, status="preliminary")], "maybe", 35_000, True),
+        (1300, [weighs(16, 91)], "known", 16_000, True),
+        (40, [weighs(3, 8)], "known", 3_000, True),
+        (9000, [weighs(60, 900), weighs(0, 1)], "known", 60_000, False),
+    ],
+)
+def test_the_newest_confirmed_weight_counts(days_old, records, state, grams, again):
+    """A child outgrows it, and a newer one that is doubted asks for another."""
+    for some in permutations(records):
+        weight = chart(some, {"birthDate": ago(days_old)}).weight
+        assert (weight.state, weight.grams, weight.again) == (state, grams, again)
