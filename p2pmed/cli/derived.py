@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import json
 from collections.abc import Callable, Collection, Mapping
 from importlib import import_module
 from pathlib import Path
@@ -197,20 +196,20 @@ def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
             return read_given(Path(value), FILE_BYTES_MAX, "such file").hex()
         case "json":
             return _json(value)
+        case "table":
+            from p2pmed.medical.saved_tables import TABLE_BYTES_MAX, table_text
+
+            return table_text(read_given(Path(value), TABLE_BYTES_MAX, "such file"), value)
     return read_resource(Path(value))
 
 
 def _json(typed: str) -> Any:
     """A JSON object that was typed, or is in the file that was named."""
-    is_typed = typed.lstrip().startswith("{")
-    what = "what was typed" if is_typed else typed
-    try:
-        raw = b"" if is_typed else read_given(Path(typed), FILE_BYTES_MAX, "such file")
-        return json.loads(typed if is_typed else saved_text(raw, typed))
-    except (ValueError, RecursionError, ConfigError):
-        raise ConfigError(
-            f"{what} is not a JSON object of at most {FILE_BYTES_MAX} bytes"
-        ) from None
+    from p2pmed.medical.saved_tables import read_json
+
+    if typed.lstrip().startswith("{"):
+        return read_json(typed, "JSON")
+    return read_json(saved_text(read_given(Path(typed), FILE_BYTES_MAX, "such file"), typed), typed)
 
 
 def _lines(words: str) -> Callable[[Mapping[str, Any]], list[str]] | None:

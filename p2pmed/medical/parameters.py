@@ -19,7 +19,7 @@ __all__ = ["Parameter", "Says", "parameters_of"]
 
 
 Form: TypeAlias = Literal[
-    "", "json", "text", "bytes", "code", "path", "new", "secret", "card", "people"
+    "", "json", "text", "table", "bytes", "code", "path", "new", "secret", "card", "people"
 ]
 
 
@@ -39,7 +39,8 @@ class Says(Value, kw_only=True):
     choices: Mapping[str, Any] | None = None
     """What may be typed, and what each means, where an enumeration has other names."""
     form: Form = ""
-    """How each face brings it: a file's JSON or text, or its bytes in hex; a code that is scanned;
+    """How each face brings it: a file's JSON or text, or its bytes in hex; a ``table`` as CSV, also
+    from a workbook; a code that is scanned;
     a file on the node's own machine, by its path, or a ``new`` one that is written there; a PIN or
     passphrase, typed unseen; a patient's card (``card``, ``card_pin``); or people who sign by their
     key files (``person_files``, ``person_passphrases``)."""
@@ -89,7 +90,7 @@ class Parameter(Value, kw_only=True):
     @property
     def is_document(self) -> bool:
         """Whether it is a text that people mostly have as a file."""
-        return self.says.form in ("text", "json")
+        return self.says.form in ("text", "table", "json")
 
     @property
     def choices(self) -> list[str] | None:

@@ -118,7 +118,7 @@ def test_claims_are_named_when_they_cannot_be(typed: Typed, tmp_path: Path) -> N
     assert "no product, policy or claim" in typed("claim show")
     terms = tmp_path / "terms.json"
     terms.write_text("[")
-    assert "not a JSON object" in typed("claim product", terms, status=1)
+    assert "not JSON" in typed("claim product", terms, status=1)
     terms.write_text(
         json.dumps(
             {

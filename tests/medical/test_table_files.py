@@ -37,8 +37,8 @@ def test_what_a_spreadsheet_adds_means_nothing(text: str) -> None:
     [
         ("", "no column 'gtin'"),
         ("gtin,amount\n1,2\n", "no column 'currency'"),
-        ("gtin,amount,currency,colour\n", "nothing is called 'colour'"),
-        ("gtin,amount,currency,gtin\n", "a column that means nothing"),
+        ("gtin,amount,currency,plase\n", "nothing is called 'plase'"),
+        ("gtin,amount,currency,gtin\n", "'gtin' stands twice"),
         ("gtin,amount,currency\n1,1,250,00,MMK\n", "line 2: more columns"),
         ('gtin,amount,currency\n1,"25', "line 2: "),
     ],

@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.supply.coldchain.loggers import read_log
+from p2pmed.medical.supply.coldchain.judging import judge, spans_of
+from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
+from p2pmed.medical.supply.coldchain.log_columns import Unit
+from p2pmed.medical.supply.coldchain.loggers import read_log, read_logger
 
 DAY = 86_400_000
 HOUR = 3_600_000
@@ -89,3 +92,84 @@ def test_the_time_may_stand_last() -> None:
     """Some loggers write the temperature first."""
     text = "Temperature,Date,Time\n4.5,2026-03-01,08:00\n5.0,2026-03-01,09:00\n"
     assert [each.lowest for each in read_log(text, lambda day: day * 86_400_000)] == [450, 500]
+
+
+def log(text, **more):
+    return read_logger(text, lambda day, minute: day * DAY + minute * 60_000, **more)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Res:\n  TS S: 2026-01-01 13:00, t A: 90\nData:\n\tyyyy-MM-dd hh:mm\tT\tOut of limits\n"
+        "\t2026-01-01 08:00\t4.5\t\n\t2026-01-01 13:00\t-2.0\tx\nCert:\n Valid: 2012-10-29 07:07\n",
+        'Time,Temp\n2026-01-01 08:00,"4,5"\n2026-01-01 13:00,"-2,0"\n',
+        "Fecha;Temperatura\n01-ene-2026 08:00 a. m.;4,5\n1 janv. 2026 01:00:00 p. m.;-2\n",
+        "الوقت;الحرارة\n٢٠٢٦/٠١/٠١ ٠٨:٠٠ ص;٤٫٥\n٢٠٢٦/٠١/٠١ ٠١:٠٠ م;-٢\n",
+        "时间,温度\n2026/1/1 上午 8:00,4.5\n2026/1/1 下午 1:00,-2\n",
+        "Date,Time,Temp\n2026-01-01,08:00,4.5\n,13:00,-2\n",
+        "Time,Humidity,Temp\n2026-01-01 08:00,55,4.5,\n2026-01-01 13:00,55,-2,\n",
+        "Time,Ambient °C,Vaccine °C\n2026-01-01 08:00,29,4.5\n2026-01-01 13:00,29,-2\n",
+        "Date/Time,Unit,Value\n2026-01-01 08:00,F,40.1\n2026-01-01 13:00,F,28.4\n",
+        "Temp unit: F\nTime,T\n2026-01-01 08:00,40.1\n2026-01-01 13:00,28.4\n",
+        "Time,Temp °F,Temp °C\n2026-01-01 08:00,40.1,4.5\n2026-01-01 13:00,28.4,-2\n",
+        "Time (GMT+2),Temp\n2026-01-01 10:00,4.5\n2026-01-01 15:00,-2\n",
+        "Date Time Temp\n01/01/2026 08:00 AM 4.5\n01/01/2026 01:00 PM -2\n",
+        "Waktu;Nilai\n2026-01-01 08:00;4,5\n2026-01-01 13:00;-2\n",
+        "Time,Temp\n2026-01-01,08:00,4.5\n2026-01-01,13:00,-2\n",
+        "Time,Temp\n2026-01-01 13:00,-2\nTime,Temp\n2026-01-01 08:00,4.5\n",
+        "Max,2026-01-01 07:00,9\nNo,Time,Temp\n1,2026-01-01 08:00,4.5\n2,2026-01-01 13:00,-2\n",
+        *(
+            f"Time;{name}\n2026-01-01 08:00;40.1\n2026-01-01 13:00;28.4\n"
+            for name in ("Temp [F]", "Temp F", "Temp ºF", "Temperature (*F)", "temp_F", "℉")
+        ),
+    ],
+)
+def test_the_head_says_what_is_what(text):
+    """No frost is lost to a mark, a quote, a language, another column or a unit."""
+    assert read(text) == [(FIRST + 8 * HOUR, 450, 450), (FIRST + 13 * HOUR, -200, -200)]
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("Time,Fridge °C,Freezer °C\n2026-01-01 08:00,4,-20\n", r"2 \(Fridge °C\), 3 \(Freezer"),
+        ("2026-01-01 08:00,55,4\n", "which column"),
+        ("Time,Humidity\n2026-01-01 08:00,5\n", "which column"),
+        ("Time,Probe,Temp\n2026-01-01 08:00,A,4\n2026-01-01 08:00,B,-9\n", "several thermometers"),
+        ("Time,Temp\n2026-01-01 08:00,28.4\n2026-01-01 09:00,40\n", "°C or in °F"),
+        ("Time,Temp\n2026-01-01 08:00,-0,8\n", "line 2: more columns"),
+        ("Time;Temp\n2026-01-01 08:00;4\n01-xyz-2026 09:00;-3\n", "line 3 "),
+        ("Time;Temp\n01-xyz-2026 09:00;-3\n2026-01-01 08:00;4\n", "line 2 "),
+        ("Date;Time;Temp\n2026-01-01;23:00;4\n;01:00;-3\n", "line 3 "),
+        ("Time;Temp\n13/01/2026 08:00;4\n01/14/2026 08:00;4\n", "line 3 "),
+    ],
+)
+def test_what_is_not_certain_is_asked_about(text, said):
+    """With the line, or with the columns to choose from."""
+    with pytest.raises(ConfigError, match=said):
+        log(text)
+
+
+def test_it_says_what_it_took_and_left_out():
+    """A column and a unit can be given; a line without a temperature is named."""
+    text = "Time,Temp A,Temp B\n2026-01-01 08:00,0,28.4\n2026-01-01 09:00,0,--.-\n"
+    for column in ("3", "temp b"):
+        found = log(text, column=column, unit=Unit.FAHRENHEIT)
+        assert (found.taken, found.left_out, found.columns) == (1, (3,), ("Temp B",))
+        assert found.readings[0].lowest == -200
+
+
+def test_an_alarm_over_midnight_is_found_in_a_daily_report():
+    """Neither day has an hour of frost, but the logger's alarm tells that there was one."""
+    day = (
+        " 1:\n  Date: 2026-01-0{}\n  Min T: -2.0, TS Min T: {}\n  Max T: +5.0, TS Max T: 12:00\n"
+        "  Avrg T: +4.0\n  Alarm:\n   0:\n    t Acc: {}\n   1:\n    t Acc: 0\n"
+    )
+    found = log(
+        "Conf:\n Alarm:\n  0:\n   T AL: -0.5, t AL: 60\n  1:\n   T AL: +8.0, t AL: 600\nHist:\n"
+        + day.format(2, "00:10", "30, TS A: 00:20, C A: 0")
+        + day.format(1, "23:40", "40")
+    )
+    (frost,), _ = judge(spans_of(found.readings), read_limits(who()).limits, (), Phase.STORE)
+    assert (found.daily, found.taken, frost.beyond_ms) == (True, 2, 70 * 60_000)

@@ -208,3 +208,23 @@ async def test_what_was_hot_on_its_way_is_held_where_it_arrives(opened, ask, car
     assert await held("truck-7", shipment=True) == (False, {"L1", "L7"})
     assert await held("truck-8", shipment=True, beside=["L8"]) == (False, {"L1", "L7", "L8"})
     assert await held("truck-9", shipment=True, beside=["L9"]) == (True, {"L1", "L7", "L8"})
+
+
+async def test_an_older_file_is_judged_after_a_newer_one(opened, ask):
+    """Its frost holds, the last reading stays the last, and an overlap counts no minute twice."""
+    county = await opened("County", "county", place="shan")
+    await ask(county, "cold.limits")
+    await ask(county, "product.publish", table=TABLE)
+    await ask(county, "drugs.commission", gtin=GTIN, lot="L1", expiry="2090-03", count=1)
+    began = county.desk.now_ms()
+    county.desk.now_ms = lambda: began + 40 * HOUR
+
+    async def load(*shown):
+        lines = "".join(f"{moment_text(began + hour * HOUR)};{each}\n" for hour, each in shown)
+        read = await ask(county, "cold.load", sensor="fridge-1", file="Time;Temp\n" + lines)
+        return [each["minutes"] for each in read["beyond"]], read["held"], read["file"]["older"]
+
+    assert await load((10, 4), (11, -1)) == ([], 0, False)
+    assert await load((1, -3), (3, 5)) == ([120], 1, True)
+    assert (await ask(county, "cold.list"))["fridges"][0]["degrees"] == "-1.0\u00a0°C"
+    assert await load((10, 4), (11, -1), (12, -1), (14, 4)) == ([180], 0, True)

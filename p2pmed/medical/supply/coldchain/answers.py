@@ -9,6 +9,7 @@ from p2pmed.values import Moment, Value
 
 __all__ = [
     "Beyond",
+    "FileRead",
     "Fridge",
     "HeldItem",
     "Overview",
@@ -69,6 +70,25 @@ class Warmed(Value, kw_only=True):
     """For longer than that, or warmer."""
 
 
+class FileRead(Value, kw_only=True):
+    """What was taken of a logger's file, and what was left out."""
+
+    taken: int
+    """Readings; days if it is ``daily``."""
+    since: Moment
+    until: Moment
+    columns: tuple[str, ...]
+    fahrenheit: bool
+    daily: bool
+    """The file has a summary of each day, and no single readings."""
+    left_out: int
+    """Lines without a temperature, or outside the table."""
+    lines: tuple[int, ...]
+    """The first of them."""
+    older: bool
+    """It begins before the last reading that was known."""
+
+
 class ReadOut(Written, kw_only=True):
     """What a thermometer showed, and what came of it."""
 
@@ -91,6 +111,7 @@ class ReadOut(Written, kw_only=True):
     """A shipment was beyond a limit, and nothing kept cold is known to have come with it."""
     outside: tuple[str, ...] = ()
     """Limits that it was beyond, for too short or for an unknown time to hold anything."""
+    file: FileRead | None = None
 
 
 class SetAside(Written, kw_only=True):

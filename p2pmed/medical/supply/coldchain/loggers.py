@@ -1,205 +1,359 @@
 """A temperature logger's file as readings: a table with a time and a temperature in each line.
 
-Rule: nothing is guessed. A date that could be read with the day or the month first is decided by
-the other lines of the file, or asked about. Lines before the table are the logger's own, and are
-skipped. A time without a zone is the clinic's.
+Rule: nothing is guessed, and nothing is dropped in silence. The table is the one that most lines
+belong to, and its head says what is what. A line inside it that is not understood refuses the file;
+lines without a temperature are counted. A date that could be read with the day or the month first
+is decided by the other lines, or asked about. A time without a zone is the clinic's.
 """
 
 from __future__ import annotations
 
 import re
-import unicodedata
-from collections.abc import Callable, Sequence
-from datetime import datetime, timedelta
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from datetime import date
+from statistics import median
 from typing import Final
+from unicodedata import normalize
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.supply.coldchain.judging import Reading
-from p2pmed.medical.supply.products import hundredths
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.medical.saved_tables import NEXT_SHEET
+from p2pmed.medical.supply.coldchain.daily_logs import DAY, read_days
+from p2pmed.medical.supply.coldchain.judging import MINUTE_MS, Reading
+from p2pmed.medical.supply.coldchain.log_columns import (
+    Unit,
+    chosen_columns,
+    is_head,
+    names_time,
+    temperature,
+    unit_question,
+    units_in,
+)
+from p2pmed.medical.table_files import SEPARATORS, Line, lines_of
+from p2pmed.medical.typed_dates import DateOrder, Stamp, date_meanings, read_stamp, zone_s
+from p2pmed.values import Value, replace
 
-__all__ = ["FILE_CHARS_MAX", "read_log"]
+__all__ = ["FILE_CHARS_MAX", "Log", "read_log", "read_logger"]
 
 FILE_CHARS_MAX: Final = 4_000_000
 READINGS_MAX: Final = 200_000
-
-_TIME: Final = re.compile(
-    r"(\d{1,4})[-/.](\d{1,2})[-/.](\d{1,4})[T ,;|\"\t]+(\d{1,2}):(\d\d)(?::(\d\d))?(?:\.\d+)?"
-    r" ?([AaPp][Mm])?(Z|[+-]\d\d:?\d\d)?",
-    re.ASCII,
-)
-_DEGREES: Final = re.compile(r"([-+\u2212]?\d{1,3}(?:[.,]\d{1,3})?) ?°?([CF])?", re.ASCII)
-_BELOW_ZERO: Final = re.compile(r"\A(?:\(([\d.,]+)\)|([\d.,]+)-)\Z", re.ASCII)
-"""As a spreadsheet may write it: (0.6), and 0.6-."""
-_WARMTH: Final = re.compile(r"temp|°[CF]|celsius|fahrenheit|degrees|温度|حرارة", re.IGNORECASE)
-_NO_READING: Final = re.compile(r"alarm|limit|alert|set ?point|dew|露点", re.IGNORECASE)
-_CELSIUS: Final = re.compile(r"°C|\bdeg(rees)? ?C\b|Celsius|\(C\)", re.IGNORECASE)
-_FAHRENHEIT: Final = re.compile(r"°F|\bdeg(rees)? ?F\b|Fahrenheit|\(F\)", re.IGNORECASE)
-_CHINESE: Final = re.compile(r"(\d{4})年(\d{1,2})月(\d{1,2})日")
-_NAMED: Final = re.compile(
-    r"\b(?:(\d{1,2})[- ])?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?[- ]"
-    r"(?:(\d{1,2}),? )?(\d{4})\b",
-    re.IGNORECASE,
-)
-"""02-Jan-2026, and January 2, 2026."""
-_YEAR_DIGITS: Final = 4
-_YEARS_FROM: Final = 15
+SAMPLE_LINES: Final = 300
+STAMP_CELLS_MAX: Final = 3
+"""Date, time, and AM or PM."""
+YEARS_FROM: Final = 2015
 """No logger's two digits mean an earlier year."""
-_MONTHS: Final = 12
+LIKE_FAHRENHEIT: Final = 2_500
+"""Half of the readings above this, and no unit named: it may be a refrigerator in °F."""
+POSSIBLE: Final = range(-27_315, 20_000)
+
+_MONTH_AND_DAY: Final = re.compile(r"(\b[A-Za-z]{3,9}\.? \d\d?), (\d{4})\b")
+"""The comma of January 2, 2026 is no separator."""
+
+
+class Log(Value, kw_only=True):
+    """What was read of a logger's file."""
+
+    readings: tuple[Reading, ...]
+    """In the order of time."""
+    taken: int
+    """Lines, or days."""
+    left_out: tuple[int, ...]
+    """Lines that have no temperature, or have a reading's form and stand outside the table."""
+    columns: tuple[str, ...] = ()
+    fahrenheit: bool = False
+    daily: bool = False
+    """It has a summary of each day, and no single readings."""
+
+
+class _Table(Value, kw_only=True):
+    head: list[str]
+    rows: list[Line]
+    """All as wide as the head."""
+    stamps: list[Stamp]
+    times: range
+    """The columns of date and time."""
+    above: str
+    left_out: list[int]
 
 
 def read_log(
     text: str, begins_ms: Callable[[int], int], *, month_first: bool | None = None
 ) -> tuple[Reading, ...]:
-    """The readings of a logger's file, in the order of time.
+    """The readings of ``read_logger``; ``begins_ms`` says when a day (since 1970) begins."""
+    orders = {None: None, True: DateOrder.MONTH_FIRST, False: DateOrder.DAY_FIRST}
+    return read_logger(
+        text, lambda day, minute: begins_ms(day) + minute * MINUTE_MS, dates=orders[month_first]
+    ).readings
 
-    ``begins_ms`` says when a day (since 1970) begins at the clinic. Raises ``ConfigError`` if there
-    are none, or if somebody has to say whether months come first.
+
+def read_logger(
+    text: str,
+    clock_ms: Callable[[int, int], int],
+    *,
+    dates: DateOrder | None = None,
+    column: str = "",
+    unit: Unit | None = None,
+) -> Log:
+    """A logger's file; ``clock_ms`` says when the clinic's clocks show a minute of a day.
+
+    ``dates`` and ``unit`` count where the file does not tell. Raises ``ConfigError`` if there are
+    no readings, if a line is not understood, or with a question.
     """
-    text = _NAMED.sub(_numbered, _CHINESE.sub(r"\1-\2-\3", unicodedata.normalize("NFKC", text)))
-    stamps = [(found, line) for line in text.splitlines() if (found := _TIME.search(line))]
-    # When the logger was started stands above the table, with nothing behind it.
-    rows = [(found, line) for found, line in stamps if re.search(r"\d", line[found.end() :])]
-    if not rows and stamps:  # or the time comes last
-        between = _separator(stamps[-1:])
-        size = len(_cells(stamps[-1][1], between))
-        rows = [row for row in stamps if len(_cells(row[1], between)) == size > 1]
-    if not rows:
+    text = _MONTH_AND_DAY.sub(r"\1 \2", re.sub(r"\r\n?", "\n", normalize("NFKC", text)))
+    if text.count("\n") > READINGS_MAX:
+        raise ConfigError(f"more than {READINGS_MAX} readings: export a shorter time")
+    tables = [each for sheet in text.split(NEXT_SHEET) if (each := _table(sheet))]
+    if len(tables) > 1:
+        raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
+    if tables:
+        others = "".join(each for each in text.split(NEXT_SHEET) if not _layout(each))
+        table = replace(tables[0], above=tables[0].above + others)
+        return _of_table(table, clock_ms, dates, normalize("NFKC", column).strip(), unit)
+    units = units_in(text) or ({unit} if unit else set())
+    if len(units) > 1 and "\nHist:" in text:
+        raise unit_question()
+    fahrenheit = Unit.FAHRENHEIT in units
+    days = read_days(text, lambda cell: _celsius(cell, fahrenheit))
+    if days is None or not days.readings:
         raise ConfigError(
             "no line of this file has a date, a time and a temperature",
             hint="export the logger's readings as CSV or text, not as PDF",
         )
-    if len(rows) > READINGS_MAX:
-        raise ConfigError(f"more than {READINGS_MAX} readings: export a shorter time")
-    year_first = _is_year_first(rows)
-    american = month_first if month_first is not None else not year_first and _is_month_first(rows)
-    fahrenheit = _is_fahrenheit(text)
-    between = _separator(rows)
-    columns = _columns(text, rows[0][1], between)
-    readings = []
-    for stamp, line in rows:
-        cells = _cells(line, between)
-        degrees = [_degrees(cells[each], fahrenheit) for each in columns if each < len(cells)]
-        if not columns:  # no line says what is what: the first number after the time
-            after = _cells(line[stamp.end() :], between)
-            degrees = [each for cell in after if (each := _degrees(cell, fahrenheit)) is not None]
-            degrees = degrees[:1]
-        known = [each for each in degrees if each is not None]
-        odd = [cells[each] for each in columns if each < len(cells) and _is_odd(cells[each])]
-        if odd and not known:
-            raise ConfigError(
-                f"{stamp[0]}: {odd[0][:20]!r} is no temperature",
-                hint="write it as -0.6, or leave it empty if there was none",
-            )
-        if known:
-            at = _moment(stamp, begins_ms, month_first=american, year_first=year_first)
-            readings.append(Reading(at, min(known), max(known)))
-    if not readings:
-        raise ConfigError("the lines with a time have no temperature")
-    return tuple(sorted(readings, key=lambda each: each.at_ms))
-
-
-def _numbered(found: re.Match[str]) -> str:
-    """A date with the name of its month, in figures."""
-    month = "janfebmaraprmayjunjulaugsepoctnovdec".index(found[2].lower()) // 3 + 1
-    return f"{found[4]}-{month}-{found[1] or found[3] or 1}"
-
-
-def _is_fahrenheit(text: str) -> bool:
-    """Raises ``ConfigError`` if both units stand there."""
-    if _FAHRENHEIT.search(text) is None:
-        return False
-    if _CELSIUS.search(text):
-        raise ConfigError(
-            "are these temperatures in °C or in °F? The file names both",
-            hint="delete the other from a copy of the file, and read that",
-        )
-    return True
-
-
-def _is_year_first(rows: Sequence[tuple[re.Match[str], str]]) -> bool:
-    """Whether dates of two digits each begin with the year: 26/01/31."""
-    if any(len(part) > 2 for row, _ in rows for part in (row[1], row[3])):
-        return False
-    years, middles = ({int(row[part]) for row, _ in rows} for part in (3, 2))
-    spread = max(years) - min(years)  # a log over New Year has two
-    return min(years) < _YEARS_FROM or spread > 1 or (spread == 1 and len(middles) == 1)
-
-
-def _separator(rows: Sequence[tuple[re.Match[str], str]]) -> str:
-    """What stands between the cells: with semicolons or tabs, a comma is a decimal one."""
-    line = rows[0][1]
-    return next((each for each in (";", "\t", "|", ",") if each in line), " ")
-
-
-def _cells(line: str, between: str) -> list[str]:
-    return [cell.strip().strip('"').strip() for cell in line.split(between)]
-
-
-def _columns(text: str, first: str, between: str) -> list[int]:
-    """Which cells the table's head calls temperatures; lowest and highest may both be there."""
-    lines = text.splitlines()
-    for head in reversed(lines[: lines.index(first)]):
-        cells = _cells(head, between)
-        named = [at for at, cell in enumerate(cells) if _WARMTH.search(cell)]
-        if len(cells) > 1 and len(cells) == len(_cells(first, between)) and named:
-            return [at for at in named if not _NO_READING.search(cells[at])]
-    return []
-
-
-def _is_month_first(rows: Sequence[tuple[re.Match[str], str]]) -> bool:
-    """Raises ``ConfigError`` if no line tells."""
-    pairs = {(int(row[1]), int(row[2])) for row, _ in rows if len(row[1]) < _YEAR_DIGITS}
-    if any(first > _MONTHS for first, _ in pairs) or all(one == other for one, other in pairs):
-        return False
-    if any(second > _MONTHS for _, second in pairs):
-        return True
-    raise ConfigError(
-        f"is {next(iter(rows))[0][0][:10]} written with the day first, or the month?",
-        hint="say which: --dates day-first, or --dates month-first",
+    return Log(
+        readings=tuple(Reading(clock_ms(*divmod(at, DAY)), *both) for at, *both in days.readings),
+        taken=days.days,
+        left_out=days.left_out,
+        fahrenheit=fahrenheit,
+        daily=True,
     )
 
 
-def _moment(
-    stamp: re.Match[str], begins_ms: Callable[[int], int], *, month_first: bool, year_first: bool
-) -> int:
-    one, two, three = int(stamp[1]), int(stamp[2]), int(stamp[3])
-    if len(stamp[1]) == _YEAR_DIGITS or year_first:
-        year, month, day = one if one > 99 else 2_000 + one, two, three
-    else:
-        month, day = (one, two) if month_first else (two, one)
-        year = three if len(stamp[3]) == _YEAR_DIGITS else 2_000 + three
-    hour = int(stamp[4])
-    if stamp[7]:
-        hour = hour % 12 + (12 if stamp[7].lower() == "pm" else 0)
-    try:
-        moment = datetime(year, month, day, hour, int(stamp[5]), int(stamp[6] or 0))
-    except ValueError:
-        raise ConfigError(f"{stamp[0]!r} is no time") from None
-    since = moment - datetime(1970, 1, 1)
-    within = since - timedelta(days=since.days)
-    if not stamp[8]:
-        return begins_ms(since.days) + int(within.total_seconds() * 1_000)
-    return int(since.total_seconds() * 1_000) - _offset_ms(stamp[8])
+# --- where the table is -------------------------------------------------------------------
 
 
-def _offset_ms(zone: str) -> int:
-    if zone == "Z":
-        return 0
-    digits = zone[1:].replace(":", "")
-    minutes = int(digits[:2]) * 60 + int(digits[2:])
-    return minutes * 60_000 * (-1 if zone[0] == "-" else 1)
+def _stamp(cells: Sequence[str], times: range) -> Stamp | None:
+    return read_stamp(" ".join(filter(None, cells[times.start : times.stop])))
 
 
-def _is_odd(cell: str) -> bool:
-    """Whether a cell says something and no temperature; ``#DIV/0!`` says nothing."""
-    return bool(re.search(r"\d", cell)) and cell[0] != "#" and _degrees(cell, False) is None
+def _has_number(cells: Sequence[str], times: range) -> bool:
+    return any(temperature(cell) for at, cell in enumerate(cells) if at not in times)
 
 
-def _degrees(cell: str, fahrenheit: bool) -> int | None:
-    """The temperature in a cell; ``None`` where there is none, as in the line of an alarm."""
-    found = _DEGREES.fullmatch(_BELOW_ZERO.sub(r"-\1\2", cell))
+def _times(cells: Sequence[str]) -> range | None:
+    """The cells that are a date and a time, in a line that also has a number."""
+    for clock in [at for at, cell in enumerate(cells) if ":" in cell][:2]:
+        for width in range(STAMP_CELLS_MAX, 0, -1):
+            for start in range(max(0, clock - width + 1), min(clock, len(cells) - width) + 1):
+                times = range(start, start + width)
+                stamp = _stamp(cells, times) if all(cells[start : start + width]) else None
+                if stamp and stamp.date:
+                    return times if _has_number(cells, times) else None
+    return None
+
+
+def _layout(text: str) -> tuple[str, range] | None:
+    """The separator and the columns of the time that most lines have."""
+    timed = [line for line in text.split("\n") if re.search(r"\d:\d\d", line)]
+    timed = [line for line in timed if not re.match(r" +[A-Za-z][A-Za-z ]*: ", line)]  # settings
+    step = len(timed) // SAMPLE_LINES + 1
+    for sample in dict.fromkeys(("\n".join(timed[::step]), "\n".join(timed[:SAMPLE_LINES]))):
+        for separators in (SEPARATORS, " "):
+            found = Counter(
+                (separator, times)
+                for separator in separators
+                for _, cells in lines_of(sample, separator, singly=True)
+                if (times := _times(cells))
+            )
+            if found:
+                return found.most_common(1)[0][0]
+    return None
+
+
+def _not_understood(number: int) -> ConfigError:
+    return ConfigError(
+        f"line {number} of the logger's file is not understood",
+        hint="correct it in a copy of the file; write a time as 2026-03-31 14:00",
+    )
+
+
+def _table(text: str) -> _Table | None:
+    layout = _layout(text)
+    if layout is None:
+        return None
+    separator, times = layout
+    lines = list(lines_of(text, separator, singly=True))
+    stamps = [_stamp(cells, times) for _, cells in lines]
+    like = [
+        at
+        for at, (_, cells) in enumerate(lines)
+        if stamps[at] or (_is_timed(cells, times) and _has_number(cells, times))
+    ]
+    start = _start(lines, like)
+    head = lines[start - 1][1] if start else []
+    if not is_head(head) and (len(head) != len(lines[start][1]) or _has_number(head, times)):
+        head = []
+    rows, known = list[Line](), list[Stamp]()
+    left_out = [lines[at][0] for at in like if at < start and _has_number(lines[at][1], times)]
+    for at in range(start, like[-1] + 1):
+        (number, cells), stamp = lines[at], stamps[at]
+        if stamp and not stamp.date and known and stamp.second >= known[-1].second:
+            stamp = replace(stamp, date=known[-1].date)  # the date is written once a day
+        if stamp and stamp.date:
+            rows.append(lines[at])
+            known.append(stamp)
+        elif cells != head and (is_head(cells) or re.search(r"\d", "".join(cells))):
+            raise _not_understood(number)
+        elif cells != head:
+            left_out.append(number)
+    left_out += [number for number, cells in lines[like[-1] + 1 :] if _has_number(cells, times)]
+    above = "\n".join(separator.join(cells) for _, cells in lines[:start])
+    head = _fitted(head, rows, times, separator)
+    rows = [(number, (cells + [""] * len(head))[: len(head)]) for number, cells in rows]
+    return _Table(head=head, rows=rows, stamps=known, times=times, above=above, left_out=left_out)
+
+
+def _is_timed(cells: Sequence[str], times: range) -> bool:
+    """Whether something like a date or a time stands where the table has them."""
+    cell = " ".join(cells[times.start : times.stop])
+    return bool(re.search(r"\d[:h]\d\d|\A\d+[-/.]\w+[-/.]\d|\A\d{5}[.,]\d|\A#", cell)) and (
+        not re.match(r"[^\W\d][^\d:]*:", cell)  # "Started: 08:00" is no line of the table
+    )
+
+
+def _start(lines: Sequence[Line], like: Sequence[int]) -> int:
+    """Where the table begins: under the head of its middle line, or at the first such line."""
+    heads = [at for at in range(like[len(like) // 2]) if is_head(lines[at][1])]
+    if not heads:
+        return like[0]
+    return next(at for at in heads if lines[at][1] == lines[heads[-1]][1]) + 1
+
+
+def _fitted(head: list[str], rows: Sequence[Line], times: range, separator: str) -> list[str]:
+    """The head, or empty names where there is none. A number beyond the head is refused."""
+    widest = max(len(cells) for _, cells in rows)
+    if not head or (separator == " " and len(head) != widest):
+        return [""] * widest
+    after = head[times.start + 1 :]
+    if len(head) == widest - len(times) + 1 and not any(map(names_time, after)):
+        # one name stands over date and time
+        head = [*head[: times.start + 1], *[""] * (len(times) - 1), *after]
+    for number, cells in rows:
+        if any(map(temperature, cells[len(head) :])):
+            raise ConfigError(
+                f"table: line {number}: more columns than the table's head",
+                hint="write it as -0.6, or leave it empty if there was none",
+            )
+    return head
+
+
+# --- what it says -------------------------------------------------------------------------
+
+
+def _of_table(
+    table: _Table,
+    clock_ms: Callable[[int, int], int],
+    dates: DateOrder | None,
+    column: str,
+    unit: Unit | None,
+) -> Log:
+    columns = chosen_columns(table.head, [cells for _, cells in table.rows], table.times, column)
+    days = _days(table, dates)
+    zone = zone_s(" ".join(table.head[table.times.start : table.times.stop]))
+    units = {at: _unit(table, at, unit) for at in columns}
+    readings, left_out = [], list(table.left_out)
+    for (number, cells), stamp in zip(table.rows, table.stamps, strict=True):
+        degrees = list(_degrees(number, cells, units))
+        if not degrees:
+            left_out.append(number)
+            continue
+        ahead, day = zone if stamp.zone_s is None else stamp.zone_s, days[stamp.date]
+        if ahead is None:
+            at = clock_ms(day, stamp.second // 60) + stamp.second % 60 * 1_000
+        else:
+            at = (day * 86_400 + stamp.second - ahead) * 1_000
+        readings.append(Reading(at, min(degrees), max(degrees)))
+    return Log(
+        readings=tuple(_merged(readings)),
+        taken=len(readings),
+        left_out=tuple(sorted(left_out)),
+        columns=tuple(table.head[at][:40] or str(at + 1) for at in columns),
+        fahrenheit=Unit.FAHRENHEIT in units.values(),
+    )
+
+
+def _merged(readings: Sequence[Reading]) -> Iterator[Reading]:
+    """In the order of time; of one moment, as when clocks are put back, both extremes count."""
+    found: dict[int, Reading] = {}
+    for each in readings:
+        one = found.get(each.at_ms, each)
+        lowest, highest = min(one.lowest, each.lowest), max(one.highest, each.highest)
+        found[each.at_ms] = Reading(each.at_ms, lowest, highest)
+    return (found[at] for at in sorted(found))
+
+
+def _unit(table: _Table, at: int, given: Unit | None) -> Unit:
+    """Of a column: by its cells, its head, a column of units, the lines above, or ``given``."""
+    values = [each for _, cells in table.rows if (each := temperature(cells[at]))]
+    beside = {cell for _, cells in table.rows for cell in cells[max(at - 1, 0) : at + 2]}
+    for units in (
+        {unit for _, unit in values if unit},
+        units_in(table.head[at]),
+        {unit for cell in beside if not temperature(cell) for unit in units_in(cell)},
+        units_in(table.above),
+    ):
+        if len(units) == 1:
+            return units.pop()
+        if units:
+            break
+    if given is None and (units or median(value for value, _ in values) >= LIKE_FAHRENHEIT):
+        raise unit_question()
+    return given or Unit.CELSIUS
+
+
+def _celsius(cell: str, fahrenheit: bool) -> int | None:
+    found = temperature(cell)
     if found is None:
         return None
-    value = hundredths(found[1])
-    is_fahrenheit = found[2] == "F" or (fahrenheit and found[2] != "C")
-    return round((value - 3_200) * 5 / 9) if is_fahrenheit else value
+    is_fahrenheit = found[1] is Unit.FAHRENHEIT if found[1] else fahrenheit
+    value = round((found[0] - 3_200) * 5 / 9) if is_fahrenheit else found[0]
+    return value if value in POSSIBLE else None
+
+
+def _degrees(number: int, cells: Sequence[str], units: dict[int, Unit]) -> Iterator[int]:
+    """A cell without a digit, or with a spreadsheet's ``#DIV/0!``, says nothing."""
+    for at, unit in units.items():
+        value = _celsius(cells[at], unit is Unit.FAHRENHEIT)
+        if value is not None:
+            yield value
+        elif re.search(r"\d", cells[at]) and cells[at][0] != "#":
+            raise ConfigError(
+                f"table: line {number}: {cells[at][:20]!r} is no temperature",
+                hint="write it as -0.6, or leave it empty if there was none",
+            )
+
+
+def _days(table: _Table, given: DateOrder | None) -> dict[str, int]:
+    """Each date as days since 1970, in the one order that all of them can have."""
+    days: dict[DateOrder, dict[str, int]] = {order: {} for order in DateOrder}
+    written = {stamp.date: row[0] for row, stamp in zip(table.rows, table.stamps, strict=True)}
+    for text, number in written.items():
+        for order, (year, month, day) in date_meanings(text).items():
+            if order in days and (year >= YEARS_FROM or str(year) in text):
+                with suppress(ValueError):
+                    days[order][text] = (date(year, month, day) - EPOCH).days
+        days = {order: each for order, each in days.items() if text in each}
+        if not days:
+            raise _not_understood(number)
+    if given is not None and given in days:
+        return days[given]
+    spans = {order: max(each.values()) - min(each.values()) for order, each in days.items()}
+    # With years of two digits, the wrong order makes a year of each day.
+    likely = [days[order] for order, span in spans.items() if span < min(spans.values()) + 360]
+    if all(each == likely[0] for each in likely):
+        return likely[0]
+    raise ConfigError(
+        f"is {table.stamps[0].date} written with the day first, or the month?",
+        hint="say which: --dates day-first, month-first or year-first",
+    )

@@ -11,7 +11,7 @@ import msgspec
 from p2pmed.errors import ConfigError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.supply.coldchain.answers import Beyond, Fridge, ReadOut
+from p2pmed.medical.supply.coldchain.answers import Beyond, FileRead, Fridge, ReadOut
 from p2pmed.medical.supply.coldchain.budgets import lay_beside, warm_and_there, warmed
 from p2pmed.medical.supply.coldchain.judging import (
     Excursion,
@@ -22,6 +22,7 @@ from p2pmed.medical.supply.coldchain.judging import (
     spans_of,
 )
 from p2pmed.medical.supply.coldchain.limits import Effect, Phase
+from p2pmed.medical.supply.coldchain.loggers import Log
 from p2pmed.medical.supply.coldchain.rows import (
     SENSORS,
     HoldRow,
@@ -44,9 +45,20 @@ from p2pmed.medical.supply.products import KEPT_COLD, product_of
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment, Value
 
-__all__ = ["Found", "closing", "degrees_text", "fridges", "logged", "place_of", "read_out", "typed"]
+__all__ = [
+    "Found",
+    "closing",
+    "degrees_text",
+    "file_read",
+    "fridges",
+    "logged",
+    "place_of",
+    "read_out",
+    "typed",
+]
 
 MINUTE_MS: Final = 60_000
+LINES_TOLD: Final = 8
 T = TypeVar("T")
 
 
@@ -57,6 +69,8 @@ class Found(Value, kw_only=True):
     """More than one where many things are held."""
     warned: int
     unknown: tuple[str, ...]
+    known_until: int = 0
+    """The last moment that a logger's earlier files told of."""
 
 
 def place_of(desk: Desk) -> str:
@@ -68,19 +82,25 @@ def place_of(desk: Desk) -> str:
 def logged(
     desk: Desk, sensor: str, readings: Sequence[Reading], phase: Phase, beside: tuple[str, ...]
 ) -> Found:
-    """Of a logger's file. Raises ``ConfigError`` if all of it was read before."""
+    """Of a logger's file. Raises ``ConfigError`` if it is the one that was read last.
+
+    Which earlier times were read is not known, so all of the file is judged. What is held already,
+    or was checked since, is not held again.
+    """
     place, known = place_of(desk), _known(desk, sensor, logged=True)
-    fresh = [each for each in readings if known is None or each.at_ms > known.at]
-    if not fresh:
-        raise ConfigError(
-            "all of this was read before", hint="the last reading known is later or the same"
-        )
-    phase, last = known.phase if known else phase, fresh[-1]
-    spans = [*_until(known, fresh[0]), *spans_of(fresh)]
-    running = known.running if known else ()
-    excursions, running = judge(spans, limits_of(desk.state()), running, phase)
+    phase, first, last = known.phase if known else phase, readings[0], readings[-1]
+    limits, spans = limits_of(desk.state()), list(spans_of(readings))
+    excursions, running = judge(spans, limits, (), phase)
+    if known is not None and known.at <= last.at_ms:
+        fresh = [each for each in readings if each.at_ms > known.at]
+        later = [*_until(known, fresh[0]), *spans_of(fresh)] if fresh else []
+        spans = later if known.at < first.at_ms else spans
+        continued, going_on = judge(later, limits, known.running, phase)
+        excursions = _longest([*continued, *excursions])
+        by_length = sorted((*running, *going_on), key=lambda each: each.beyond_ms)
+        running = tuple({each.code: each for each in by_length}.values())
     seen = [(each.lowest, each.highest) for each in spans]
-    seen += [(each.lowest, each.highest) for each in fresh]
+    seen += [(each.lowest, each.highest) for each in readings]
     body = ColdRead(
         sensor=sensor,
         phase=phase,
@@ -89,17 +109,38 @@ def logged(
         degrees=last.highest,
         lowest=min(lowest for lowest, _ in seen),
         highest=max(highest for _, highest in seen),
-        readings=len(fresh),
+        readings=len(readings),
         running=running,
         excursions=gathered(excursions, EXCURSIONS_MAX),
         items=(),
         logged=True,
         logged_since=max(
             (each.until for each in spans if each.until - each.since > DAY_MS),
-            default=fresh[0].at_ms,
+            default=first.at_ms,
         ),
     )
-    return _with_items(desk, place, body, spans, beside)
+    found = _with_items(desk, place, body, spans, beside)
+    entry = desk.find(known.entry) if known else None
+    if entry is not None and _is_repeated(desk.body(entry), found.bodies[-1]):
+        raise ConfigError("all of this was read before")
+    return msgspec.structs.replace(found, known_until=known.at if known else 0)
+
+
+def _longest(excursions: Sequence[Excursion]) -> tuple[Excursion, ...]:
+    """Of those that overlap and are beyond the same limit, the longest."""
+    kept: list[Excursion] = []
+    for each in sorted(excursions, key=lambda each: (each.limit.code, each.since)):
+        if kept and kept[-1].limit == each.limit and each.since < kept[-1].until:
+            kept[-1] = max(kept[-1], each, key=lambda one: (one.until, one.beyond_ms))
+        else:
+            kept.append(each)
+    order = {each.limit.code: None for each in excursions}
+    return tuple(each for code in order for each in kept if each.limit.code == code)
+
+
+def _is_repeated(before: object, body: ColdRead) -> bool:
+    """Whether ``body`` says nothing that the last entry did not, and holds nothing more."""
+    return isinstance(before, ColdRead) and body == msgspec.structs.replace(before, items=())
 
 
 def typed(desk: Desk, sensor: str, new: Typed, phase: Phase, beside: tuple[str, ...]) -> Found:
@@ -144,11 +185,9 @@ def _known(desk: Desk, sensor: str, *, logged: bool) -> SensorRow | None:
     return row if row is not None and not row.ended else None
 
 
-def _until(known: SensorRow | None, first: Reading) -> Iterator[Span]:
+def _until(known: SensorRow, first: Reading) -> Iterator[Span]:
     """The time between the last reading that is known and the first new one."""
-    if known is not None:
-        degrees = known.degrees
-        yield Span(since=known.at, until=first.at_ms, lowest=degrees, highest=degrees)
+    yield Span(since=known.at, until=first.at_ms, lowest=known.degrees, highest=known.degrees)
 
 
 def _with_items(
@@ -278,6 +317,21 @@ def read_out(desk: Desk, found: Found, spoilt: tuple[Item, ...], receipt: Receip
         warmed=warmed(desk, older, place_of(desk)),
         unnamed=shipped and not (aside or found.warned),
         outside=tuple(_outside(desk, body)),
+    )
+
+
+def file_read(log: Log, found: Found) -> FileRead:
+    """What was taken of a logger's file, and what was left out."""
+    return FileRead(
+        taken=log.taken,
+        since=Moment(log.readings[0].at_ms),
+        until=Moment(log.readings[-1].at_ms),
+        columns=log.columns,
+        fahrenheit=log.fahrenheit,
+        daily=log.daily,
+        left_out=len(log.left_out),
+        lines=log.left_out[:LINES_TOLD],
+        older=log.readings[0].at_ms < found.known_until,
     )
 
 

@@ -18,10 +18,12 @@ from p2pmed.medical.supply.coldchain import words
 from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
 from p2pmed.medical.supply.coldchain.budgets import WARM_TOO_LONG, here, spent
 from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
-from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_log
+from p2pmed.medical.supply.coldchain.log_columns import Unit
+from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
 from p2pmed.medical.supply.coldchain.reading import (
     Found,
     closing,
+    file_read,
     fridges,
     logged,
     place_of,
@@ -33,15 +35,13 @@ from p2pmed.medical.supply.coldchain.rules import ITEMS_MAX, ColdDecide, ColdHol
 from p2pmed.medical.supply.coldchain.setting_aside import chosen, find_hold, held_items
 from p2pmed.medical.supply.coldchain.typed import Typed
 from p2pmed.medical.supply.products import hundredths
+from p2pmed.medical.typed_dates import DateOrder
+from p2pmed.values import replace
 
 __all__ = ["ColdChain", "SensorEnding"]
 
 
-class Dates(Enum):
-    """How a logger writes dates, where its file does not tell."""
-
-    DAY_FIRST = "day-first"
-    MONTH_FIRST = "month-first"
+Dates: TypeAlias = DateOrder
 
 
 class SensorEnding(Enum):
@@ -135,7 +135,7 @@ class ColdChain:
         file: Annotated[
             str,
             Says(
-                form="text",
+                form="table",
                 limit=FILE_CHARS_MAX,
                 help="what the logger exports: a table of times and temperatures",
             ),
@@ -144,19 +144,26 @@ class ColdChain:
         dates: Annotated[
             Dates | None, Says(help="how it writes dates, if the file does not tell")
         ] = None,
+        column: Annotated[
+            str, Says(help="the name or number of the temperature's column, if there are several")
+        ] = "",
+        unit: Annotated[
+            Unit | None, Says(help="of its temperatures, if the file does not tell")
+        ] = None,
         shipment: Shipment = False,
         beside: Kept = (),
     ) -> ReadOut:
-        """Read a temperature logger's file. What was read before is passed over."""
-        first = None if dates is None else dates is Dates.MONTH_FIRST
-        readings = read_log(file, self._desk.days.begins_ms, month_first=first)
+        """Read a temperature logger's file."""
+        log = read_logger(file, self._desk.days.clock_ms, dates=dates, column=column, unit=unit)
+        readings = log.readings
         if readings[-1].at_ms > self._desk.now_ms() + 3_600_000:
             raise ConfigError(
                 "its last readings are still to come",
                 hint="compare the clocks of the logger and of this device, and the dates",
             )
         phase = Phase.SHIPMENT if shipment else Phase.STORE
-        return await self._write(logged(self._desk, sensor, readings, phase, beside))
+        found = logged(self._desk, sensor, readings, phase, beside)
+        return replace(await self._write(found), file=file_read(log, found))
 
     async def _write(self, found: Found) -> ReadOut:
         for body in found.bodies[:-1]:

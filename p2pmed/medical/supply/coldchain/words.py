@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.medical.columns import columns, moment, verdict_lines
@@ -32,6 +32,7 @@ RELEASERS: Final = {
 def read_out(answer: Mapping[str, Any]) -> list[str]:
     """What a thermometer showed, and what to do."""
     lines = [say("{0}: {1} to {2}", answer["sensor"], answer["lowest"], answer["highest"])]
+    lines += _file(answer["file"]) if answer.get("file") else []
     for each in answer["beyond"]:
         hours, minutes = divmod(each["minutes"], 60)
         lines.append(
@@ -70,6 +71,30 @@ def read_out(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("CAREFUL: nothing was set aside: name what came with it (--beside)"))
     unjudged = [NO_LIMITS] if answer["unjudged"] else []
     return [*lines, *unjudged, *verdict_lines(answer)]
+
+
+def _file(file: Mapping[str, Any]) -> Iterator[str]:
+    """What was taken of a logger's file, and what was left out."""
+    times = file["taken"], moment(file["since"]), moment(file["until"])
+    if file["daily"]:
+        yield say("days taken: {0}, from {1} to {2}", *times)
+        yield say(
+            "the file has only a summary of each day: its minutes beyond a limit count as one "
+            "stretch, at the day's lowest or highest temperature"
+        )
+    else:
+        named = joined(", ", file["columns"])
+        yield say("readings taken: {0}, from {1} to {2}, in the column {3}", *times, named)
+    if file["fahrenheit"]:
+        yield say("converted from °F")
+    if file["left_out"]:
+        yield say(
+            "CAREFUL: lines left out, without a temperature or outside the table: {0} (line {1})",
+            file["left_out"],
+            ", ".join(map(str, file["lines"])) + "…" * (file["left_out"] > len(file["lines"])),
+        )
+    if file["older"]:
+        yield say("older readings were judged too; what was checked since is not held again")
 
 
 def _warmed(one: Mapping[str, Any]) -> str:

@@ -137,7 +137,7 @@ class Prices:
         table: Annotated[
             str,
             Says(
-                form="text",
+                form="table",
                 limit=FILE_CHARS_MAX,
                 help="a table with the columns gtin, amount, currency, place, from, until",
             ),

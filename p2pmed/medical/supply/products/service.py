@@ -91,7 +91,7 @@ class Products:
         table: Annotated[
             str,
             Says(
-                form="text",
+                form="table",
                 limit=FILE_CHARS_MAX,
                 help="a table with the columns gtin, name, unit, units, maker, keeping, stability, "
                 "outside",

@@ -1,0 +1,157 @@
+"""Dates and times of day as people, spreadsheets and instruments write them.
+
+Rule: pure. ``03/04/2026`` has two meanings; both are returned, and the caller decides by the other
+dates of the file, or asks. Which calendar the numbers belong to is left to ``record/calendars.py``.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+from functools import lru_cache
+from typing import Final, TypeAlias
+from unicodedata import combining, normalize
+
+from p2pmed.errors import ConfigError
+from p2pmed.values import Value
+from p2pmed.wire.keyboards import plainly
+
+__all__ = ["DateOrder", "Parts", "Stamp", "date_meanings", "date_parts", "read_stamp", "zone_s"]
+
+Parts: TypeAlias = tuple[int, ...]
+"""Year, year and month, or all three."""
+
+
+class DateOrder(Enum):
+    """How dates are written, where a file does not tell."""
+
+    DAY_FIRST = "day-first"
+    MONTH_FIRST = "month-first"
+    YEAR_FIRST = "year-first"
+
+
+class Stamp(Value):
+    """A time of day, with the date and the zone that stand beside it."""
+
+    date: str
+    """As it was written; empty if there is none."""
+    second: int
+    """Since midnight."""
+    zone_s: int | None
+    """Seconds ahead of UTC."""
+
+
+def _folded(text: str) -> str:
+    """In lower case, without accents, and with ASCII digits."""
+    return "".join(c for c in normalize("NFD", plainly(text).lower()) if not combining(c)).strip()
+
+
+_MONTHS: Final = tuple(
+    _folded(names).split()
+    for names in (
+        "january janvier enero janeiro januar januari يناير",
+        "february février febrero fevereiro februar februari فبراير",
+        "march mars marzo março märz mrz maret مارس",
+        "april avril abril أبريل",
+        "may mai mayo maio mei مايو",
+        "june juin junio junho juni يونيو",
+        "july juillet julio julho juli يوليو",
+        "august août agosto agustus أغسطس",
+        "september septembre septiembre setiembre setembro سبتمبر",
+        "october octobre octubre outubro oktober أكتوبر",
+        "november novembre noviembre novembro نوفمبر",
+        "december décembre diciembre dezembro dezember desember ديسمبر",
+    )
+)
+"""English, French, Spanish, Portuguese, German, Indonesian and Arabic; three letters are enough."""
+_HALF: Final = r"[ap]\.? ?m\b\.?|[صم](?!\w)|[上下]午"
+_CLOCK: Final = re.compile(
+    rf"(?:(?P<before>[上下]午) ?)?(?<![\d:])(?P<h>\d\d?):(?P<m>[0-5]\d)"
+    r"(?::(?P<s>[0-5]\d)(?:[.,]\d+)?)?"
+    rf"(?![\d:]) ?(?P<after>{_HALF})? ?(?P<zone>z\b|(?:utc|gmt)?[-+]\d\d:?\d\d$|utc|gmt)?"
+)
+_ZONE: Final = re.compile(r"(?:utc|gmt|^) ?([-+])(\d\d?)(?::?(\d\d))?|utc|gmt|^z$")
+_BETWEEN: Final = re.compile(r"(?: de |[-/., 年月日])+")
+_PLACES: Final = {
+    DateOrder.DAY_FIRST: (2, 1, 0),
+    DateOrder.MONTH_FIRST: (2, 0, 1),
+    DateOrder.YEAR_FIRST: (0, 1, 2),
+}
+"""Where year, month and day stand."""
+_CHARS_MAX: Final = 60
+
+
+def _month(word: str) -> int:
+    """The month of a name or of its beginning; 0 if there is not exactly one."""
+    found = [at for at, names in enumerate(_MONTHS, 1) if any(n.startswith(word) for n in names)]
+    return found[0] if len(found) == 1 and len(word) > 2 else 0
+
+
+@lru_cache(maxsize=1_024)
+def _meanings(text: str) -> tuple[tuple[DateOrder, Parts], ...]:
+    words = _BETWEEN.split(_folded(text).rstrip("年月日."))
+    named = [at for at, word in enumerate(words) if not re.fullmatch(r"[0-9]{1,4}", word)]
+    numbers = [_month(word) if at in named else int(word) for at, word in enumerate(words)]
+    years = [at for at, word in enumerate(words) if len(word) == 4 and at not in named]
+    if len(named) > 1 or len(years) > 1 or len(words) > 3 or (named and not numbers[named[0]]):
+        return ()
+    if len(words) < 3:
+        rest = [number for at, number in enumerate(numbers) if at not in years]
+        return tuple((each, (numbers[years[0]], *rest)) for each in DateOrder) if years else ()
+    found = {
+        order: (numbers[year] + (0 if years else 2_000), numbers[month], numbers[day])
+        for order, (year, month, day) in _PLACES.items()
+        if years in ([], [year]) and named in ([], [month]) and len(words[year]) in (2, 4)
+    }
+    if len(found) == 1:  # its form tells the order
+        found = dict.fromkeys(DateOrder, next(iter(found.values())))
+    else:
+        found = {order: each for order, each in found.items() if each[1] <= 12 and each[2] <= 31}
+    return tuple(found.items())
+
+
+def date_meanings(text: str) -> dict[DateOrder, Parts]:
+    """What ``text`` means in each order that it can have. A year of two digits is after 1999."""
+    return dict(_meanings(text)) if len(text) <= _CHARS_MAX else {}
+
+
+def date_parts(text: str, what: str) -> Parts | None:
+    """A date whose year has four digits, or ``None``. Raises ``ConfigError`` if it could be two."""
+    found = sorted(set(date_meanings(text).values()))
+    if not found or not re.search(r"\d{4}", text):
+        return None
+    if len(found) > 1:
+        one, other = ("{:04}-{:02}-{:02}".format(*each) for each in found)
+        raise ConfigError(
+            f"{what}: is {text.strip()} the day {one}, or {other}?", hint="write the year first"
+        )
+    return found[0]
+
+
+def zone_s(text: str) -> int | None:
+    """Seconds ahead of UTC that ``text`` names: ``Z``, ``+06:30``, ``Time (GMT+8)``."""
+    found = _ZONE.search(text.lower())
+    if found is None:
+        return None
+    minutes = int(found[2] or 0) * 60 + int(found[3] or 0)
+    return minutes * (-60 if found[1] == "-" else 60)
+
+
+def read_stamp(text: str) -> Stamp | None:
+    """A time of day, alone or with a whole date; ``None`` if anything else stands there."""
+    if len(text) > _CHARS_MAX:
+        return None
+    plain = text.lower() if text.isascii() else _folded(text)
+    clock = _CLOCK.search(plain)
+    if clock is None:
+        return None
+    before, after = re.sub(r"(?<=\d)t$", "", plain[: clock.start()]), plain[clock.end() :]
+    before, after = before.strip(" ,\u060c"), after.strip(" ,\u060c")
+    date, hour, half = before or after, int(clock["h"]), clock["before"] or clock["after"]
+    is_whole = any(len(each) == 3 for each in date_meanings(date).values())
+    if (before and after) or (date and not is_whole) or hour > 24:
+        return None
+    if half and hour <= 12:
+        hour = hour % 12 + (12 if half[0] in "pم下" else 0)
+    second = hour * 3_600 + int(clock["m"]) * 60 + int(clock["s"] or 0)
+    return Stamp(date, second, zone_s(clock["zone"] or "")) if second <= 86_400 else None

@@ -1,0 +1,74 @@
+"""Numbers as people and spreadsheets write them. Every typed number is read here.
+
+Rule: pure. Decimal commas, digits of any script and groups of thousands mean the same everywhere.
+``1,250`` and ``1.250`` have two meanings, and are asked about unless something else decides.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from fractions import Fraction
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.wire.keyboards import plainly
+
+__all__ = ["decimal_mark", "number_meanings", "typed_number", "whole_number"]
+
+CHARS_MAX: Final = 40
+_MARKS: Final = str.maketrans({"\u066c": " ", "'": " ", "\u2019": " ", "\u060c": ","})
+_ARABIC_POINT: Final = "\u066b"
+_NUMBER: Final = {
+    mark: re.compile(
+        rf"([-+]?)(\d*|[1-9]\d{{0,2}}(?:[{group}]\d{{3}})+|[1-9]\d{{0,2}}(?: \d{{3}})+"
+        rf"|[1-9]\d?(?:[{group}]\d\d)+[{group}]\d{{3}})(?:[{mark}{_ARABIC_POINT}](\d+))?",
+        re.ASCII,
+    )
+    for mark, group in (".,", ",.")
+}
+"""By decimal mark. Groups have three digits, or two as in India (1,25,000)."""
+
+
+def _by_mark(text: str) -> dict[str, Fraction]:
+    """The value with each decimal mark that gives it one."""
+    plain = plainly(text).translate(_MARKS).strip()
+    found = {}
+    for mark, pattern in _NUMBER.items():
+        match = pattern.fullmatch(plain) if len(plain) <= CHARS_MAX else None
+        if match and (match[2] or match[3]):
+            whole = re.sub(r"\D", "", match[2]) or "0"
+            found[mark] = Fraction(f"{match[1]}{whole}.{match[3] or 0}")
+    return found
+
+
+def number_meanings(text: str, mark: str = "") -> tuple[Fraction, ...]:
+    """What ``text`` may mean: nothing, one number, or two, the one with decimals first.
+
+    ``mark`` is the decimal mark, where it is known; it decides only between two meanings.
+    """
+    found = _by_mark(text)
+    return (found[mark],) if mark in found else tuple(sorted(set(found.values()), key=abs))
+
+
+def decimal_mark(texts: Iterable[str]) -> str:
+    """The decimal mark that the numbers of a column show; empty if they show none, or both."""
+    shown = {mark for found in map(_by_mark, texts) if len(found) == 1 for mark in found}
+    return shown.pop() if len(shown) == 1 else ""
+
+
+def typed_number(text: str, what: str, mark: str = "") -> Fraction | None:
+    """The number in ``text``, or ``None``. Raises ``ConfigError`` if it could be two."""
+    found = number_meanings(text, mark)
+    if len(found) > 1:
+        raise ConfigError(
+            f"{what}: is {text.strip()} the number {float(found[0]):g}, or {found[1]}?",
+            hint="write thousands without a mark, and decimals with fewer or more than 3 digits",
+        )
+    return found[0] if found else None
+
+
+def whole_number(text: str, what: str) -> int | None:
+    """The count in ``text``, or ``None``. Raises ``ConfigError`` if it could be two numbers."""
+    found = typed_number(text, what)
+    return int(found) if found is not None and found.denominator == 1 and found >= 0 else None
