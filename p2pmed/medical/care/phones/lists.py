@@ -153,8 +153,10 @@ class PhoneRows:
             return
         if len(sealed) > VISIT_BYTES_MAX or len(list(self.visits(name))) >= VISITS_MAX:
             raise LocalProtocolError("that is too much for one list", hint="keep the phone")
+        # Visits are saved in the order of their arrival, also within one millisecond.
+        came_ms = max([self._now(), *(each.came_ms + 1 for each in self.visits(name))])
         await self.note(
-            Carried(list=name, visit=visit, came_ms=self._now(), step=Step.HERE, sealed=sealed)
+            Carried(list=name, visit=visit, came_ms=came_ms, step=Step.HERE, sealed=sealed)
         )
 
     # --- for the clinic ---------------------------------------------------------------------
