@@ -30,10 +30,8 @@ $(VENV)/.tested: $(VENV)/.installed
 demo: $(VENV)/.installed
 	$(BIN)/p2pmed demo $(DEMO)
 
-# Nodes, browsers and clocks are real: what fails beside others is tried once more by itself.
 test: $(VENV)/.tested
-	$(BIN)/pytest -q -n $(JOBS) --dist worksteal -m "not slow" \
-	  || $(BIN)/pytest -q --last-failed --last-failed-no-failures none -m "not slow"
+	$(BIN)/pytest -q -n $(JOBS) --dist worksteal -m "not slow"
 
 # What a contributor runs before each commit: about two minutes of rules, codecs and layers.
 CHECKED := test_tidy.py test_exports.py wire identity quorum transport ledger medical
@@ -56,6 +54,7 @@ lint: $(VENV)/.installed
 	$(BIN)/python -m pip install --quiet --group lint
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	$(BIN)/lint-imports --no-cache
 
 types: $(VENV)/.installed
 	$(BIN)/python -m pip install --quiet --group types

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import gc
 import os
+import re
 import sys
 import tempfile
 import time
@@ -45,6 +46,35 @@ settings.load_profile("p2pmed")
 
 SEEDS_S = float(os.environ.get("P2PMED_SEEDS_S", "120"))
 PROCESSES = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+
+
+MISSING_TOOL = re.compile(
+    r"not installed|pip install|npm install|needs Node\.js|chromium|could not import"
+    r"|comes with schemathesis|packages iproute2"
+)
+"""Reasons for a skip that ``.ci/run`` must prevent, by installing the tool."""
+
+
+def _fail_for_a_missing_tool(report: pytest.TestReport | pytest.CollectReport) -> None:
+    """Under CI a skip must not hide that a tool was never installed."""
+    if os.environ.get("CI") and report.skipped and isinstance(report.longrepr, tuple):
+        reason = report.longrepr[2]
+        if MISSING_TOOL.search(reason):
+            report.outcome, report.longrepr = "failed", f"under CI nothing is missing: {reason}"
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    report = yield
+    _fail_for_a_missing_tool(report)
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report():
+    report = yield
+    _fail_for_a_missing_tool(report)
+    return report
 
 
 def pytest_collection_finish() -> None:

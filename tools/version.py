@@ -9,9 +9,9 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-NEXT = "0.2.0"
-RELEASED = "f4e2a9b4ef2aa2fb0b7ecad95949079874684353"
-"""The commit of the release before (0.1.0)."""
+NEXT = "0.3.0"
+RELEASED = "14ab84402e9912762a5512595ae888b938285a03"
+"""The commit of the release before (0.2.0)."""
 ROOT = Path(__file__).parents[1]
 
 
