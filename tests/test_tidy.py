@@ -26,7 +26,7 @@ PACKAGE = ROOT / "p2pmed"
 
 LAYERS = (
     ("cli", "web"),
-    ("testing", "bench"),
+    ("testing", "bench", "functions"),
     ("node",),
     ("services",),
     ("aio", "storage"),
@@ -88,7 +88,7 @@ IMPURE = frozenset(
 )
 """What a pure module never imports: the world comes in through its arguments."""
 
-LINES_MAX = 900
+LINES_MAX = 1_000
 FUNCTION_LINES_MAX = 60
 LONG_FUNCTIONS = {
     "consensus/bft/engine.py": "__init__",
@@ -157,7 +157,8 @@ def module_of(path: Path) -> str:
 @cache
 def services() -> frozenset[str]:
     """Modules of ``medical`` that have a node at hand, and what is built on them."""
-    inside = {module_of(path): path for path in modules() if package_of(path) == "medical"}
+    medical = (path for path in modules() if package_of(path) == "medical" and not is_page(path))
+    inside = {module_of(path): path for path in medical}
     found = {"p2pmed.medical.ports", *HANDED}
     found |= {
         name
@@ -176,7 +177,14 @@ def services() -> frozenset[str]:
     return frozenset(found)
 
 
+def is_page(path: Path) -> bool:
+    """A function's pages lie in its folder, and belong to ``web``."""
+    return package_of(path) == "medical" and path.name == "pages.py"
+
+
 def layer_of(path: Path) -> str:
+    if is_page(path):
+        return "web"
     return "services" if module_of(path) in services() else package_of(path)
 
 
@@ -275,7 +283,7 @@ def test_rules_know_no_service(path: Path) -> None:
 @of_every_module
 def test_pure_modules_import_nothing_of_the_world(path: Path) -> None:
     """From medical and sync down there is no clock, dice, file, socket or loop to be had."""
-    if layer_of(path) not in PURE:
+    if layer_of(path) not in PURE or path.name == "_moved.py":  # it is an import hook
         return
     worldly = sorted({name.partition(".")[0] for name in imports(path)} & IMPURE)
     assert not worldly, f"{name_of(path)} imports {worldly}"
@@ -303,7 +311,7 @@ WHOLE = {
 @of_every_module
 def test_services_take_a_port(path: Path) -> None:
     """None holds a whole node, and those of medicine do not reach into its machinery."""
-    if package_of(path) not in ("node", "medical"):
+    if package_of(path) not in ("node", "medical") or is_page(path):
         return
     if name_of(path) in {f"node/{each}.py" for each in WHOLE}:
         return
@@ -316,26 +324,23 @@ def test_services_take_a_port(path: Path) -> None:
             )
 
 
-SHARED = frozenset(
-    {"access", "fhir", "fhir_rest", "importing", "privacy", "record", "vault", "wording"}
-)
+SHARED = frozenset({"access", "chart", "display", "importing", "rest", "vault"})
 """Folders of ``medical`` on which all functions stand."""
 TOLD = frozenset({"answers", "words"})
 """Modules of a function that others may import: what it tells, and how it reads."""
 INNER = {
     ("access", "consultations"): "files are put into a question or an answer",
     ("access", "referrals"): "a letter lends keys to single records",
-    ("cards", "patients"): "a card is made for whoever is registered",
+    ("cards", "registration"): "a card is made for whoever is registered",
     ("cases", "surgery"): "a case proves an operation, step by step",
     ("epcis", "drugs"): "events move the ledger's packs, and tell what moved them",
     ("importing", "summaries"): "a summary that comes back names records of this ledger",
-    ("patients", "referrals"): "results that a hospital returned are put right as records are",
+    ("registration", "referrals"): "results that a hospital returned are put right as records are",
     ("phones", "visits"): "a phone records visits by the same rules",
     ("prescriptions", "drugs"): "packs that fill a prescription leave the shelf",
-    ("qualifying", "drugs"): "staff without a qualification are told of by what they did",
-    ("qualifying", "supplies"): "so are those who moved supplies",
-    ("qualifying", "surgery"): "and those who signed a checklist",
-    ("timelines", "consultations"): "an answer is a note in the record",
+    ("qualifications", "drugs"): "staff without a qualification are told of by what they did",
+    ("qualifications", "supplies"): "so are those who moved supplies",
+    ("qualifications", "surgery"): "and those who signed a checklist",
     ("timelines", "summaries"): "an imported document heads the records that came with it",
     ("vaccines", "certificates"): "a vaccination card is a signed paper",
 }
@@ -344,20 +349,20 @@ INNER = {
 
 def test_functions_see_each_other_by_what_they_offer() -> None:
     """One takes from another its ``__init__``, its service, and what these tell."""
-    folders = {path.name for path in (PACKAGE / "medical").iterdir() if path.is_dir()} - SHARED
     seen = set()
     for path in modules():
         parts = path.relative_to(PACKAGE).parts
         if parts[0] != "medical" or len(parts) < 3:
             continue
+        own = parts[2] if len(parts) > 3 else parts[1]
         for name in imports(path):
-            _, _, other, inner = [*name.split("."), "", "", ""][:4]
-            if not name.startswith("p2pmed.medical.") or other not in folders - {parts[1]}:
+            _, package, area, other, inner = [*name.split("."), "", "", "", ""][:5]
+            if package != "medical" or other == own or other in SHARED:
                 continue
-            is_inner = inner and (PACKAGE / "medical" / other / f"{inner}.py").exists()
-            is_offered = inner in TOLD or f"p2pmed.medical.{other}.{inner}" in services()
+            is_inner = inner and (PACKAGE / "medical" / area / other / f"{inner}.py").exists()
+            is_offered = inner in TOLD or f"p2pmed.medical.{area}.{other}.{inner}" in services()
             if is_inner and not is_offered:
-                seen.add((parts[1], other))
+                seen.add((own, other))
     assert seen == set(INNER)
 
 

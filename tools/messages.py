@@ -28,9 +28,11 @@ from p2pmed.medical.fhir.display.elements import LABELS
 from p2pmed.medical.oversight.discrepancies import deciding
 from p2pmed.medical.record.calendars import Calendar
 from p2pmed.medical.supply.supplies import judging
+from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, FIELD, LOCALE, NAME
 from p2pmed.web.pages import dose_words as doses
 from p2pmed.web.pages.languages import CARE, COMPLAINT
+from p2pmed.web.pages.site import template_folders
 
 sys.path.append(str(Path(__file__).parent))
 
@@ -47,7 +49,6 @@ from sentences import (
 )
 from tables import answered, codes, decided, forms, slips, vaccines, waste
 
-PAGES = Path(__file__).parent.parent / "p2pmed" / "web" / "pages"
 KEYWORDS = {"_": None, "ngettext": (1, 2), "pgettext": ((1, "c"), 2)}
 PHASES = ("sign-in", "time-out", "sign-out")
 CALENDARS = tuple(each.title() for each in Calendar if each is not Calendar.GREGORIAN)
@@ -114,11 +115,17 @@ def template(*, pages_only: bool = False) -> Catalog:
     """Every sentence, in the order of the templates; ``pages_only``: what must be translated."""
     found = Catalog(project="p2pmed", header_comment=HEADER, fuzzy=False)
     options = {"**.html": {"trim_blocks": "true", "lstrip_blocks": "true", "silent": "false"}}
-    written = extract_from_dir(
-        str(PAGES / "templates"), [("**.html", "jinja2")], options, keywords=KEYWORDS
-    )
+    written = [
+        each
+        for folder in template_folders(functions())
+        for each in extract_from_dir(
+            str(folder), [("**.html", "jinja2")], options, keywords=KEYWORDS
+        )
+    ]
     for name, _, message, _, context in sorted(written, key=lambda each: (each[0], each[1])):
         found.add(message, locations=[(name, 0)], context=context)
+    for link in (link for function in functions() for link in function.menu):
+        found.add(link.label)
     words = (*standing.WORDS.values(), *standing.COMPLETED.values(), *LABELS.values())
     theatre = (*STEPS, *PHASES)
     told_by_functions = (

@@ -7,9 +7,15 @@ from __future__ import annotations
 
 import importlib
 import inspect
-import re
 from collections.abc import Iterator
 from enum import Enum
+
+from p2pmed.medical.record.access.opening import Opener
+from p2pmed.medical.record.access.people import People
+from p2pmed.node.functions import functions
+from p2pmed.node.neighbours import Neighbours
+from p2pmed.node.node import Node
+from p2pmed.node.sessions import Sessions
 
 HEAD = """\
 # Python names
@@ -17,7 +23,7 @@ HEAD = """\
 Signatures and fields of everything that [Python](python.md) calls public.
 """
 
-PACKAGES = ("p2pmed", "p2pmed.medical", "p2pmed.testing")
+PACKAGES = ("p2pmed", "p2pmed.medical", "p2pmed.functions", "p2pmed.testing")
 
 OPTIONS = {
     "Node": ":exclude-members: on_reply, on_notice, on_stopped, box_public_of, __init__",
@@ -40,22 +46,14 @@ HANDED_OUT = (
 )
 """Classes that no package exports, and that a service gives to programs."""
 
-LATE = (
-    ("epcis", "p2pmed.medical.exchange.epcis.service", "Epcis"),
-    ("pathways", "p2pmed.medical.care.pathways.service", "Pathways"),
-)
-"""Services that a node loads when they are first used."""
-
-WITHIN = {"Waiters", "NodeDesk", "Upkeep", "Arrivals"}
-"""Parts of a node that are no services."""
+PARTS = (Sessions, Opener, Neighbours, People)
+"""Services that no function declares."""
 
 
 def services() -> list[tuple[str, type]]:
     """Each attribute of a node that is a service, with its class."""
-    module = importlib.import_module("p2pmed.node.node")
-    made = re.findall(r"self\.([a-z]\w*) = ([A-Z]\w+)\(", inspect.getsource(module.Node.__init__))
-    late = [(name, getattr(importlib.import_module(path), kind)) for name, path, kind in LATE]
-    return [(name, getattr(module, kind)) for name, kind in made if kind not in WITHIN] + late
+    declared = [(f.attribute, f.load()) for f in functions() if f.attribute in Node.__annotations__]
+    return [*((kind.__name__.lower(), kind) for kind in PARTS), *declared]
 
 
 def _entry(path: str, found: object) -> list[str]:

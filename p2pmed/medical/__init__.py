@@ -339,38 +339,7 @@ _KINDS_IN: Final = (
     "p2pmed.medical.record.links",
     "p2pmed.medical.record.matching",
     "p2pmed.mesh.qualifications",
-    "p2pmed.medical.care.referrals.rules",
-    "p2pmed.medical.care.referrals.exam_windows",
     "p2pmed.mesh.retirements",
-    "p2pmed.medical.care.consultations.rules",
-    "p2pmed.medical.care.surgery.rules",
-    "p2pmed.medical.oversight.cases.rules",
-    "p2pmed.medical.supply.products.rules",
-    "p2pmed.medical.supply.coldchain.rules",
-    "p2pmed.medical.supply.coldchain.outside",
-    "p2pmed.medical.supply.prices.rules",
-    "p2pmed.medical.supply.drugs.packs",
-    "p2pmed.medical.supply.drugs.custody",
-    "p2pmed.medical.supply.drugs.giving",
-    "p2pmed.medical.supply.drugs.redating",
-    "p2pmed.medical.supply.drugs.packing",
-    "p2pmed.medical.supply.drugs.making",
-    "p2pmed.medical.supply.drugs.ending",
-    "p2pmed.medical.supply.drugs.alerts",
-    "p2pmed.medical.exchange.epcis.rules",
-    "p2pmed.medical.care.prescriptions.rules",
-    "p2pmed.medical.care.prescriptions.tables",
-    "p2pmed.medical.care.appointments.rules",
-    "p2pmed.medical.supply.stockbook.rules",
-    "p2pmed.medical.care.vaccines.schedule",
-    "p2pmed.medical.supply.supplies.rules",
-    "p2pmed.medical.supply.equipment.rules",
-    "p2pmed.medical.supply.waste.rules",
-    "p2pmed.medical.care.vaccines.vials",
-    "p2pmed.medical.care.vaccines.events",
-    "p2pmed.medical.insurance.claims.insurance",
-    "p2pmed.medical.insurance.claims.late_claims",
-    "p2pmed.medical.insurance.claims.nameless",
     "p2pmed.mesh.discrepancies",
     "p2pmed.mesh.county",
     "p2pmed.mesh.evidence",
@@ -380,7 +349,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.first_elections",
     "p2pmed.mesh.programs",
 )
-"""Modules with a table ``KINDS``."""
+"""Modules with the ``KINDS`` of the mesh and the record; each function names its own."""
 
 
 @cache
@@ -392,6 +361,8 @@ def medical_registry() -> Registry:
 
 
 def kinds() -> tuple[Kind[Any], ...]:
-    """Every medical kind, family by family."""
-    modules = [import_module(name) for name in _KINDS_IN]
-    return tuple(kind for module in modules for kind in module.KINDS)
+    """All transaction types that come with p2pmed."""
+    from p2pmed.medical.functions import functions
+
+    shared = (kind for name in _KINDS_IN for kind in import_module(name).KINDS)
+    return (*shared, *(kind for each in functions() for kind in each.transaction_types()))

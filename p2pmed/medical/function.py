@@ -32,15 +32,19 @@ import typing
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from functools import cache
 from importlib import import_module
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 from p2pmed.identity.roles import Role
 from p2pmed.medical.answers import Json, Written, Wrote, schema
 from p2pmed.medical.arguments import Arguments
 from p2pmed.medical.columns import answer_lines, field_lines, verdict_lines
 from p2pmed.medical.desk import Desk
+from p2pmed.medical.hooks import Link, load
 from p2pmed.medical.parameters import Parameter, Says, parameters_of
 from p2pmed.values import Value, asdict
+
+if TYPE_CHECKING:
+    from p2pmed.kinds.registry import Kind
 
 __all__ = ["CLINICS", "GOODS", "MEDICINES", "Act", "Function", "Parameter", "Says", "act"]
 
@@ -192,17 +196,41 @@ class Act(_Said, kw_only=True):
 
 
 class Function(Value, kw_only=True):
-    """One medical function: its name, its service, and with that all of its acts."""
+    """Declares one function of a node: its service, and the hooks by which it joins the rest.
+
+    Code is named as text, ``package.module:name``, so that it loads only when it is needed.
+    """
 
     name: str
-    """Of its commands and operations: ``claim``. Functions of one name stand together."""
+    """The first word of its commands and routes: ``claim``. Several functions may share one."""
     help: str
+    """One line for ``p2pmed --help``."""
     service: str
-    """Where its service is: ``package.module:Class``. It is loaded when it is needed."""
+    """The class whose methods are its operations. It is given a ``Desk``."""
     attribute: str
-    """Of the node: ``node.claims``."""
+    """The service's name on the node: ``node.service("claims")``."""
     places: tuple[Role, ...] = ()
-    """Who works with it, if not everybody."""
+    """Roles of the facilities that offer it; empty for all."""
+    needs: tuple[str, ...] = ()
+    """Other services, which its class is given as keyword arguments: ``("patients",)``."""
+    takes_node: bool = False
+    """Its class and its timeline hook are given the whole node instead of a ``Desk``."""
+    on_demand: bool = False
+    """A built-in service is built when it is first used, as an application's always is."""
+    kinds: tuple[str, ...] = ()
+    """Modules whose ``KINDS`` are its transaction types."""
+    tasks: tuple[str, ...] = ()
+    """Coroutine methods of the service that run as long as the node does: ``("keep",)``."""
+    hears: tuple[str, ...] = ()
+    """Methods of the service that are called with each batch of newly stored transactions."""
+    pages: tuple[str, ...] = ()
+    """Functions that add its pages to a ``Site``; templates lie in ``templates/`` beside them."""
+    menu: tuple[Link, ...] = ()
+    """Menu entries for those pages."""
+    timeline: str = ""
+    """A ``TimelineSource`` that shows its transactions in patients' timelines."""
+    erase: str = ""
+    """A function that is given an ``Erased``, and deletes what was kept outside the ledger."""
 
     def is_offered(self, roles: Collection[str], chosen: Collection[str]) -> bool:
         """Whether a place with these roles offers it, whose settings name the ``chosen``."""
@@ -210,10 +238,13 @@ class Function(Value, kw_only=True):
         return named or not roles or not self.places or not set(roles).isdisjoint(self.places)
 
     def load(self) -> type[Any]:
-        """The class of its service, which takes a ``Desk``."""
-        module, _, name = self.service.partition(":")
-        found: type[Any] = getattr(import_module(module), name)
+        """The class of its service."""
+        found: type[Any] = load(self.service)
         return found
+
+    def transaction_types(self) -> Sequence[Kind[Any]]:
+        """Its transaction types."""
+        return [kind for name in self.kinds for kind in import_module(name).KINDS]
 
     def acts(self) -> Sequence[Act]:
         """All acts, in the order in which they are declared; those of base classes first."""

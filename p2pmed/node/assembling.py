@@ -18,12 +18,14 @@ from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical import kinds as medical_kinds
+from p2pmed.medical.function import Function
 from p2pmed.node.core.attaching import is_told
 from p2pmed.node.core.own_log import shows
 from p2pmed.node.core.replica import MUTED, Identity, Replica
 from p2pmed.node.core.vote_keys import forget_votes
+from p2pmed.node.functions import all_functions, forget
 from p2pmed.node.home.config import Config, read_config
-from p2pmed.node.home.kinds import discovered_kinds
+from p2pmed.node.home.kinds import discovered_kinds, each_once
 from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.shell import Shell
@@ -48,6 +50,8 @@ class Parts(Value, kw_only=True):
     settings: Config
     world: World
     shelf: Shelf
+    functions: tuple[Function, ...]
+    """Those of applications."""
     replica: Replica
     begin: Callable[[Replica | None], Replica]
     """Makes the next replica from the disk, where a step of one failed."""
@@ -73,16 +77,17 @@ async def assembled(
     folder: Path,
     keys: DeviceKeys,
     kinds: Iterable[Kind[Any]],
+    functions: tuple[Function, ...],
     config: Config | None,
 ) -> T:
     """What ``make`` makes of the home ``opened``, in which rows may have rotted."""
     if (folder / MARK).exists():
         await _repair(opened)
     try:
-        return make(await _parts(opened, folder, keys, kinds, config))
+        return make(await _parts(opened, folder, keys, kinds, functions, config))
     except RottenRow:
         await _repair(opened)
-        return make(await _parts(opened, folder, keys, kinds, config))
+        return make(await _parts(opened, folder, keys, kinds, functions, config))
 
 
 async def _repair(opened: Home) -> None:
@@ -98,6 +103,7 @@ async def _parts(
     folder: Path,
     keys: DeviceKeys,
     kinds: Iterable[Kind[Any]],
+    functions: tuple[Function, ...],
     config: Config | None,
 ) -> Parts:
     settings = config or read_config(opened.read(HomeFile.CONFIG))
@@ -109,7 +115,8 @@ async def _parts(
         disk=opened.disk,
         network=None,
     )
-    registry = Registry([*medical_kinds(), *discovered_kinds(), *kinds])
+    declared = (kind for each in functions for kind in each.transaction_types())
+    registry = Registry([*medical_kinds(), *each_once(*discovered_kinds(), *declared, *kinds)])
     shelf = await asyncio.to_thread(Shelf, folder / FOLDER)
     shelf.settle(partial(is_told, opened.disk))
 
@@ -121,6 +128,7 @@ async def _parts(
             policy=settings.mesh,
             files=shelf,
             attachments=settings.attachments,
+            forget=partial(forget, (*all_functions(), *functions)),
         )
 
     opened.disk.mark()
@@ -131,7 +139,13 @@ async def _parts(
         raise
 
     return Parts(
-        opened=opened, settings=settings, world=world, shelf=shelf, replica=replica, begin=begin
+        opened=opened,
+        settings=settings,
+        world=world,
+        shelf=shelf,
+        functions=functions,
+        replica=replica,
+        begin=begin,
     )
 
 

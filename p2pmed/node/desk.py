@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from p2pmed.node.library import Library
     from p2pmed.node.node import Node
     from p2pmed.node.proving import Prover
+    from p2pmed.storage.shelf import Shelf
     from p2pmed.world import Clock, Disk
 
 __all__ = ["NodeDesk"]
@@ -44,6 +45,9 @@ __all__ = ["NodeDesk"]
 
 class NodeDesk(Keeping):
     """Each method says in ``medical/desk.py`` what it is for."""
+
+    shelf: Shelf
+    """Where the files of attachments are."""
 
     def __init__(self, node: Node) -> None:
         super().__init__(node)

@@ -6,15 +6,19 @@ An application names its own by the entry point group ``p2pmed.functions``, or p
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import logging
+from collections.abc import Iterable, Iterator
 from typing import Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, StorageError
 from p2pmed.medical.function import Function
 from p2pmed.medical.functions import functions as medical_functions
+from p2pmed.medical.hooks import Erased, load
 from p2pmed.node.home.kinds import installed
 
-__all__ = ["GROUP", "all_functions", "functions", "installed_functions", "not_offered"]
+__all__ = ["GROUP", "all_functions", "forget", "functions", "installed_functions", "not_offered"]
+
+log = logging.getLogger(__name__)
 
 GROUP: Final = "p2pmed.functions"
 
@@ -24,66 +28,82 @@ OWN: Final = (
         help="let programs use this node over HTTP",
         service="p2pmed.node.tokens:Tokens",
         attribute="tokens",
+        takes_node=True,
     ),
     Function(
         name="pages",
         help="let phones and tablets use the clinic's pages, encrypted",
         service="p2pmed.node.pages:Pages",
         attribute="pages",
+        takes_node=True,
     ),
     Function(
         name="mesh",
         help="found, follow and see a mesh's ledger; change who votes",
         service="p2pmed.node.meshes:Meshes",
         attribute="mesh",
+        takes_node=True,
     ),
     Function(
         name="import",
         help="take in files",
         service="p2pmed.node.fhir.exchange:Imports",
         attribute="imports",
+        takes_node=True,
+        erase="p2pmed.medical.patient.importing.journal:erase",
     ),
     Function(
         name="export",
         help="write files",
         service="p2pmed.node.fhir.exchange:Exports",
         attribute="exports",
+        takes_node=True,
     ),
     Function(
         name="evidence",
         help="proofs that somebody broke the protocol",
         service="p2pmed.node.evidence:Evidence",
         attribute="evidence",
+        takes_node=True,
     ),
     Function(
         name="update",
         help="new versions of p2pmed: offer, see, take, go back",
         service="p2pmed.node.home.updates.service:Updates",
         attribute="updates",
+        takes_node=True,
     ),
     Function(
         name="general",
         help="what the node does, and any transaction",
         service="p2pmed.node.itself:Itself",
         attribute="itself",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="general",
         help="other nodes",
         service="p2pmed.node.nearby:Nearby",
         attribute="nearby",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="rows",
         help="rows of an application's own types",
         service="p2pmed.node.itself:Rows",
         attribute="rows",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="storage",
         help="room on the disk",
         service="p2pmed.node.room:Storage",
         attribute="storage",
+        takes_node=True,
+        on_demand=True,
     ),
 )
 """What a node offers beside medicine."""
@@ -94,42 +114,56 @@ AT_HOME: Final = (
         help="create a network and issue credentials",
         service="p2pmed.node.roots:Roots",
         attribute="roots",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="session",
         help="who is at the device",
         service="p2pmed.node.staff:Session",
         attribute="session",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="staff",
         help="who may unlock a device",
         service="p2pmed.node.staff:Staff",
         attribute="staff",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="bundle",
         help="carry records and ledgers by stick",
         service="p2pmed.node.stick.service:Bundles",
         attribute="bundles",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="backup",
         help="copies of the home",
         service="p2pmed.node.room:Backups",
         attribute="backups",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="proofs",
         help="proofs of single transactions",
         service="p2pmed.node.proofs:Proofs",
         attribute="proofs",
+        takes_node=True,
+        on_demand=True,
     ),
     Function(
         name="updating",
         help="steps of an update",
         service="p2pmed.node.updating:Updating",
         attribute="updating",
+        takes_node=True,
+        on_demand=True,
     ),
 )
 """For those who have the home itself: by command and in Python, with no route and no page. They
@@ -162,3 +196,18 @@ def installed_functions() -> Iterator[Function]:
     for point in installed(GROUP):
         found: Function = point.load()
         yield found
+
+
+def forget(functions: Iterable[Function], erased: Erased) -> bool:
+    """Run the erasure hooks of ``functions``; whether all succeeded. A failing disk is raised."""
+    succeeded = True
+    for each in functions:
+        try:
+            if each.erase:
+                load(each.erase)(erased)
+        except StorageError:
+            raise
+        except Exception as error:  # one function's fault must not keep the keys from being erased
+            log.error("the erasure hook of %s failed: %s", each.name, type(error).__name__)
+            succeeded = False
+    return succeeded

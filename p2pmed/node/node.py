@@ -18,6 +18,7 @@ from collections.abc import (
 )
 from contextlib import asynccontextmanager, suppress
 from functools import cached_property, partial
+from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -38,34 +39,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.appointments.booking import Appointments
-from p2pmed.medical.care.certificates.service import Certificates
-from p2pmed.medical.care.consultations.service import Consultations
-from p2pmed.medical.care.forms.service import Forms
-from p2pmed.medical.care.phones.service import Phones
-from p2pmed.medical.care.prescriptions.prescribing import Prescriptions
-from p2pmed.medical.care.referrals.service import Referrals
-from p2pmed.medical.care.surgery.service import Surgery
-from p2pmed.medical.care.terminology.service import Codes
-from p2pmed.medical.care.vaccines.giving import Vaccines
-from p2pmed.medical.care.visits.service import Visits
 from p2pmed.medical.function import Function
-from p2pmed.medical.insurance.claims.service import Claims
-from p2pmed.medical.oversight.cases.service import Cases
-from p2pmed.medical.oversight.discrepancies.service import Contradictions
-from p2pmed.medical.oversight.qualifications.service import Qualifications
-from p2pmed.medical.patient.attachments.service import PatientFiles
-from p2pmed.medical.patient.audit.service import Reads
-from p2pmed.medical.patient.cards.service import CardDesk
-from p2pmed.medical.patient.consent.service import Sharing
-from p2pmed.medical.patient.disputes.service import Disputes
-from p2pmed.medical.patient.emergencies.service import Emergencies
-from p2pmed.medical.patient.erasure.service import Erasure
-from p2pmed.medical.patient.linking.service import Linking
-from p2pmed.medical.patient.registration.service import Reception
-from p2pmed.medical.patient.search.service import Finding
-from p2pmed.medical.patient.summaries.service import Summaries
-from p2pmed.medical.patient.timelines.service import Reading
 from p2pmed.medical.record.access.following import references
 from p2pmed.medical.record.access.opening import Opener
 from p2pmed.medical.record.access.people import People
@@ -73,14 +47,6 @@ from p2pmed.medical.record.access.upkeep import Upkeep
 from p2pmed.medical.record.typed import Clinical
 from p2pmed.medical.record.typed_fields import check_patient
 from p2pmed.medical.record.vault.face import inside
-from p2pmed.medical.supply.coldchain.service import ColdChain
-from p2pmed.medical.supply.drugs.counter import Drugs
-from p2pmed.medical.supply.equipment.service import Equipment
-from p2pmed.medical.supply.prices.service import Prices
-from p2pmed.medical.supply.products.service import Products
-from p2pmed.medical.supply.stockbook.service import Stock
-from p2pmed.medical.supply.supplies.service import Supplies
-from p2pmed.medical.supply.waste.service import Waste
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.arrivals import Arrivals
@@ -89,7 +55,6 @@ from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
 from p2pmed.node.desk import NodeDesk
 from p2pmed.node.evidence import Evidence
-from p2pmed.node.fhir.exchange import Exports, Imports
 from p2pmed.node.formerly import Formerly
 from p2pmed.node.functions import all_functions, functions, installed_functions, not_offered
 from p2pmed.node.home.config import DEFAULT_PORT, Config
@@ -98,18 +63,14 @@ from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.home.repair import MARK
 from p2pmed.node.home.retention import keep_pruning
 from p2pmed.node.home.setup import load_keys
-from p2pmed.node.home.updates.service import Updates
 from p2pmed.node.inner import Inner
 from p2pmed.node.kept_state import keep_state
 from p2pmed.node.known_roots import keep_retirements
-from p2pmed.node.meshes import Meshes
 from p2pmed.node.neighbours import Neighbours
 from p2pmed.node.news import Happening
-from p2pmed.node.pages import Pages
 from p2pmed.node.progress import progress_text
 from p2pmed.node.resources.keeping import keep_index
 from p2pmed.node.sessions import Sessions
-from p2pmed.node.tokens import Tokens
 from p2pmed.node.vault.child import spawn
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -119,13 +80,49 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
+    from p2pmed.medical.care.appointments.booking import Appointments
+    from p2pmed.medical.care.certificates.service import Certificates
+    from p2pmed.medical.care.consultations.service import Consultations
+    from p2pmed.medical.care.forms.service import Forms
     from p2pmed.medical.care.pathways.service import Pathways
+    from p2pmed.medical.care.phones.service import Phones
+    from p2pmed.medical.care.prescriptions.prescribing import Prescriptions
+    from p2pmed.medical.care.referrals.service import Referrals
+    from p2pmed.medical.care.surgery.service import Surgery
+    from p2pmed.medical.care.terminology.service import Codes
+    from p2pmed.medical.care.vaccines.giving import Vaccines
+    from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.epcis.service import Epcis
-    from p2pmed.node.core.replica import Replica
+    from p2pmed.medical.insurance.claims.service import Claims
+    from p2pmed.medical.oversight.cases.service import Cases
+    from p2pmed.medical.oversight.discrepancies.service import Contradictions
+    from p2pmed.medical.oversight.qualifications.service import Qualifications
+    from p2pmed.medical.patient.attachments.service import PatientFiles
+    from p2pmed.medical.patient.audit.service import Reads
+    from p2pmed.medical.patient.cards.service import CardDesk
+    from p2pmed.medical.patient.consent.service import Sharing
+    from p2pmed.medical.patient.disputes.service import Disputes
+    from p2pmed.medical.patient.emergencies.service import Emergencies
+    from p2pmed.medical.patient.erasure.service import Erasure
+    from p2pmed.medical.patient.linking.service import Linking
+    from p2pmed.medical.patient.registration.service import Reception
+    from p2pmed.medical.patient.search.service import Finding
+    from p2pmed.medical.patient.summaries.service import Summaries
+    from p2pmed.medical.patient.timelines.service import Reading
+    from p2pmed.medical.supply.coldchain.service import ColdChain
+    from p2pmed.medical.supply.drugs.counter import Drugs
+    from p2pmed.medical.supply.equipment.service import Equipment
+    from p2pmed.medical.supply.prices.service import Prices
+    from p2pmed.medical.supply.products.service import Products
+    from p2pmed.medical.supply.stockbook.service import Stock
+    from p2pmed.medical.supply.supplies.service import Supplies
+    from p2pmed.medical.supply.waste.service import Waste
+    from p2pmed.node.fhir.exchange import Exports, Imports
+    from p2pmed.node.home.updates.service import Updates
+    from p2pmed.node.meshes import Meshes
+    from p2pmed.node.pages import Pages
     from p2pmed.node.resources.index import Index
-    from p2pmed.node.shell import Shell
-    from p2pmed.storage.shelf import Shelf
-    from p2pmed.world import World
+    from p2pmed.node.tokens import Tokens
 
 __all__ = ["Happening", "Node", "open_node"]
 
@@ -156,71 +153,111 @@ class Node(Formerly):
     """Functions of applications, beside those of p2pmed."""
     on_close: Callable[[], Awaitable[None]] | None = None
 
-    def __init__(
-        self, shell_of: Callable[[Node], Shell], *, replica: Replica, world: World, shelf: Shelf
-    ) -> None:
+    # Services: each is built from its ``Function``, and named here for type checkers.
+    appointments: Appointments
+    attachments: PatientFiles
+    cards: CardDesk
+    cases: Cases
+    certificates: Certificates
+    claims: Claims
+    codes: Codes
+    cold: ColdChain
+    consent: Sharing
+    consultations: Consultations
+    contradictions: Contradictions
+    disputes: Disputes
+    drugs: Drugs
+    emergency: Emergencies
+    epcis: Epcis
+    equipment: Equipment
+    erasure: Erasure
+    evidence: Evidence
+    exports: Exports
+    forms: Forms
+    imports: Imports
+    linking: Linking
+    mesh: Meshes
+    pages: Pages
+    pathways: Pathways
+    patients: Reception
+    phones: Phones
+    prescriptions: Prescriptions
+    prices: Prices
+    products: Products
+    qualifications: Qualifications
+    reads: Reads
+    referrals: Referrals
+    search: Finding
+    stock: Stock
+    summaries: Summaries
+    supplies: Supplies
+    surgery: Surgery
+    timelines: Reading
+    tokens: Tokens
+    updates: Updates
+    vaccines: Vaccines
+    visits: Visits
+    waste: Waste
+
+    def __init__(self, parts: Parts, sessions_of: Callable[[Node], Sessions]) -> None:
         self.desk = NodeDesk(self)
-        self.inner = inner = Inner(self, shell_of, replica, world)
-        self.sessions = Sessions(self)
+        self.inner = inner = Inner(self, parts.shell, parts.replica, parts.world)
+        self.desk.shelf = parts.shelf
+        self.functions = parts.functions
+        self._built_in = {each.attribute: each for each in all_functions()}
+        self._declared = self._built_in | {each.attribute: each for each in self.functions}
+        self._services: dict[Function, Any] = {}
+        self.sessions = sessions_of(self)
         self.opener = Opener(self)
-        self.reads = Reads(self)
-        self.emergency = Emergencies(self)
-        self.consent = Sharing(self)
-        self.erasure = Erasure(self)
-        self.cards = CardDesk(self)
-        self.patients = Reception(self)
-        self.timelines = Reading(self)
-        self.disputes = Disputes(self)
-        self.summaries = Summaries(self)
-        self.qualifications = Qualifications(self)
-        self.referrals = Referrals(self)
-        self.consultations = Consultations(self)
-        self.surgery = Surgery(self)
-        self.cases = Cases(self)
         self.neighbours = Neighbours(self)
-        self.attachments = PatientFiles(self, shelf)
-        self.search = Finding(self)
-        self.linking = Linking(self)
         self.people = People(self)
         self.arrivals = Arrivals(self)
-        self.claims = Claims(self.desk)
-        self.products = Products(self.desk)
-        self.cold = ColdChain(self.desk)
-        self.prices = Prices(self.desk)
-        self.drugs = Drugs(self)
-        self.prescriptions = Prescriptions(self)
-        self.appointments = Appointments(self)
-        self.stock = Stock(self.desk)
-        self.supplies = Supplies(self.desk)
-        self.equipment = Equipment(self.desk)
-        self.waste = Waste(self.desk)
-        self.contradictions = Contradictions(self.desk)
-        self.visits = Visits(self)
-        self.phones = Phones(self)
-        self.certificates = Certificates(self)
-        self.vaccines = Vaccines(self)
-        self.codes = Codes(self.desk)
-        self.forms = Forms(self)
-        self.tokens = Tokens(self)
-        self.pages = Pages(self)
-        self.mesh = Meshes(self)
-        self.imports = Imports(self)
-        self.exports = Exports(self)
+        self.root_news = Upkeep(self, "roots.retire")
         self.evidence = Evidence(
             self.desk,
             lambda: inner.replica.ledgers.accusing.kept(),  # noqa: PLW0108 (of a later replica, too)
         )
-        self.updates = Updates(self)
-        self._services: dict[str, Any] = {}
-        self.root_news = Upkeep(self, "roots.retire")
-        inner.news.stored = (
-            self.erasure.heard,
-            self.consent.turning.heard,
-            self.consent.own_place.heard,
-            self.consent.resealing.upkeep.heard,
-            self.emergency.upkeep.heard,
-            self.root_news.heard,
-        )
+        for function in self._built_in.values():
+            if not function.on_demand:
+                self._service_of(function)
+        inner.news.stored = (*self._hooks(attrgetter("hears")), self.root_news.heard)
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            function = vars(self).get("_built_in", {}).get(name)
+            if function is None or name not in Node.__annotations__:
+                return super().__getattr__(name)
+            return self._service_of(function)
+
+    def __dir__(self) -> Iterable[str]:
+        return {*super().__dir__(), *self._built_in.keys() & Node.__annotations__.keys()}
+
+    def _service_of(self, function: Function) -> Any:
+        """A function's service, built once. Those that ``Node`` declares become attributes."""
+        name = function.attribute
+        is_attribute = name in Node.__annotations__ and self._built_in.get(name) is function
+        built: dict[Any, Any] = vars(self) if is_attribute else self._services
+        key = name if is_attribute else function
+        if key not in built:
+            needed = {each: self._needed(function, each) for each in function.needs}
+            built[key] = function.load()(self if function.takes_node else self.desk, **needed)
+        return built[key]
+
+    def _needed(self, function: Function, attribute: str) -> Any:
+        if attribute not in self._declared:
+            raise ConfigError(
+                f"no function has a service called {attribute!r}", hint=function.service
+            )
+        return self._service_of(self._declared[attribute])
+
+    def _hooks(self, named: Callable[[Function], Iterable[str]]) -> list[Any]:
+        """The methods that the functions name for one hook."""
+        return [
+            attrgetter(method)(self._service_of(function))
+            for function in (*self._built_in.values(), *self.functions)
+            for method in named(function)
+        ]
 
     def __repr__(self) -> str:
         return f"<Node {self.key.hex()[:12]}>"
@@ -340,43 +377,26 @@ class Node(Formerly):
         await self.inner.ask(lambda request: node_events.AboutFiles(make(request)))
 
     @cached_property
-    def epcis(self) -> Epcis:
-        """Supply events of makers and wholesalers; loaded when first asked for."""
-        from p2pmed.medical.exchange.epcis.service import Epcis
-
-        return Epcis(self)
-
-    @cached_property
     def resources(self) -> Index:
         """An index over all records that may be read here; made when first asked for."""
         from p2pmed.node.resources.index import Index
 
         return Index(self)
 
-    @cached_property
-    def pathways(self) -> Pathways:
-        """Care pathways, and who is on one; loaded when first asked for."""
-        from p2pmed.medical.care.pathways.service import Pathways
-
-        return Pathways(self)
-
     def service(self, attribute: str) -> Any:
         """The service of a function by its name; that of an application's own function too.
 
         Raises ``ConfigError`` if there is none, or this place does not offer it.
         """
-        own = next((each for each in self.functions if each.attribute == attribute), None)
-        ours = (each for each in all_functions() if each.attribute == attribute)
-        function = own or next(ours, None)
-        if own is None and function is not None and not self._is_offered(function):
-            raise not_offered(function.name)
-        if own is None and (found := getattr(self, attribute, None)) is not None:
-            return found
-        if attribute not in self._services:
-            if function is None:
+        function = self._declared.get(attribute)
+        if function is None:
+            found = getattr(self, attribute, None)
+            if found is None:
                 raise ConfigError(f"no function has a service called {attribute!r}")
-            self._services[attribute] = function.load()(self.desk if own else self)
-        return self._services[attribute]
+            return found
+        if function not in self.functions and not self._is_offered(function):
+            raise not_offered(function.name)
+        return self._service_of(function)
 
     def offered(self) -> tuple[Function, ...]:
         """What programs and pages may ask of this node: the functions that its place needs, those
@@ -704,10 +724,6 @@ class Node(Formerly):
         return await self.inner.news.after(heard)
 
 
-def _node(parts: Parts) -> Node:
-    return Node(parts.shell, replica=parts.replica, world=parts.world, shelf=parts.shelf)
-
-
 @asynccontextmanager
 async def open_node(
     home: str | Path,
@@ -741,11 +757,15 @@ async def open_node(
     """
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
-    async with open_home(folder, patience_s=patience_s) as opened:
-        node = await assembled(_node, opened, folder, keys, kinds, config)
+
+    def sessions_of(node: Node) -> Sessions:
         vault = spawn if apart else partial(inside, node.inner.world.entropy)
-        node.sessions = Sessions(node, home=folder, vault=vault, idle_s=idle_s)
-        node.functions = (*installed_functions(), *functions)
+        return Sessions(node, home=folder, vault=vault, idle_s=idle_s)
+
+    async with open_home(folder, patience_s=patience_s) as opened:
+        declared = (*installed_functions(), *functions)
+        make = partial(Node, sessions_of=sessions_of)
+        node = await assembled(make, opened, folder, keys, kinds, declared, config)
         if app is not None:
             node.inner.shell.links.attach(app)
         try:
@@ -761,14 +781,19 @@ async def open_node(
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
         finally:
-            if _met_rot(node):
-                (folder / MARK).touch()
-            node.sessions.lock("the node is closed")
-            node.sessions.closed = True
-            with suppress(P2pmedError):
-                node.last_status = {**node.status(), "running": False}
-            node.inner.on_stopped(LocalProtocolError("the node is closed"))
-            node.inner.shell.stopped.cancel()
+            _shut(node, folder)
+
+
+def _shut(node: Node, folder: Path) -> None:
+    """Lock a node that has stopped, and fail whatever still waits for it."""
+    if _met_rot(node):
+        (folder / MARK).touch()
+    node.sessions.lock("the node is closed")
+    node.sessions.closed = True
+    with suppress(P2pmedError):
+        node.last_status = {**node.status(), "running": False}
+    node.inner.on_stopped(LocalProtocolError("the node is closed"))
+    node.inner.shell.stopped.cancel()
 
 
 def _met_rot(node: Node) -> bool:
@@ -788,10 +813,7 @@ async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[
         chores = (
             (
                 node.arrivals.keep,
-                node.consent.own_place.keep,
-                node.consent.turning.keep,
-                node.consent.resealing.keep,
-                node.emergency.keep,
+                *node._hooks(attrgetter("tasks")),
                 partial(keep_pruning, node),
                 partial(keep_backing_up, folder),
                 partial(keep_retirements, node, folder),

@@ -28,6 +28,7 @@ from p2pmed.aio.loop import run
 from p2pmed.errors import LocalProtocolError
 from p2pmed.kinds.registry import Kind
 from p2pmed.limits import VALIDATORS_MAX
+from p2pmed.medical.function import Function
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
@@ -91,6 +92,7 @@ class LocalNetwork:
         home: Path,
         *,
         kinds: Iterable[Kind[Any]] = (),
+        functions: Iterable[Function] = (),
         app: Any = None,
         mesh: MeshPolicy = ACCEPTS,
         connect: bool = True,
@@ -104,7 +106,14 @@ class LocalNetwork:
             host="127.0.0.1", port=0, discovery=False, mesh=mesh, peers=peers if connect else ()
         )
         node = await self._stack.enter_async_context(
-            open_node(home, passphrase=PASSPHRASE, kinds=kinds, config=config, app=app)
+            open_node(
+                home,
+                passphrase=PASSPHRASE,
+                kinds=kinds,
+                functions=functions,
+                config=config,
+                app=app,
+            )
         )
         self.nodes.append(node)
         return node
@@ -142,18 +151,21 @@ def _knows(node: Node, others: tuple[Node, ...]) -> bool:
 
 @asynccontextmanager
 async def local_network(
-    *roles: str, place: str = "county/village", kinds: Iterable[Kind[Any]] = ()
+    *roles: str,
+    place: str = "county/village",
+    kinds: Iterable[Kind[Any]] = (),
+    functions: Iterable[Function] = (),
 ) -> AsyncIterator[LocalNetwork]:
     """A network in a temporary folder with one running node per role, all dialling each other.
 
     Roles are the credential's: ``clinic``, ``pharmacy``, ``hospital``, ``county``, ``insurer``...
-    ``kinds`` are transaction types of your own, registered in every node. Without roles nothing
+    Every node gets your own transaction types ``kinds`` and ``functions``. Without roles nothing
     runs yet: use ``home`` and ``open``. Leaving closes all and removes the folder.
     """
-    own = tuple(kinds)
+    own, declared = tuple(kinds), tuple(functions)
     with TemporaryDirectory(prefix="p2pmed-") as folder:
         async with AsyncExitStack() as stack:
             network = LocalNetwork(Path(folder), stack)
             for role in roles:
-                await network.open(network.home(role, place=place), kinds=own)
+                await network.open(network.home(role, place=place), kinds=own, functions=declared)
             yield network

@@ -36,6 +36,7 @@ its link; the disk's fault stops the node; a rule's "no" is a verdict.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, ClassVar
 
 from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest
@@ -49,6 +50,7 @@ from p2pmed.ledger.overlay import Overlay
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import PEERS_MAX
+from p2pmed.medical.hooks import Erased
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.node.core import events
 from p2pmed.node.core.admission import Admission
@@ -100,7 +102,9 @@ class Replica:
         engines: dict[str, Any] | None = None,
         files: Files | None = None,
         attachments: AttachmentPolicy = DEFAULTS,
+        forget: Callable[[Erased], bool] = lambda erased: True,
     ) -> None:
+        self._forget_copies = forget
         self.registry = registry
         self.policy = policy
         self.me = identity.keys.node_id
@@ -218,6 +222,7 @@ class Replica:
             registry=self.registry,
             state=self._provisional,
             write=self._write,
+            forget=self._forget_copies,
         )
         self.admission = self.admission_type(
             world=self._world,

@@ -14,6 +14,7 @@ it comes before what it names           noted; each later transaction of the pat
 a block decides otherwise               ``review`` looks again at what is not in force yet
 a peer pushes an entry with its key     what is stored is the blanked form
 a block orders a receipt too early      it is refused, and said again when the word is ordered
+a function's erasure hook raises        erased all the same; the receipt waits until it succeeds
 the own log forked, the disk is full    erased all the same; the receipt waits for the next start
 ======================================  ====================================================
 
@@ -32,9 +33,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.visits.agenda import forget_day
-from p2pmed.medical.patient.importing.journal import forget_people, forget_records
-from p2pmed.medical.patient.search.index_table import forget_tokens
+from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.name_shredding import NAMES, NameShred
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import (
@@ -64,7 +63,11 @@ HEARD_MAX: Final = 1_000_000
 
 
 class Shredding:
-    """For one node. ``state`` is the provisional one; ``write`` signs drafts of the node's own."""
+    """Carries out erasures on one node.
+
+    ``state`` is the provisional one; ``write`` signs drafts of the node's own; ``forget`` runs the
+    functions' erasure hooks, and says whether all of them succeeded.
+    """
 
     def __init__(
         self,
@@ -75,7 +78,9 @@ class Shredding:
         registry: Registry,
         state: Callable[[], Readable],
         write: Callable[[Turn, tuple[Draft, ...]], list[Entry]],
+        forget: Callable[[Erased], bool],
     ) -> None:
+        self._forget_copies = forget
         self._disk = disk
         self._logs = logs
         self._own = own
@@ -193,21 +198,25 @@ class Shredding:
         keyed = [(entry, body) for entry, body in bodies if entry.id in gone and entry.loose]
         left = sum(self._has_no_key(entry) for entry in gone.values())
         registration = patient_row(state, patient)
-        for entry, body in keyed:
-            anew = b"" if registration is None else registration.entry
-            forget_tokens(self._disk, entry, body, gone=gone, registration=anew)
+        unanswered = [shred for shred in rows if not self._heard[patient].get(shred, False)]
+        forgotten = not (keyed or unanswered) or self._forget_copies(
+            Erased(
+                patient=patient,
+                wholly=patient in self._erased,
+                records=frozenset(gone),
+                losing_keys=tuple(keyed),
+                registration=b"" if registration is None else registration.entry,
+                disk=self._disk,
+            )
+        )
+        for entry, _ in keyed:
             self._logs.blank(entry)
         if keyed:
-            if patient in self._erased:
-                forget_people(self._disk, patient)
-            forget_records(self._disk, patient, gone)
-            forget_day(self._disk, patient, wholly=patient in self._erased)
             self._disk.scrub()
             turn.staged = True
         self.mending.forget(gone.values())
         erased = sum(bool(entry.mark) for entry in gone.values())
-        unanswered = [shred for shred in rows if not self._heard[patient].get(shred, False)]
-        if unanswered:
+        if unanswered and forgotten:
             turn.when_durable(lambda later: self._answer(later, patient, unanswered, erased, left))
 
     def _life(self, patient: bytes) -> list[tuple[Entry, Wire | None]]:

@@ -35,7 +35,6 @@ from p2pmed.medical.fhir.resources import SKELETON_TYPE, join_bundle, read_skele
 from p2pmed.medical.patient.importing.file_record import FILE_TYPE, FileName, read_file_record
 from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.medical.patient.summaries.summary import skeleton_urls
-from p2pmed.medical.patient.timelines.apart import OPENED_APART, entries_apart, opened_apart
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.records import OpenedBody, record_row
 from p2pmed.node.fhir.collection import collection
@@ -186,9 +185,14 @@ class Exporter:
 
     async def _apart(self, subject: bytes) -> list[bytes]:
         """What others did for the patient: results of referrals, operations, answers, packs."""
-        known = [*self._node.patients.entries(subject), *entries_apart(self._node, subject)]
-        entries = list({e.id: e for e in known if e.kind in OPENED_APART}.values())
-        opened = {each.id: each for each in await opened_apart(self._node, subject, entries)}
+        known = [
+            *self._node.patients.entries(subject),
+            *self._node.timelines.apart.entries(subject),
+        ]
+        entries = list(
+            {e.id: e for e in known if e.kind in self._node.timelines.apart.kinds}.values()
+        )
+        opened = {each.id: each for each in await self._node.timelines.apart.open(subject, entries)}
         self.unreadable["records"] += sum(entry.id not in opened for entry in entries)
         return [each.resource for each in opened.values()]
 

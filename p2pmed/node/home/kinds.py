@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from p2pmed.kinds.registry import Kind
 
-__all__ = ["GROUP", "discovered_kinds", "installed"]
+__all__ = ["GROUP", "discovered_kinds", "each_once", "installed"]
 
 GROUP: Final = "p2pmed.transactions"
 
@@ -32,4 +32,11 @@ def discovered_kinds() -> list[Kind[Any]]:
     for point in installed(GROUP):
         if point.value.partition(":")[0] != "p2pmed.medical":
             found.extend(point.load()())
-    return found
+    for point in installed("p2pmed.functions"):
+        found.extend(point.load().transaction_types())
+    return each_once(*found)
+
+
+def each_once(*kinds: Kind[Any]) -> list[Kind[Any]]:
+    """``kinds`` without repeats: an application may name one both by itself and by its function."""
+    return list({id(kind): kind for kind in kinds}.values())

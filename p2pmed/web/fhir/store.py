@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import Denied
 from p2pmed.medical.fhir.rest.given import Version, as_withdrawn, given
 from p2pmed.medical.fhir.rest.outcomes import RestError
-from p2pmed.medical.patient.timelines.apart import OPENED_APART, opened_apart
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.records import all_versions
 from p2pmed.node.resources.index_table import Row
@@ -120,11 +119,13 @@ class Store:
         entries = [entry for row in rows if (entry := self._node.find(row.record))]
         reads = self._node.reads
         announced = reads.searched if found and len(patients) > 1 else reads.announced
-        apart = {entry.id: entry for entry in entries if entry.kind in OPENED_APART}
+        apart = {
+            entry.id: entry for entry in entries if entry.kind in self._node.timelines.apart.kinds
+        }
         results = {
             result.id: result.resource
             for patient in patients if apart
-            for result in await opened_apart(self._node, patient, list(apart.values()))
+            for result in await self._node.timelines.apart.open(patient, list(apart.values()))
         }  # fmt: skip
         opened = []
         async with announced([*entries_in(lives), *(e for e in entries if e.id not in apart)]):

@@ -6,8 +6,9 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import cache, partial
+from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote, urlsplit
@@ -18,8 +19,9 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.medical.fhir.display.elements import spaced
+from p2pmed.medical.function import Function
 from p2pmed.medical.record.calendars import Calendar
-from p2pmed.node.functions import not_offered
+from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.node import Node
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.handles import Handles, UnknownHandle
@@ -28,7 +30,7 @@ from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desk_of, place_named
 from p2pmed.web.pages.visitors import Visitors
 
-__all__ = ["Site"]
+__all__ = ["Site", "template_folders"]
 
 HERE: Final = Path(__file__).parent
 STATIC: Final = {"style.css": "text/css", "page.js": "text/javascript"}
@@ -43,11 +45,18 @@ LANGUAGE: Final = "language"
 """The cookie that keeps which language somebody chose; it says nothing else."""
 
 
+def template_folders(declared: Iterable[Function]) -> tuple[Path, ...]:
+    """The shared templates, then the folder beside each module with pages of these functions."""
+    modules = (import_module(name.partition(":")[0]) for each in declared for name in each.pages)
+    beside = (Path(each.__file__ or "").parent / "templates" for each in modules)
+    return tuple(dict.fromkeys((HERE / "templates", *beside)))
+
+
 @cache
-def _templates(code: str, calendar: Calendar) -> Environment:
+def _templates(code: str, calendar: Calendar, folders: tuple[Path, ...]) -> Environment:
     """The templates in one language, with dates in one calendar."""
     made = Environment(
-        loader=FileSystemLoader(HERE / "templates"),
+        loader=FileSystemLoader(folders),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,
@@ -76,6 +85,8 @@ class Site:
         self.node = node
         self.visitors = Visitors(node)
         self.handles = Handles(node.sessions)
+        self.functions = (*functions(), *node.functions)
+        self._folders = template_folders(self.functions)
         self._app = app
         app.router.add_get("/static/{name}", self.file)
         app.router.add_get("/signin", self._signin)
@@ -136,13 +147,15 @@ class Site:
     ) -> web.Response:
         """A page made from a template. With ``person`` it has the strip that names the patient."""
         for_patients = self.visitors.serves_patients(request)
+        offered = self._offered()
         known = {
             "clinic": self._clinic(),
             "practice": self.node.is_practice,
             "staff": "" if for_patients else self.node.sessions.status()["staff"],
             "for_patients": for_patients,
             "path": request.path,
-            "works_with": self._offered(),
+            "works_with": offered,
+            "menu": [link for each in self.functions if each.name in offered for link in each.menu],
             "desk": desk_of(self.node),
             "place_named": partial(place_named, self.node),
         }
@@ -160,7 +173,7 @@ class Site:
     def _templates(self, request: web.Request) -> Environment:
         accepted = request.headers.get("Accept-Language", "")
         code = chosen(request.cookies.get(LANGUAGE, ""), accepted)
-        return _templates(code, self.node.desk.settings.calendar)
+        return _templates(code, self.node.desk.settings.calendar, self._folders)
 
     def _clinic(self) -> str:
         return self.node.desk.describe(self.node.key).name or "This clinic"

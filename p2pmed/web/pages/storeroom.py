@@ -1,7 +1,4 @@
-"""What the storekeeper's pages share: a button does one act, and the page says what came of it.
-
-The pages are ``supplies.py``, ``gifts.py``, ``equipment.py`` and ``waste.py``.
-"""
+"""What the storekeeper's pages share: each button does one act, and the page shows its result."""
 
 from __future__ import annotations
 

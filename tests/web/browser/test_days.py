@@ -63,7 +63,7 @@ async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, langua
     person = await person_at(browser, size, language)
     await play(person, tmp_path, tmp_path / "made")
     assert person.wrong == []
-    templates = (HERE / "templates").iterdir()
+    templates = HERE.parents[1].glob("**/templates/*.html")
     pages = {each.name for each in templates if "{% extends" in each.read_text("utf-8")}
     assert not pages - shown
 

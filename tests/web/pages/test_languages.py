@@ -20,7 +20,7 @@ PAGES = Path(__file__).parents[3] / "p2pmed" / "web" / "pages"
 
 def test_what_people_typed_is_never_taken_for_a_sentence_of_ours() -> None:
     """``_`` gives markup, so it takes a text of the template's own; others go by a filter."""
-    for path in sorted((PAGES / "templates").glob("*.html")):
+    for path in sorted(PAGES.parents[1].glob("**/templates/*.html")):
         for call in re.findall(r'\b(?:_|[np]*gettext)\((?!["\'])[^)]*', path.read_text("utf-8")):
             raise AssertionError(f"{path.name}: {call}")
 

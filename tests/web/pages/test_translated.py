@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from html import unescape
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.record.calendars import Calendar
+from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import LANGUAGES
 from p2pmed.web.pages import site
 from p2pmed.web.pages.languages import Language
@@ -84,9 +84,12 @@ async def test_no_list_stays_english(clinic: Any) -> None:
 @pytest.mark.parametrize("code", sorted(LANGUAGES))
 def test_every_template_is_whole(code: str) -> None:
     """In each language: a filter or a macro that is missing fails when somebody opens the page."""
-    made = site._templates(code, Calendar.GREGORIAN)
-    for path in sorted((Path(site.__file__).parent / "templates").glob("*.html")):
-        made.get_template(path.name)
+    folders = site.template_folders(functions())
+    made = site._templates(code, Calendar.GREGORIAN, folders)
+    names = [path.name for folder in folders for path in folder.glob("*.html")]
+    assert len(names) == len(set(names)), "one template would hide another"
+    for name in names:
+        made.get_template(name)
 
 
 def test_a_dose_is_said_as_it_was_written() -> None:

@@ -22,4 +22,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.appointments.booking:Appointments",
     attribute="appointments",
     places=CLINICS,
+    takes_node=True,
+    kinds=("p2pmed.medical.care.appointments.rules",),
+    pages=("p2pmed.web.pages.appointments:add_appointments",),
+    timeline="p2pmed.medical.care.appointments.in_records:TIMELINE",
 )

@@ -12,9 +12,9 @@ from p2pmed.medical.care.appointments.rows import Slot, State, find_slot
 from p2pmed.medical.care.appointments.rules import SlotBook
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import named, open_keys
-from p2pmed.medical.record.access.referred import Result
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
@@ -95,3 +95,6 @@ def appointment_json(slot: Slot, booking: bytes, visitor: Visitor) -> bytes:
             {"actor": {"type": "Location", "display": row.place}, "status": "accepted"},
         ],
     )
+
+
+TIMELINE: Final = TimelineSource(kinds=frozenset({BOOKED}), open=booked_notes, find=booked_entries)

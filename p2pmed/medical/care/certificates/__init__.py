@@ -17,4 +17,6 @@ FUNCTION: Final = Function(
     help="sick notes, fitness and vaccinations on paper, checked by anybody",
     service="p2pmed.medical.care.certificates.service:Certificates",
     attribute="certificates",
+    takes_node=True,
+    pages=("p2pmed.web.pages.certificate:add_certificates",),
 )

@@ -14,4 +14,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.consultations.service:Consultations",
     attribute="consultations",
     places=CLINICS,
+    takes_node=True,
+    kinds=("p2pmed.medical.care.consultations.rules",),
+    pages=("p2pmed.web.pages.consult:add_consulting",),
+    timeline="p2pmed.medical.care.consultations.in_records:TIMELINE",
 )

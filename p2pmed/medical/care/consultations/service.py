@@ -52,7 +52,6 @@ from p2pmed.medical.care.consultations.words import listed
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import find_one, moment_text
 from p2pmed.medical.function import Says, act
-from p2pmed.medical.patient.timelines.apart import NAMED_APART
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,
@@ -143,7 +142,8 @@ class Consultations:
         copied = tuple(records)
         copies = [await self._copy(patient, record) for record in copied]
         found = filter(None, map(node.find, copied))
-        named = (each.id for each in found if each.kind not in NAMED_APART)  # whose, nobody learns
+        nameless = node.timelines.apart.nameless
+        named = (each.id for each in found if each.kind not in nameless)  # whose, nobody learns
         files = await attached(node, patient, attachments)
         asked = Question(words=question, attachments=(*files, *copies))
         check_body(asked)

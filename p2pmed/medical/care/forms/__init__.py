@@ -21,4 +21,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.forms.service:Forms",
     attribute="forms",
     places=CLINICS,
+    takes_node=True,
+    pages=("p2pmed.web.pages.forms:add_forms",),
 )

@@ -18,4 +18,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.pathways.service:Pathways",
     attribute="pathways",
     places=CLINICS,
+    takes_node=True,
+    on_demand=True,
 )

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.medical.function import CLINICS, Function
+from p2pmed.medical.hooks import Link
 
 __all__ = ["FUNCTION"]
 
@@ -18,5 +19,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.phones.service:Phones",
     attribute="phones",
     places=CLINICS,
+    takes_node=True,
+    menu=(Link("/phones", "Phones"),),
 )
 """Its pages are ``web/phone``."""

@@ -22,4 +22,11 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.prescriptions.prescribing:Prescriptions",
     attribute="prescriptions",
     places=MEDICINES,
+    takes_node=True,
+    kinds=("p2pmed.medical.care.prescriptions.rules", "p2pmed.medical.care.prescriptions.tables"),
+    pages=(
+        "p2pmed.web.pages.prescribe:add_prescribing",
+        "p2pmed.web.pages.dispense:add_dispensing",
+    ),
+    timeline="p2pmed.medical.care.prescriptions.in_records:TIMELINE",
 )

@@ -16,9 +16,9 @@ from p2pmed.medical.care.prescriptions.fhir import DISPENSE, REQUEST, dispense_j
 from p2pmed.medical.care.prescriptions.finding import Found, opened
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.care.prescriptions.showing import handed_of
+from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named
-from p2pmed.medical.record.access.referred import Result
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Ledger, Records
@@ -84,3 +84,8 @@ def _note(node: Ledger, patient: bytes, entry: Entry, key: bytes) -> Result | No
             return None
         resource = dispense_json(found, patient, row, handed, wall=wall)
     return Result(id=entry.id, author=entry.author, resource=resource, kind=kind, occurred_ms=wall)
+
+
+TIMELINE: Final = TimelineSource(
+    kinds=frozenset({PRESCRIBED, GAVE}), open=prescribed_notes, find=prescribed_entries
+)

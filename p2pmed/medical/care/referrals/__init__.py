@@ -15,4 +15,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.referrals.service:Referrals",
     attribute="referrals",
     places=(*CLINICS, Role.COUNTY),
+    takes_node=True,
+    kinds=("p2pmed.medical.care.referrals.rules", "p2pmed.medical.care.referrals.exam_windows"),
+    pages=("p2pmed.web.pages.refer:add_referrals",),
+    timeline="p2pmed.medical.care.referrals.in_records:TIMELINE",
 )

@@ -11,10 +11,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.timelines.apart import OPENED_APART
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.access.lent_records import record_keys
 from p2pmed.medical.record.case_keys import RecordKey
@@ -36,7 +34,7 @@ async def lend(
     Raises as ``record_keys``.
     """
     chosen = tuple(dict.fromkeys(records))
-    apart = [name for name in chosen if _is_apart(node.desk, patient, name)]
+    apart = [name for name in chosen if _is_apart(node, patient, name)]
     said = {}
     if apart:
         # The whole record: one entry may name the medicine of another.
@@ -52,7 +50,7 @@ async def lend(
     return record_keys(node, patient, (n for n in chosen if n not in in_words)), tuple(lines)
 
 
-def _is_apart(desk: Desk, patient: bytes, record: bytes) -> bool:
+def _is_apart(node: Clinic, patient: bytes, record: bytes) -> bool:
     """Whether no key of ``patient``'s own records opens it."""
-    entry = desk.find(record)
-    return entry is not None and (entry.kind in OPENED_APART or entry.envelope.subject != patient)
+    entry, apart = node.find(record), node.timelines.apart.kinds
+    return entry is not None and (entry.kind in apart or entry.envelope.subject != patient)

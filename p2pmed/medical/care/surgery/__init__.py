@@ -14,4 +14,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.surgery.service:Surgery",
     attribute="surgery",
     places=CLINICS,
+    takes_node=True,
+    kinds=("p2pmed.medical.care.surgery.rules",),
+    pages=("p2pmed.web.pages.theatre:add_theatre",),
+    timeline="p2pmed.medical.care.surgery.in_records:TIMELINE",
 )

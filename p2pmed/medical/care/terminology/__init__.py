@@ -39,4 +39,5 @@ FUNCTION: Final = Function(
     help="code systems: find, look up, translate",
     service="p2pmed.medical.care.terminology.service:Codes",
     attribute="codes",
+    pages=("p2pmed.web.pages.codes:add_codes",),
 )

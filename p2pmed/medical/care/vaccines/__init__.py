@@ -23,4 +23,11 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.vaccines.giving:Vaccines",
     attribute="vaccines",
     places=MEDICINES,
+    takes_node=True,
+    kinds=(
+        "p2pmed.medical.care.vaccines.schedule",
+        "p2pmed.medical.care.vaccines.vials",
+        "p2pmed.medical.care.vaccines.events",
+    ),
+    pages=("p2pmed.web.pages.vaccines:add_vaccines",),
 )

@@ -24,4 +24,6 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.visits.service:Visits",
     attribute="visits",
     places=CLINICS,
+    takes_node=True,
+    erase="p2pmed.medical.care.visits.agenda:erase",
 )

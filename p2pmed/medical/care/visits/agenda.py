@@ -34,6 +34,7 @@ from p2pmed.medical.care.visits.facts import Fact, What, facts_of, kept
 from p2pmed.medical.care.visits.lists import Row, expected_for, listed_from, rows_of
 from p2pmed.medical.care.visits.unfinished import FORMS, WITHHELD
 from p2pmed.medical.care.visits.vaccinated import Vaccinated
+from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
@@ -334,3 +335,9 @@ def forget_day(disk: Disk, patient: bytes, *, wholly: bool) -> None:
     for rest, _ in list(rows_under(disk, Space.LOCAL, FORMS + patient)):
         if wholly or not rest.startswith(WITHHELD):
             disk.stage(Space.LOCAL, FORMS + patient + rest, None)
+
+
+def erase(erased: Erased) -> None:
+    """Delete the day's rows and unfinished forms of an erased patient."""
+    if erased.losing_keys:
+        forget_day(erased.disk, erased.patient, wholly=erased.wholly)

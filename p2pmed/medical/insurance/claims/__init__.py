@@ -18,4 +18,10 @@ FUNCTION: Final = Function(
     help="insurance: products, policies, claims",
     service="p2pmed.medical.insurance.claims.service:Claims",
     attribute="claims",
+    kinds=(
+        "p2pmed.medical.insurance.claims.insurance",
+        "p2pmed.medical.insurance.claims.late_claims",
+        "p2pmed.medical.insurance.claims.nameless",
+    ),
+    pages=("p2pmed.web.pages.claim:add_claiming",),
 )

@@ -13,4 +13,6 @@ FUNCTION: Final = Function(
     help="hand a case to reviewers as one sealed file",
     service="p2pmed.medical.oversight.cases.service:Cases",
     attribute="cases",
+    takes_node=True,
+    kinds=("p2pmed.medical.oversight.cases.rules",),
 )

@@ -16,4 +16,5 @@ FUNCTION: Final = Function(
     help="images, tracings and documents of patients",
     service="p2pmed.medical.patient.attachments.service:PatientFiles",
     attribute="attachments",
+    takes_node=True,
 )

@@ -79,8 +79,8 @@ def silent(done: int, total: int) -> None:
 class Attachments:
     """``node.attachments``. ``shelf`` is where the files are."""
 
-    def __init__(self, node: Clinic, shelf: Shelf) -> None:
-        self._node, self._shelf = node, shelf
+    def __init__(self, node: Clinic, shelf: Shelf | None = None) -> None:
+        self._node, self._shelf = node, node.desk.shelf if shelf is None else shelf
         self._grown = asyncio.Event()
 
     @property

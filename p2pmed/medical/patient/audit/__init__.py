@@ -13,4 +13,5 @@ FUNCTION: Final = Function(
     help="who has read what",
     service="p2pmed.medical.patient.audit.service:Reads",
     attribute="reads",
+    takes_node=True,
 )

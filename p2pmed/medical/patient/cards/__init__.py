@@ -16,4 +16,5 @@ FUNCTION: Final = Function(
     help="patients' cards",
     service="p2pmed.medical.patient.cards.service:CardDesk",
     attribute="cards",
+    takes_node=True,
 )

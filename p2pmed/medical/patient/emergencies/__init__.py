@@ -16,4 +16,7 @@ FUNCTION: Final = Function(
     help="open a record by two people's word",
     service="p2pmed.medical.patient.emergencies.service:Emergencies",
     attribute="emergency",
+    takes_node=True,
+    tasks=("keep",),
+    hears=("upkeep.heard",),
 )

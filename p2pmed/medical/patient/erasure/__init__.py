@@ -13,4 +13,6 @@ FUNCTION: Final = Function(
     help="destroy what opens a record, everywhere",
     service="p2pmed.medical.patient.erasure.service:Erasure",
     attribute="erasure",
+    takes_node=True,
+    hears=("heard",),
 )

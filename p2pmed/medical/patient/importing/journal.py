@@ -36,6 +36,7 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.identity import sealing
+from p2pmed.medical.hooks import Erased
 from p2pmed.values import Value, replace
 from p2pmed.world import Disk, Space, rows_under
 
@@ -316,3 +317,11 @@ def _unpacked(value: bytes) -> list[Imported]:
         server, former = value[at + 48 : at + 56], value[at + 56] == 1
         found.append(Imported(record=record, content=content, server=server, former=former))
     return found
+
+
+def erase(erased: Erased) -> None:
+    """Delete what imports noted of erased records."""
+    if erased.losing_keys:
+        if erased.wholly:
+            forget_people(erased.disk, erased.patient)
+        forget_records(erased.disk, erased.patient, erased.records)

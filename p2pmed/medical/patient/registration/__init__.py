@@ -16,4 +16,5 @@ FUNCTION: Final = Function(
     help="register, read, share",
     service="p2pmed.medical.patient.registration.service:Reception",
     attribute="patients",
+    takes_node=True,
 )

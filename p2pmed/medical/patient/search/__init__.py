@@ -15,4 +15,6 @@ FUNCTION: Final = Function(
     help="search sealed records",
     service="p2pmed.medical.patient.search.service:Finding",
     attribute="search",
+    takes_node=True,
+    erase="p2pmed.medical.patient.search.index_table:erase",
 )

@@ -30,6 +30,7 @@ from typing import Any, Final
 
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.blind_index import (
     TOKEN_BYTES,
     IndexEntry,
@@ -288,3 +289,11 @@ def forget_tokens(
 
 def _age(entry: Entry) -> tuple[int, bytes]:
     return entry.envelope.hlc, entry.id
+
+
+def erase(erased: Erased) -> None:
+    """Delete the search tokens of erased records."""
+    for entry, body in erased.losing_keys:
+        forget_tokens(
+            erased.disk, entry, body, gone=erased.records, registration=erased.registration
+        )

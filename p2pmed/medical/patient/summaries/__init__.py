@@ -13,4 +13,5 @@ FUNCTION: Final = Function(
     help="a patient's summary",
     service="p2pmed.medical.patient.summaries.service:Summaries",
     attribute="summaries",
+    takes_node=True,
 )

@@ -13,4 +13,5 @@ FUNCTION: Final = Function(
     help="a patient's records by date",
     service="p2pmed.medical.patient.timelines.service:Reading",
     attribute="timelines",
+    takes_node=True,
 )

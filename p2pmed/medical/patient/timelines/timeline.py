@@ -18,12 +18,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.patient.timelines.apart import (
-    NAMED_APART,
-    OPENED_APART,
-    entries_apart,
-    opened_apart,
-)
+from p2pmed.medical.patient.timelines.apart import Apart
 from p2pmed.medical.patient.timelines.known_then import Then
 from p2pmed.medical.record.access.bodies import keys_of
 from p2pmed.medical.record.access.pieces import is_erased
@@ -52,7 +47,7 @@ APPLIED: Final = "applied"
 NO_REFUSAL: Final = frozenset({"", Rejection.AUTHOR_REVOKED, Rejection.CARRIED})
 """Standings with a mark of their own: no rule says no to what was done."""
 AMENDED: Final = "record.amend"
-RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED, *OPENED_APART}) - NAMED_APART
+RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
 
 
 class TimelineItem(Discreet, kw_only=True):
@@ -95,6 +90,8 @@ class Timelines:
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
+        self.apart = Apart(node)
+        self._kinds = (RECORDS | self.apart.kinds) - self.apart.nameless
 
     async def of(
         self,
@@ -132,9 +129,9 @@ class Timelines:
         ]
         for name in names:
             own = [e for e in entries if story.packs.get(e.id, e.envelope.subject) == name]
-            results = await opened_apart(self._node, name, own)
+            results = await self.apart.open(name, own)
             story.returned.update((result.id, result) for result in results)
-        own_keys = (entry for entry in entries if entry.kind not in OPENED_APART)
+        own_keys = (entry for entry in entries if entry.kind not in self.apart.kinds)
         reads = self._node.reads
         async with reads.announced(own_keys, purpose=purpose) if purpose else nullcontext():
             items = await self._items(entries, names, story)
@@ -147,7 +144,7 @@ class Timelines:
         """What ``of`` opens by a patient's own keys, unless a log is forked: for callers that tell
         of the records of many.
         """
-        return (each for each in self._node.desk.logs.about(patient) if each.kind in RECORDS)
+        return (each for each in self._node.desk.logs.about(patient) if each.kind in self._kinds)
 
     def names(self, patient: bytes) -> list[bytes]:
         """Ids of all records of the person, opened or not."""
@@ -182,12 +179,12 @@ class Timelines:
             for lane in logs
             if lane.frozen
         }
-        for entry in entries_apart(self._node, patient):
+        for entry in self.apart.entries(patient):
             story.entries.append(entry)
             story.packs[entry.id] = patient
         known = set()
         for entry in logs.about(patient):
-            if entry.kind not in RECORDS:
+            if entry.kind not in self._kinds:
                 continue
             known.add(entry.id)
             story.entries.append(entry)
@@ -200,7 +197,7 @@ class Timelines:
                 for entry in branch.values()
                 if entry.envelope.subject == patient
                 and entry.id not in known
-                and entry.kind in RECORDS
+                and entry.kind in self._kinds
             ]
 
 
@@ -309,7 +306,7 @@ class _Reader:
         return False, "" if code == APPLIED else code
 
     def _opened(self, entry: Entry) -> tuple[str, bytes | None, int | None]:
-        if entry.kind in OPENED_APART:
+        if entry.kind in self._node.timelines.apart.kinds:
             result = self._returned.get(entry.id)
             return (
                 (result.kind, result.resource, result.occurred_ms) if result else ("", None, None)

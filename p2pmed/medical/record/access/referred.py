@@ -22,6 +22,7 @@ from p2pmed.medical.care.referrals.rules import (
     referral_row,
 )
 from p2pmed.medical.fhir.resources import reread_resource
+from p2pmed.medical.hooks import Result
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, refuse_closed
 from p2pmed.medical.record.case_keys import CaseKeys, RecordKey, open_lent
 from p2pmed.medical.record.patients import PatientRegister
@@ -44,16 +45,6 @@ class Referral(Discreet, kw_only=True):
     patient: bytes
     row: ReferralRow
     results: tuple[bytes, ...]
-
-
-class Result(Discreet, kw_only=True):
-    """A FHIR resource: one that was referred, or one that came back."""
-
-    id: bytes
-    author: bytes
-    resource: bytes
-    kind: str
-    occurred_ms: int | None
 
 
 class Referred:

@@ -79,4 +79,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.coldchain.service:ColdChain",
     attribute="cold",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.coldchain.rules", "p2pmed.medical.supply.coldchain.outside"),
 )

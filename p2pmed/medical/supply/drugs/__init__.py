@@ -35,4 +35,17 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.drugs.counter:Drugs",
     attribute="drugs",
     places=GOODS,
+    takes_node=True,
+    kinds=(
+        "p2pmed.medical.supply.drugs.packs",
+        "p2pmed.medical.supply.drugs.custody",
+        "p2pmed.medical.supply.drugs.giving",
+        "p2pmed.medical.supply.drugs.redating",
+        "p2pmed.medical.supply.drugs.packing",
+        "p2pmed.medical.supply.drugs.making",
+        "p2pmed.medical.supply.drugs.ending",
+        "p2pmed.medical.supply.drugs.alerts",
+    ),
+    pages=("p2pmed.web.pages.medicines:add_medicines", "p2pmed.web.pages.shelf:add_shelf"),
+    timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
 )

@@ -8,15 +8,16 @@ Implements ``spec/packs.md``.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands, facility_parties
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, named
-from p2pmed.medical.record.access.referred import Result
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.drugs.codes import PackCode
@@ -142,7 +143,7 @@ def entries_of(node: Records, patient: bytes) -> list[Entry]:
     return [*apart, *(e for e in node.desk.logs.about(patient) if e.kind in HANDED)]
 
 
-async def notes_of(node: Clinic, patient: bytes, entries: list[Entry]) -> list[Result]:
+async def notes_of(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of packs, told to the patient before it is read."""
     sealed = [entry for entry in entries if entry.envelope.subject != patient]
     island = Islands(node, DISPENSED)
@@ -196,3 +197,6 @@ def _resource(
         authorizingPrescription=[{"identifier": order}] if body.prescription else None,
         whenHandedOver=instant_of(wall),
     )
+
+
+TIMELINE: Final = TimelineSource(kinds=frozenset(HANDED), open=notes_of, find=entries_of)

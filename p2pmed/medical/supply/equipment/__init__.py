@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.hooks import Link
 
 __all__ = ["FUNCTION"]
 
@@ -19,4 +20,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.equipment.service:Equipment",
     attribute="equipment",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.equipment.rules",),
+    pages=("p2pmed.medical.supply.equipment.pages:add_equipment",),
+    menu=(Link("/equipment", "Equipment", "storeroom"),),
 )

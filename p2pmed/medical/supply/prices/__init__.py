@@ -18,4 +18,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.prices.service:Prices",
     attribute="prices",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.prices.rules",),
 )

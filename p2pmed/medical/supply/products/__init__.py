@@ -48,4 +48,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.products.service:Products",
     attribute="products",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.products.rules",),
 )

@@ -27,6 +27,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.hooks import Link
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.bodies import (
     SHELVES,
@@ -131,4 +132,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.stockbook.service:Stock",
     attribute="stock",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.stockbook.rules",),
+    pages=("p2pmed.web.pages.supplies:add_supplies",),
+    menu=(Link("/supplies", "Supplies", "storeroom"),),
 )

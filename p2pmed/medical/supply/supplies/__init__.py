@@ -12,6 +12,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.hooks import Link
 
 __all__ = ["FUNCTION"]
 
@@ -21,4 +22,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.supplies.service:Supplies",
     attribute="supplies",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.supplies.rules",),
+    pages=("p2pmed.medical.supply.supplies.pages:add_gifts",),
+    menu=(Link("/gifts", "Gifts", "storeroom"),),
 )

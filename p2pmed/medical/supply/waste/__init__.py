@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.medical.function import GOODS, Function
+from p2pmed.medical.hooks import Link
 
 __all__ = ["FUNCTION"]
 
@@ -20,4 +21,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.waste.service:Waste",
     attribute="waste",
     places=GOODS,
+    kinds=("p2pmed.medical.supply.waste.rules",),
+    pages=("p2pmed.medical.supply.waste.pages:add_waste",),
+    menu=(Link("/waste", "Waste", "storeroom"),),
 )

@@ -1,0 +1,19 @@
+"""Reports of operations in the patient's timeline."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.hooks import Result, TimelineSource
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+
+async def _reports(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> Sequence[Result]:
+    return await node.surgery.reports(patient, entries)
+
+
+TIMELINE: Final = TimelineSource(kinds=frozenset({"surgery.plan"}), open=_reports)

@@ -1,0 +1,85 @@
+"""What a function's hooks are given and return: its menu links, timeline entries and erasure.
+
+``Function`` names the hooks. Nothing here loads a node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.values import Discreet, Value
+
+if TYPE_CHECKING:
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.wire.codec import Wire
+    from p2pmed.world import Disk
+
+__all__ = ["Erased", "Link", "Result", "TimelineSource", "load"]
+
+
+class Link(Value):
+    """A menu entry that leads to one of a function's pages."""
+
+    path: str
+    label: str
+    """In English; shown translated if the catalogue of the reader's language has it."""
+    menu: str = "footer"
+    """``footer`` is on every page, ``storeroom`` at the top of the storekeeper's pages."""
+
+
+class Result(Discreet, kw_only=True):
+    """A FHIR resource that stands for one transaction in a patient's timeline."""
+
+    id: bytes
+    """The transaction's id."""
+    author: bytes
+    """The key of the device that wrote it."""
+    resource: bytes
+    """FHIR R4 JSON."""
+    kind: str
+    """The FHIR resource type."""
+    occurred_ms: int | None
+    """When it happened, in milliseconds since 1970, if that is known."""
+
+
+class TimelineSource(Value, kw_only=True):
+    """Shows a function's own transactions in patients' timelines, and in their exports.
+
+    Both callables first get what the function's service gets: the ``Desk``, or the node.
+    """
+
+    kinds: frozenset[str]
+    """Names of the transaction types."""
+    open: Callable[[Any, bytes, Sequence[Entry]], Awaitable[Sequence[Result]]]
+    """Turns a patient's transactions into FHIR. One that it leaves out is shown as closed."""
+    find: Callable[[Any, bytes], Sequence[Entry]] | None = None
+    """Only for types whose envelope names no patient: finds those of one patient."""
+
+
+class Erased(Discreet, kw_only=True):
+    """Tells a function what of a patient is being erased, so that it deletes its own copies.
+
+    The device signs its receipt only after every hook has returned. A hook may be called again for
+    the same erasure, and is if it raised. It runs on the node's loop, so it must be quick.
+    """
+
+    patient: bytes
+    """The pseudonym."""
+    wholly: bool
+    """Whether the whole record goes, and not only single entries."""
+    records: frozenset[bytes]
+    """Ids of all the patient's transactions that are erased."""
+    losing_keys: tuple[tuple[Entry, Wire | None], ...]
+    """Those whose keys are deleted in this step, with their bodies."""
+    registration: bytes
+    """The id of the patient's registration; empty if it is not here."""
+    disk: Disk
+    """The node's database: what a hook stages is committed together with the erasure."""
+
+
+def load(name: str) -> Any:
+    """The object that ``package.module:name`` names."""
+    module, _, attribute = name.partition(":")
+    return getattr(import_module(module), attribute)
