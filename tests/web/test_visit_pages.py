@@ -56,7 +56,7 @@ async def test_a_visit_without_script(served: Any) -> None:
     _, client, patient = served
     _, today = await page(client, "/today")
     assert "&lt;b&gt;Ana&lt;/b&gt; 王 &amp; Co" in today
-    assert "100 % tired &lt;script&gt;" in today
+    assert "100 % tired" not in today
     handle = re.search(r'class="name" href="(/p/[\w-]+)"', today)[1]
     assert patient.hex() not in today
     _, form = await page(client, f"{handle}/visit")

@@ -12,7 +12,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction
-from p2pmed.medical.care.visits.answers import BeforeVisit
+from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.danger import signs_for
 from p2pmed.medical.care.visits.service import Numbers
@@ -46,7 +46,7 @@ def add_visit(site: Site, saved: Saved) -> None:
         await visits.unfinished.drop(patient)
         danger = visit.danger.level or visit.danger.again
         warned = visit.packs or visit.short or visit.allergies or visit.withheld
-        checks = bool(visit.questions or danger or warned)
+        checks = bool(visit.questions or danger or warned or _must_be_told(visit))
         saved.keep(patient, visit, news=not checks)
         if typed.get("then") == ["refer"] and not (visit.allergies or visit.withheld):
             raise web.HTTPSeeOther(f"/refer?for={handle}")
@@ -151,3 +151,9 @@ def _next_days(site: Site, before: BeforeVisit) -> list[tuple[int, str]]:
     """Next visits to choose from: after so many days, on which day."""
     today = site.node.desk.days.this_day()
     return [(days, day_text(today + days)) for days in before.offers]
+
+
+def _must_be_told(visit: Recorded) -> bool:
+    """Whether it is news who reads a text: the form says it of its tests, and of a pregnancy."""
+    closed = [each for each in visit.closed if each.partition(":")[0] not in usual().tests]
+    return bool(closed) or any(map(usual().secret_of, visit.left_open))

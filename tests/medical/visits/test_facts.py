@@ -16,6 +16,7 @@ from p2pmed.medical.care.visits.lists import listed_from, rows_of
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import read_resource
 
 DAY = "2026-12-24"
 ABOUT = fhir.About(patient=bytes(16), visit="ab" * 16, at=f"{DAY}T08:50:00+08:00")
@@ -53,17 +54,44 @@ def test_every_kind_of_fact_comes_from_a_record():
 
 
 def test_lists_do_not_say_what_others_must_not_read():
-    """By the code or the words; the record says it, and the visit's form."""
+    """Nor anything that was typed; the record says it, and the visit's form."""
     for reason, shown in (
-        ("Tuberculosis (A15.0)", "Planned visit"),
-        ("her tuberculosis tablets", "Planned visit"),
-        ("Pregnancy check", "Planned visit"),
-        ("Cough", "Cough"),
+        ("Tuberculosis (A15.0)", "Read it in the record"),
+        ("her tuberculosis tablets", "Read it in the record"),
+        ("Pregnancy check", "Read it in the record"),
+        ("肺结核复诊", "Read it in the record"),
+        ("beaten by her husband", "Read it in the record"),
+        ("Cough, Fever", "Cough, Fever"),
     ):
         raw = fhir.encounter(ABOUT, status="arrived", start=ABOUT.at, reasons=[reason])
         (fact,) = facts_of(raw, record=bytes(32), told=1, mine=True)
         assert fact.text == reason.partition(" (")[0]
         assert [row.text for row in rows_of([fact], TODAY)] == [shown]
+
+
+@pytest.mark.parametrize(
+    ("words", "shown"),
+    [
+        (("Fever", "Pressure, upper 190 mmHg"), "Fever, Pressure, upper 190 mmHg"),
+        (("Wants to die", "Cannot breathe"), "Cannot breathe, Read it in the record"),
+        (("In labour",), "Read it in the record"),
+        (("beaten at home",), "Read it in the record"),
+    ],
+)
+def test_lists_show_usual_danger_signs_only(words, shown):
+    """Who is seen first stays so, whatever the list leaves unsaid."""
+    raw = fhir.danger_flag(ABOUT, Danger(level="first", words=words))
+    (row,) = rows_of(facts_of(raw, record=bytes(32), told=1, mine=True), TODAY)
+    assert (row.level, row.danger) == ("first", (shown,))
+
+
+def test_every_text_of_a_visit_is_closed_by_what_it_says():
+    """A medicine by the illness that it names, and the open mark repeats no secret sign."""
+    for make in (fhir.note, fhir.sign, fhir.test, fhir.condition, fhir.handed, fhir.taken):
+        assert read_resource(make(ABOUT, "Tablets: for HIV")).category == "hiv_sti"
+    assert read_resource(fhir.handed(ABOUT, "Dolutegravir 50 mg")).category == "medication"
+    assert read_resource(fhir.secret_reason(ABOUT, "Period late")).category == "reproductive"
+    assert b"HIV" not in fhir.danger_flag(ABOUT, Danger(level="first", words=("HIV wasting",)))
 
 
 @pytest.mark.parametrize(

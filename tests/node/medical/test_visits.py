@@ -283,7 +283,7 @@ async def test_the_lists_outlive_a_restart_and_show_nothing_to_a_thief(opened_at
     with pytest.raises(Locked):
         await laptop.visits.today()
     await laptop.sessions.unlock_default(PASSPHRASE)
-    assert (await laptop.visits.today()).waiting[0].text == "Zoster"
+    assert (await laptop.visits.today()).waiting[0].text == "Read it in the record"
 
 
 async def test_a_taken_back_record_is_on_no_list(opened_at):

@@ -87,6 +87,10 @@ class Recorded(Written, Discreet, kw_only=True):
     """What waits for the patient's card: ``visits.complete``."""
     died: str
     note: str
+    closed: tuple[str, ...] = ()
+    """Texts that other places read only if the patient allows it."""
+    left_open: tuple[str, ...] = ()
+    """Delicate texts that all readers of the record see, because safe treatment needs them."""
 
 
 class Corrected(Written, Discreet, kw_only=True):

@@ -16,6 +16,7 @@ from itertools import groupby
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
@@ -25,6 +26,7 @@ from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number, parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
+from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet
@@ -189,12 +191,8 @@ def _reasons(members: Members) -> dict[str, Any]:
     concepts = objects(members.get("reasonCode"))
     text = _words(concepts)
     codes = [code for each in concepts for code in codes_in(each)]
-    private = any(code.startswith(usual().private) for code in codes) or _is_private(text)
+    private = any(code.startswith(usual().private) for code in codes) or is_private(text)
     return {"text": text, "private": private}
-
-
-def _is_private(text: str) -> bool:
-    return not set(usual().private_words).isdisjoint(re.findall(r"\w+", text.lower()))
 
 
 def _inner(members: Any, *names: str) -> Any:
@@ -245,8 +243,8 @@ def _result(members: Members) -> Read:
     told = {code for each in objects(members.get("interpretation")) for code in codes_in(each)}
     urgent = not ABNORMAL.isdisjoint(told)
     text = describe(members).line()
-    is_closed = labelled_category(labels_in(members)) is not None or bool(usual().secret_of(text))
-    private = is_closed or _is_private(text)
+    is_closed = labelled_category(labels_in(members)) is not None
+    private = is_closed or bool(secret_of("", codes_in(members.get("code")))) or is_private(text)
     yield What.RESULT, {"text": text, "urgent": urgent, "private": private}
 
 

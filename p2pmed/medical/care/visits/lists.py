@@ -11,6 +11,12 @@ from enum import StrEnum
 from typing import Final
 
 from p2pmed.medical.care.visits.facts import Fact, What, when
+from p2pmed.medical.care.visits.privacy import (
+    IN_THE_RECORD,
+    is_private,
+    is_usual_reason,
+    shown_danger,
+)
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.values import Discreet
 
@@ -34,7 +40,6 @@ HIDDEN_DAYS: Final = 7
 """After "will come" without a day."""
 TRIES: Final = 3
 GRACE_DAYS: Final = 3
-IN_THE_RECORD: Final = "Read it in the record"
 ANSWER: Final = "Answer from "
 """Before the place that answered a referral."""
 PLANNED: Final = "Planned visit"
@@ -132,7 +137,7 @@ def _results(facts: Sequence[Fact]) -> Iterator[Row]:
             record=fact.record,
             day=fact.day,
             told=fact.told,
-            text=IN_THE_RECORD if fact.private else fact.text,
+            text=IN_THE_RECORD if fact.private or is_private(fact.text) else fact.text,
             level="first" if any(each.urgent for each in new) else "",
             more=len(new) - 1,
         )
@@ -142,9 +147,8 @@ def _asked(facts: Sequence[Fact]) -> Iterator[Row]:
     seen = {each.code for each in _of(facts, What.SEEN)}
     for fact in _of(facts, What.ASKED):
         if fact.mine and fact.record.hex() not in seen:
-            yield Row(
-                on=DayList.ASKED, record=fact.record, day=fact.day, told=fact.told, text=fact.text
-            )
+            text = IN_THE_RECORD if is_private(fact.text) else fact.text
+            yield Row(on=DayList.ASKED, record=fact.record, day=fact.day, told=fact.told, text=text)
 
 
 def _to_call(facts: Sequence[Fact]) -> Iterator[Row]:
@@ -159,7 +163,7 @@ def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     visits = [each for each in _of(facts, What.VISIT) if each.mine]
     dangers = [each for each in _of(facts, What.DANGER) if each.mine]
     level = "first" if any(each.code == "first" for each in dangers) else "next" if dangers else ""
-    danger = tuple(dict.fromkeys(each.text for each in dangers))
+    danger = tuple(dict.fromkeys(shown_danger(each.text) for each in dangers))
     came = [
         each
         for each in _of(facts, What.ARRIVED)
@@ -186,7 +190,9 @@ def _waiting(facts: Sequence[Fact], today: int) -> Iterator[Row]:
 
 def _shown(fact: Fact) -> str:
     """Why somebody comes, as others may read it on the screen."""
-    return PLANNED if fact.private else fact.text
+    if not fact.private and is_usual_reason(fact.text):
+        return fact.text
+    return PLANNED if fact.what is What.PLANNED else IN_THE_RECORD
 
 
 def expected_for(facts: Sequence[Fact], day: int) -> str | None:
@@ -269,4 +275,4 @@ def _due(plan: Fact, last: dict[str, Fact]) -> str:
         told = f"last {upper.text.split()[0]}/{lower.text.split()[0]}"
     elif found := next((last[name] for name in needs if name in last), None):
         told = f"last {found.text}"
-    return ", ".join(filter(None, (plan.text, told)))
+    return ", ".join(filter(None, (_shown(plan), told)))

@@ -15,12 +15,14 @@ from typing import Any, Final
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
 from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period
+from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
 from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.typed_words import is_suspected, test_and_result
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.patient.chart import PERIOD_WORDS
 from p2pmed.medical.record.typed_fields import (
     ICD_10,
@@ -259,17 +261,22 @@ def closed_test(about: About, text: str) -> bytes:
 
 
 def _labelled(name: str, label: Coding | None) -> dict[str, Any] | None:
-    """What closes a resource to others: its own label if ``usual.toml`` knows it as sensitive."""
+    """What closes a resource to others: its own label if its words name a secret."""
     if secret := usual().secret_of(name):
         label = Coding(secret, f"{TERMINOLOGY}v3-ActCode")
     return {"security": concept(label)["coding"]} if label else None
+
+
+def _of_medicine(text: str) -> dict[str, Any] | None:
+    """A medicine's name closes nothing, since prescribers elsewhere need it; an illness's does."""
+    return _labelled(text, None) if secret_of(text) else None
 
 
 def _tested(about: About, text: str, label: Coding | None) -> bytes:
     name, result = test_and_result(text)
     return fhir_json(
         resourceType="Observation",
-        meta=_labelled(name, label),
+        meta=_labelled(text, label),
         status="final" if result else "registered",
         category=[concept(Coding("laboratory", TERMINOLOGY + "observation-category"))],
         code={"text": name},
@@ -284,6 +291,7 @@ def sign(about: About, words: str) -> bytes:
     """What somebody saw or was told, where it is no reason to be seen first."""
     return fhir_json(
         resourceType="Observation",
+        meta=_labelled(words, None) if is_secret_sign(words) else None,
         status="final",
         code=concept(Coding(SIGN, SIGNS, "Seen or told")),
         subject=reference(about.patient),
@@ -315,6 +323,7 @@ def note(about: About, text: str) -> bytes:
     """What the nurse wrote."""
     return fhir_json(
         resourceType="ClinicalImpression",
+        meta=_labelled(text, None),
         status="completed",
         subject=reference(about.patient),
         encounter=about.encounter,
@@ -329,6 +338,7 @@ def handed(about: About, text: str) -> bytes:
     supply = {**measured(Quantity(value=days, unit="d")), "unit": "days"} if days else None
     return fhir_json(
         resourceType="MedicationDispense",
+        meta=_of_medicine(text),
         status="completed",
         medicationCodeableConcept={"text": text},
         subject=reference(about.patient),
@@ -342,6 +352,7 @@ def taken(about: About, text: str) -> bytes:
     """A medicine that the patient says to take."""
     return fhir_json(
         resourceType="MedicationStatement",
+        meta=_of_medicine(text),
         status="active",
         medicationCodeableConcept={"text": text},
         subject=reference(about.patient),
@@ -352,7 +363,7 @@ def taken(about: About, text: str) -> bytes:
 
 def danger_flag(about: About, danger: Danger, *, ended: str = "", start: str = "") -> bytes:
     """The mark of a patient who is seen first; ``ended`` says what was done, and ends it."""
-    level, words = danger.level or "first", ", ".join(danger.words)
+    level, words = danger.level or "first", flag_text(danger)
     text = f"{words}. {ended}" if ended else words
     return fhir_json(
         resourceType="Flag",

@@ -22,6 +22,7 @@ from p2pmed.medical.care.visits.danger import PREGNANT, Danger, find_danger, sig
 from p2pmed.medical.care.visits.facts import What
 from p2pmed.medical.care.visits.follow_up import days_until_again, is_urgent, needs_of
 from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period, read_numbers
+from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.usual import Level, usual
@@ -194,6 +195,8 @@ class Visits(WithheldEntries):
         given, refused = await self._hand_out(patient, gives, packs)
         receipts = await self._finish(written, now, reasons, given)
         doubts = doubt_of_period(begun, now.about.at) if begun else ()
+        said = (*reasons, *diagnoses, *tests, note, PREGNANT if pregnant or begun else "")
+        secret, left_open = closed_and_open(said, signs, (*gives, *takes), closed)
         return Recorded(
             receipt=receipts[-1],
             measured=_told(saved, measured, receipts, self._date(now.day)),
@@ -206,6 +209,8 @@ class Visits(WithheldEntries):
             packs=refused,
             allergies=await self._despite(patient, gives, packs),
             withheld=written.withheld,
+            closed=secret,
+            left_open=left_open,
             died=now.person.died,
             note=usual().note,
         )
@@ -323,7 +328,7 @@ class Visits(WithheldEntries):
         """Mark who is seen first, until somebody says what was ``done``."""
         if done is not None:
             self._unmark(written, now, done)
-        if danger.level is None or ", ".join(danger.words) in [each.text for each in now.dangers]:
+        if danger.level is None or flag_text(danger) in [each.text for each in now.dangers]:
             return
         ended = done.words if done is not None else ""
         written.add(fhir.danger_flag(now.about, danger, ended=ended))
@@ -383,7 +388,8 @@ def _danger(
 def _unsaid(now: Standing, signs: Texts, danger: Danger, *, pregnant: bool) -> list[str]:
     """What was seen or told, and neither stands in the mark of ``danger`` nor in the record."""
     every = dict.fromkeys((*map(str.strip, signs), *([PREGNANT] if pregnant else [])))
-    return [words for words in every if words not in (*danger.words, *now.told)]
+    marked = [words for words in danger.words if not is_secret_sign(words)]
+    return [words for words in every if words not in (*marked, *now.told)]
 
 
 def _told(

@@ -6,7 +6,6 @@ has confirmed what comes with the program, and whoever shows it says so: ``Usual
 
 from __future__ import annotations
 
-import re
 from decimal import Decimal
 from enum import StrEnum
 from functools import cache
@@ -15,6 +14,8 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from p2pmed.medical.fhir.labels import KEPT
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.chart import Age
 from p2pmed.values import Value, field
 
@@ -129,8 +130,6 @@ class Usual(Value, kw_only=True):
     """Next visits, in days."""
     tests: dict[str, tuple[str, ...]]
     """By name, the results that they have."""
-    sensitive: dict[str, tuple[str, ...]]
-    """By HL7's code of a kind of secret, words in the names of tests that are one."""
     results: dict[str, str]
     """By test and result, the danger sign that it is."""
     complaints: dict[str, tuple[tuple[str, str, str], ...]]
@@ -147,14 +146,15 @@ class Usual(Value, kw_only=True):
         return next(each for each in self.measurements if each.name == name)
 
     def secret_of(self, test: str) -> str:
-        """HL7's code for the kind of secret that a test is; empty for all others."""
-        name = test.casefold()
-        for label, words in self.sensitive.items():
-            for word in words:
-                edges = r"(?<!\w){}(?!\w)" if word.isascii() else "{}"
-                if re.search(edges.format(re.escape(word)), name):
-                    return label
-        return ""
+        """HL7's code for the kind of secret that a text of a visit is; empty for all others."""
+        category = hints_at(test, self.codes_of(test))
+        return KEPT[category] if category else ""
+
+    def codes_of(self, text: str) -> list[str]:
+        """ICD-10's code of one of the usual complaints."""
+        said = " ".join(text.split()).casefold()
+        every = (each for several in self.complaints.values() for each in several)
+        return [code for words, _, code in every if words.casefold() == said]
 
     def limits(self, name: str, months: Age | int | None) -> Limits:
         """Of a measurement at an age; where several ages are possible, the widest."""

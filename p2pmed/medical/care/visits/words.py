@@ -77,6 +77,8 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
     if answer["died"]:
         lines.append(say("this patient {0}", death(answer)))
     lines += [say("not handed out: {0}", each) for each in answer["packs"]]
+    lines += [say("closed to other places: {0}", each) for each in answer["closed"]]
+    lines += [say("open to all who read this record: {0}", each) for each in answer["left_open"]]
     lines += [say("NOT IN THE RECORD YET: {0}", each["text"]) for each in answer["withheld"]]
     if answer["withheld"]:
         lines.append(say("it needs the patient's card: `p2pmed visits complete`"))

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import DecodeError, InvalidTransaction, LocalProtocolError
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.attachments.fragments import (
     WHOLE,
     Spread,
@@ -185,9 +186,14 @@ class Attachments:
         """Store a file (``options`` as in ``add``) and write the record of ``patient`` about it.
 
         A ``Media`` for pictures, films and sounds, a ``DocumentReference`` for all else, or
-        wherever ``kind`` (LOINC) says what it is. Raises as ``add`` and ``node.patients.add``.
+        wherever ``kind`` (LOINC) says what it is. If its title, name or kind tells a secret, it
+        is kept under that category. Raises as ``add`` and ``node.patients.add``.
         """
-        self._node.patients.ring(patient)  # before anything is stored
+        ring = self._node.patients.ring(patient)  # before anything is stored
+        name = Path(source).name if isinstance(source, Path | str) else ""
+        category = hints_at(f"{options.get('title') or ''}; {name}; {kind}")
+        if category is not None:
+            ring.current(category)
         attached = await self.add(source, **options)
         is_media = attached.type.startswith(("image/", "audio/", "video/", DICOM)) and not kind
         record = (
@@ -195,7 +201,7 @@ class Attachments:
             if is_media
             else attached.document(patient, **({"kind": kind} if kind else {}))
         )
-        return attached, await self._node.patients.add(record, patient=patient)
+        return attached, await self._node.patients.add(record, patient=patient, category=category)
 
     async def drop(self, link: Link) -> None:
         """Let every node delete the file, the last copy too: nobody needs it any more.

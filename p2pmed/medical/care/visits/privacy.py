@@ -1,0 +1,93 @@
+"""What of a visit other places read, what its author is told, and what shared lists show.
+
+Rule: pure. ``fhir/secrecy.py`` says what is a secret. Three things stay open whatever they tell,
+because the next clinic could do harm without them: a medicine, a pregnancy, a usual danger sign.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from functools import cache
+from typing import Final
+
+from p2pmed.medical.care.visits.danger import Danger
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, names_any, secret_of
+
+__all__ = [
+    "IN_THE_RECORD",
+    "closed_and_open",
+    "flag_text",
+    "is_private",
+    "is_secret_sign",
+    "is_usual_reason",
+    "shown_danger",
+]
+
+IN_THE_RECORD: Final = "Read it in the record"
+
+
+def is_secret_sign(words: str) -> bool:
+    """Whether a sign is closed: one that somebody typed, and that names a secret."""
+    is_usual = any(words in each.words for each in usual().signs)
+    return not is_usual and bool(usual().secret_of(words))
+
+
+def flag_text(danger: Danger) -> str:
+    """The words of the mark that every reader sees; a secret sign is an entry of its own."""
+    shown = (IN_THE_RECORD if is_secret_sign(each) else each for each in danger.words)
+    return ", ".join(dict.fromkeys(shown))
+
+
+def closed_and_open(
+    texts: Sequence[str], signs: Sequence[str], medicines: Sequence[str], by_hand: Sequence[str]
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """The texts of a visit that are closed, and those that are delicate and stay open."""
+    closed = _each_once(
+        (
+            *filter(usual().secret_of, texts),
+            *by_hand,
+            *filter(is_secret_sign, signs),
+            *filter(secret_of, medicines),
+        )
+    )
+    others = (each for each in _each_once((*texts, *signs, *medicines)) if each not in closed)
+    return closed, tuple(each for each in others if hints_at(each) or is_of_pregnancy(each))
+
+
+def is_private(text: str) -> bool:
+    """Whether words tell what stands on no list that others may see."""
+    private = ",".join(usual().private_words)
+    return bool(hints_at(text)) or is_of_pregnancy(text) or names_any(text, private)
+
+
+def is_usual_reason(text: str) -> bool:
+    """Whether a list may show why somebody comes: usual complaints only, none of them private.
+
+    What somebody typed can be anything, in any language.
+    """
+    codes = [usual().codes_of(each) for each in text.split(", ") if each]
+    return all(each and not each[0].startswith(usual().private) for each in codes)
+
+
+def shown_danger(text: str) -> str:
+    """The words of a mark that a list may show: usual signs and measured values."""
+    known = _usual_danger().findall(text)
+    shown = [each for each in known if not is_private(each)]
+    is_whole = ", ".join(shown) == text
+    return text if is_whole else ", ".join((*shown, IN_THE_RECORD))
+
+
+@cache
+def _usual_danger() -> re.Pattern[str]:
+    signs = [re.escape(words) for each in usual().signs for words in each.words]
+    values = [
+        rf"{re.escape(each.label)} (?:[\d.]+|Lo|Hi)(?:\s?{re.escape(each.shown)})?"
+        for each in usual().measurements
+    ]
+    return re.compile(rf"(?:^|(?<=, ))(?:{'|'.join((*signs, *values))})(?=, |$)")
+
+
+def _each_once(texts: Iterable[str]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(filter(None, map(str.strip, texts))))

@@ -1,0 +1,54 @@
+"""How secret a text is, by its code and by its words."""
+
+from __future__ import annotations
+
+import pytest
+
+from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, secret_of
+from p2pmed.medical.record.category_keys import Category
+
+SECRETS = {
+    Category.HIV_STI: (
+        *("HIV抗体: 阳性", "HIV1/2 antibody: reactive", "Rapid test: HIV positive", "CD4 count: 9"),
+        *("B20", "b20.1", "Wasting (B22.2)", "known B24 since May", "HIV wasting (R64)", "75622-1"),
+        *(
+            "فحص الايدز: إيجابي",
+            "الإِيدز",
+            "\uff28\uff29\uff36",
+            "H.I.V.",
+            "SÍFILIS",
+            "ခုခံအားကျရောဂါ",
+        ),
+    ),
+    Category.MENTAL_HEALTH: ("Low (F32.9)", "dépression", "Esquizofrenia", "产后抑郁", "PHQ9: 14"),
+    Category.SUBSTANCE_USE: ("F11.2", "Héroïne", "Alcohol: 1.2", "酒精依赖", "إدمان", "အရက်စွဲ"),
+    Category.REPRODUCTIVE: ("Pregnancy test: positive", "Z30.9", "fausse-couche", "人工流产"),
+}
+
+
+@pytest.mark.parametrize(
+    ("text", "category"), [(text, kind) for kind, texts in SECRETS.items() for text in texts]
+)
+def test_a_secret_is_found_by_code_or_words(text: str, category: Category) -> None:
+    """In any script, width, case and spelling of accents; a harmless code opens nothing."""
+    assert secret_of(text) is category
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("Needs hearing aids", "Burn from alcohol stove", "Shivers, hives", "ST depression", ""),
+        *("Catheter F20", "Vitamin B12", "慢性病", "酒精消毒", "Smokes (F17.2)", "Stiff neck"),
+        *("Pregnancy check (Z34.9)", "Pre-eclampsia (O14.9)", "Psychological first aid course"),
+    ],
+)
+def test_what_only_looks_like_a_secret_stays_open(text: str) -> None:
+    """So does a pregnancy that goes on: the next clinic needs it."""
+    assert hints_at(text) is None
+
+
+def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
+    """Its writer is told; a note that names it is closed."""
+    assert secret_of("Dolutegravir 50 mg") is None
+    assert hints_at("Dolutegravir 50 mg") is Category.HIV_STI
+    assert is_of_pregnancy("怀孕")
