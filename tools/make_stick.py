@@ -11,12 +11,20 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
+from email import message_from_bytes
 from pathlib import Path
+from zipfile import ZipFile
+
+# pip's own copy: this tool needs pip, and nothing else.
+from pip._vendor.packaging.requirements import Requirement
+from pip._vendor.packaging.utils import canonicalize_name, parse_wheel_filename
 
 ROOT = Path(__file__).parents[1]
 VERSION = ROOT / "p2pmed" / "_version.py"
 PYTHONS = ("3.11", "3.12", "3.13", "3.14")
 MACHINES = ("x86_64", "aarch64")
+EXTRAS = ("erasure", "index")
 GLIBC = ("2_28", "2_17")
 """Linux of 2018 and later."""
 
@@ -44,6 +52,9 @@ def main() -> None:
     parser.add_argument("folder", type=Path, help="on the stick; made if it is not there")
     parser.add_argument("--python", action="append", choices=PYTHONS, help="only for this one")
     parser.add_argument("--machine", action="append", choices=MACHINES, help="only for this one")
+    parser.add_argument(
+        "--extra", action="append", choices=EXTRAS, default=[], help="for nodes that have it"
+    )
     asked = parser.parse_args()
     packages = asked.folder / "packages"
     with tempfile.TemporaryDirectory() as scratch:
@@ -57,7 +68,7 @@ def main() -> None:
         for python in asked.python or PYTHONS:
             for machine in asked.machine or MACHINES:
                 print(f"packages for Python {python} on {machine}", flush=True)
-                fetch(wheel, made, python, machine)
+                fetch(wheel, made, python, machine, ["clinic", *asked.extra])
         shutil.rmtree(packages, ignore_errors=True)
         packages.mkdir(parents=True)
         for file in made.glob("*.whl"):
@@ -67,18 +78,70 @@ def main() -> None:
     print(f"{asked.folder}: {size} MiB; there, say: sh install.sh")
 
 
-def fetch(wheel: Path, into: Path, python: str, machine: str) -> None:
-    """Every package that ``wheel`` needs, as ready wheels."""
+def fetch(wheel: Path, into: Path, python: str, machine: str, extras: Sequence[str]) -> None:
+    """Every package that ``wheel`` needs on that target, as ready wheels.
+
+    pip judges markers by the Python that runs it, so what it left out is asked for by name.
+    """
     platforms = [f"--platform=manylinux_{glibc}_{machine}" for glibc in GLIBC]
-    run(
-        "download",
-        "--only-binary=:all:",
-        f"--python-version={python}",
-        *platforms,
-        f"--platform=manylinux2014_{machine}",
-        f"--dest={into}",
-        f"{wheel}[clinic]",
-    )
+    platforms.append(f"--platform=manylinux2014_{machine}")
+    wanted, more = f"[{','.join(extras)}]", set[str]()
+    with tempfile.TemporaryDirectory() as scratch:
+        words = ["--only-binary=:all:", f"--python-version={python}", f"--dest={scratch}"]
+        while True:
+            run("download", *words, *platforms, f"{wheel}{wanted}", *sorted(more))
+            lacks = missing(Path(scratch), f"p2pmed{wanted}", python, machine)
+            if not lacks:
+                break
+            if lacks <= more:
+                sys.exit(f"no packages for Python {python} on {machine}: {', '.join(lacks)}")
+            more |= lacks
+        shutil.copytree(scratch, into, dirs_exist_ok=True)
+
+
+def missing(folder: Path, wanted: str, python: str, machine: str) -> set[str]:
+    """The requirements of ``wanted`` on that target which no wheel of ``folder`` meets."""
+    target = {
+        "python_version": python,
+        "python_full_version": f"{python}.0",
+        "implementation_version": f"{python}.0",
+        "implementation_name": "cpython",
+        "platform_python_implementation": "CPython",
+        "platform_machine": machine,
+        "platform_system": "Linux",
+        "sys_platform": "linux",
+        "os_name": "posix",
+    }
+    wheels = sorted((*parse_wheel_filename(path.name)[:2], path) for path in folder.glob("*.whl"))
+    waiting, seen, lacks = [Requirement(wanted)], set[str](), set[str]()
+    while waiting:
+        need = waiting.pop()
+        need.marker = None  # it holds on the target
+        if str(need) in seen:
+            continue
+        seen.add(str(need))
+        fits = [
+            path
+            for name, version, path in wheels
+            if name == canonicalize_name(need.name)
+            and need.specifier.contains(version, prereleases=True)
+        ]
+        if not fits:
+            lacks.add(str(need))
+            continue
+        places = [{**target, "extra": extra} for extra in ("", *need.extras)]
+        for each in requirements(fits[-1]):
+            if each.marker is None or any(map(each.marker.evaluate, places)):
+                waiting.append(each)
+    return lacks
+
+
+def requirements(wheel: Path) -> list[Requirement]:
+    """What a wheel says that it needs."""
+    with ZipFile(wheel) as packed:
+        names = (name for name in packed.namelist() if name.endswith(".dist-info/METADATA"))
+        metadata = message_from_bytes(packed.read(min(names, key=len)))
+    return [Requirement(str(each)) for each in metadata.get_all("Requires-Dist", [])]
 
 
 def run(*words: str) -> None:

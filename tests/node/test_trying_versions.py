@@ -128,6 +128,7 @@ def test_what_cannot_be_installed_leaves_nothing(
     packages.mkdir()
     (packages / "pip-26.0-py3-none-any.whl").write_bytes(b"no wheel")
     place = Installation(tmp_path)
+    monkeypatch.setattr(installing, "find_spec", lambda package: None)
     with pytest.raises(ConfigError, match="cannot be installed"):
         place.install(packages, "0.3.0")
     assert list((tmp_path / "versions").iterdir()) == []
@@ -135,3 +136,18 @@ def test_what_cannot_be_installed_leaves_nothing(
     with pytest.raises(DiskFull, match="needs"):
         place.install(packages, "0.3.0")
     assert list((tmp_path / "versions").iterdir()) == []
+
+
+def test_an_update_keeps_the_extras(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """pip is asked for those in use; a release that lacks one is refused by name."""
+    packages, asked = tmp_path / "packages", []
+    packages.mkdir()
+    (packages / "pip-26.0-py3-none-any.whl").touch()
+    monkeypatch.setattr(installing, "find_spec", lambda package: package == "zfec")
+    monkeypatch.setattr(installing, "_run", lambda words, **_: asked.append(words[-1]) or "")
+    with pytest.raises(ConfigError, match="has the extra erasure"):
+        Installation(tmp_path).install(packages, "0.3.0")
+    (packages / "zfec-1.6-py3-none-any.whl").touch()
+    with pytest.raises(ConfigError, match="does not answer"):
+        Installation(tmp_path).install(packages, "0.3.0")
+    assert "p2pmed[clinic,erasure]==0.3.0" in asked

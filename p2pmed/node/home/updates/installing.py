@@ -23,6 +23,7 @@ import subprocess
 import sys
 from collections.abc import Iterable
 from importlib.metadata import entry_points
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
@@ -41,6 +42,8 @@ COMPLETE: Final = "complete"
 SCRATCH: Final = "packages"
 EXTRA: Final = "clinic"
 """What ``tools/make_stick.py`` puts on a stick: the newer version says what that is."""
+KEPT_EXTRAS: Final = {"erasure": "zfec", "index": "sqlcipher3"}
+"""Other extras, with their packages: a node that has one has it after an update too."""
 GROUPS: Final = (GROUP, "p2pmed.transactions")
 """Entry points by which installed applications take part in a node."""
 GROWS: Final = 4
@@ -118,10 +121,11 @@ class Installation(Value):
             raise
 
     def _fill(self, folder: Path, packages: Path, version: str) -> None:
+        extras = ",".join((EXTRA, *_extras_in_use(packages)))
         base = getattr(sys, "_base_executable", sys.executable)
         _run([base, "-m", "venv", "--without-pip", str(folder)])
         (pip,) = packages.glob("pip-*.whl")
-        python, wanted = str(folder / "bin" / "python"), f"p2pmed[{EXTRA}]=={version}"
+        python, wanted = str(folder / "bin" / "python"), f"p2pmed[{extras}]=={version}"
         words = ["install", "--no-index", "--only-binary=:all:", "--quiet", "--no-cache-dir"]
         words += [f"--find-links={packages}", wanted]
         _run([python, "-m", "pip", *words], PYTHONPATH=str(pip))
@@ -209,6 +213,19 @@ def installation() -> Installation:
             hint="update both in the way in which they were installed",
         )
     return Installation(base)
+
+
+def _extras_in_use(packages: Path) -> list[str]:
+    """Those of the running program. Raises ``ConfigError`` if ``packages`` lack one."""
+    used = [extra for extra, package in KEPT_EXTRAS.items() if find_spec(package)]
+    for extra in used:
+        package = KEPT_EXTRAS[extra]
+        if not any(packages.glob(f"{package}-*.whl")):
+            raise ConfigError(
+                f"this node has the extra {extra}, and the release does not contain it",
+                hint=f"make the stick with `--extra {extra}`, or uninstall the package {package}",
+            )
+    return used
 
 
 def _order(version: str) -> tuple[int, ...]:
