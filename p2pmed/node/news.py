@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from p2pmed.aio.receipts import Waiters
+from p2pmed.errors import ConfigError
 from p2pmed.gossip.progress import CatchingUp
 from p2pmed.ledger.transaction import Entry
 from p2pmed.node.core import events as node_events
@@ -60,6 +61,8 @@ class News:
     ) -> AsyncGenerator[Happening, None]:
         """See ``Node.events``."""
         wanted = tuple(kinds) if kinds is not None else None
+        for each in wanted or ():
+            self._check_kind(each)
         unread, queue = Unread(self._node.inner.replica, cursor), deque[Happening]()
         self._readers.append(unread)
         self._listeners.append(queue)
@@ -83,6 +86,17 @@ class News:
         finally:
             self._listeners.remove(queue)
             self._readers.remove(unread)
+
+    def _check_kind(self, wanted: object) -> None:
+        """Raises ``ConfigError`` for a class that no transaction has: it would never come."""
+        bodies = (kind.body for kind in self._node.inner.replica.registry)
+        if not isinstance(wanted, type) or not any(issubclass(body, wanted) for body in bodies):
+            name = getattr(wanted, "__name__", type(wanted).__name__)
+            raise ConfigError(
+                f"{name} is not a registered transaction type",
+                hint="clinical facts arrive sealed, as RecordAdd: follow that, and read them "
+                "with node.patients.timeline",
+            )
 
     async def after(self, heard: asyncio.Event) -> bool:
         """Wait for ``heard``; ``False`` if the node was closed. Raises what stopped it."""

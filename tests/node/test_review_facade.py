@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.aio.verifier import IN_PLACE_MAX, Verifier
-from p2pmed.errors import DiskFull, InvalidTransaction, LocalProtocolError
+from p2pmed.errors import ConfigError, DiskFull, InvalidTransaction, LocalProtocolError
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Commission, Demographics, Dispense, Encounter, PatientName
 from p2pmed.mesh.discrepancies import DiscrepancyReport
@@ -119,6 +119,14 @@ async def test_a_cursor_goes_on_where_it_was_and_every_happening_has_one() -> No
         assert seen == [0, 1, 2]
         with pytest.raises(LocalProtocolError, match="cursor"):
             await anext(node.events(cursor=b"\x01"))
+
+
+async def test_following_what_never_comes_is_refused() -> None:
+    """A visit arrives sealed, so a reader of ``Encounter`` would wait for ever."""
+    async with local_network("clinic") as network:
+        for kinds in ([Encounter], [DiscrepancyReport, "record.add"]):
+            with pytest.raises(ConfigError, match="not a registered transaction type"):
+                await anext(network.nodes[0].events(kinds=kinds))  # type: ignore[arg-type]
 
 
 async def test_a_reader_that_is_too_slow_is_told_so() -> None:
