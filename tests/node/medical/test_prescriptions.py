@@ -138,6 +138,21 @@ async def test_two_villages_that_are_cut_off(opened_at: Any, meet: Any) -> None:
     assert kinds.count("MedicationDispense") == 2
 
 
+async def test_a_pharmacy_of_another_mesh_is_told_why(opened_at: Any, meet: Any) -> None:
+    """It has heard of the prescription, so a connection would not help it."""
+    clinic = await opened_at("clinic", "clinic", "shan/mu")
+    south = await opened_at("south", "pharmacy", "shan/south")
+    for node in (clinic, south):
+        await node.found_mesh(name="alone")
+    issued = await clinic.prescriptions.issue(
+        await registered(clinic), "Metformin 500 mg", "1", times=2, days=30
+    )
+    await meet(clinic, south)
+    for quantity, says in ((0, "14\u00a0tablets may be given now"), (14, "is the box")):
+        with pytest.raises(ConfigError, match=f"another village's mesh: {says}"):
+            await south.prescriptions.give(issued.code, quantity)
+
+
 async def test_a_controlled_medicine_without_a_connection(opened_at: Any, meet: Any) -> None:
     """Nobody but the pharmacy that is named gives any of it; if none is, not the clinic either."""
     clinic = await opened_at("clinic", "clinic", "shan/mu")

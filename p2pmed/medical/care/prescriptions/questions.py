@@ -80,10 +80,22 @@ NAME_IT: Final = (
     "all of it is given once there is a connection, or by a pharmacy that the prescription names"
 )
 
+GO_THERE: Final = (
+    "all of it is given in the prescriber's village, or by a pharmacy that the prescription names"
+)
+
 
 def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empty: bool) -> None:
-    """Raises ``ConfigError`` if a pharmacy that is cut off may not give so much in one week."""
+    """Raises ``ConfigError`` if a pharmacy that is cut off may not give so much in one week.
+
+    One in another village's mesh is cut off from the prescription's ledger, whoever is in sight.
+    """
     terms, who = found.terms, found.terms.pharmacy
+    abroad = desk.is_judged_elsewhere(found.by)
+    if terms.controlled and abroad:
+        raise ConfigError(
+            "This was written in another village's mesh, and cannot be given here.", hint=GO_THERE
+        )
     if terms.controlled and who:
         raise ConfigError(f"Only {who} may give this while there is no connection.")
     if terms.controlled:
@@ -92,7 +104,10 @@ def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empt
     most = max(min(most, terms.quantity), pack)
     if not most:
         raise ConfigError(
-            "There is no connection, and nobody can say for how long this is enough.",
+            "This was written in another village's mesh, and nobody can say for how long it is "
+            "enough."
+            if abroad
+            else "There is no connection, and nobody can say for how long this is enough.",
             hint="of packs that cannot be split, say how many are in one (--pack)",
         )
     here, week = place_of(desk), desk.days.this_day() - ALONE_DAYS
@@ -100,6 +115,13 @@ def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empt
     given = sum(row.quantity for row in gifts)
     if given + quantity > most:
         before = f", {given} of which you gave this week" if given else ""
+        if abroad:
+            raise ConfigError(
+                "This was written in another village's mesh: "
+                f"{counted(found.prescribed, most)} may be given now, "
+                f"{ALONE_DAYS} days' supply{before}.",
+                hint=GO_THERE,
+            )
         raise ConfigError(
             f"There is no connection: {counted(found.prescribed, most)} may be given now, "
             f"{ALONE_DAYS} days' supply{before}.",
@@ -109,7 +131,10 @@ def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empt
         )
     if not box_empty:
         raise BoxUnseen(
-            "There is no connection: is the box on the sheet empty, but for your own stamps?",
+            "This was written in another village's mesh: is the box on the sheet empty, but for "
+            "your own stamps?"
+            if abroad
+            else "There is no connection: is the box on the sheet empty, but for your own stamps?",
             hint="if it is, write the date and the quantity into it, stamp it, and say so "
             "(--box-empty); if it is not, this was given already",
         )

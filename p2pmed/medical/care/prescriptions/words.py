@@ -101,7 +101,7 @@ def gave(answer: Mapping[str, Any]) -> list[str]:
     lines += [say("the next supply is due from {0}", answer["due"])] if answer["due"] else []
     lines += [say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]]
     if answer["alone"]:
-        lines.append(say("without a connection: write it into the box on the sheet, and stamp it"))
+        lines.append(say("write it into the box on the sheet, and stamp it"))
     return [*lines, *verdict_lines(answer)]
 
 
