@@ -130,9 +130,11 @@ def missing(folder: Path, wanted: str, python: str, machine: str) -> set[str]:
             lacks.add(str(need))
             continue
         places = [{**target, "extra": extra} for extra in ("", *need.extras)]
-        for each in requirements(fits[-1]):
-            if each.marker is None or any(map(each.marker.evaluate, places)):
-                waiting.append(each)
+        waiting += [
+            each
+            for each in requirements(fits[-1])
+            if each.marker is None or any(map(each.marker.evaluate, places))
+        ]
     return lacks
 
 

@@ -7,8 +7,9 @@ from typing import Any
 
 from p2pmed.cli.derived import add_function
 from p2pmed.cli.recovery import NOT_TOLD
-from p2pmed.cli.session import ask_node, ask_status, show
+from p2pmed.cli.session import ask_node, ask_status, home_of, show
 from p2pmed.cli.table import read_table
+from p2pmed.sentences import say
 
 __all__ = ["add"]
 
@@ -27,4 +28,14 @@ def _status(parsed: argparse.Namespace) -> int:
 
         return show(parsed, ask_node(parsed, "storage.report"), lines=storage)
     status = ask_status(parsed)
+    if not status["running"] and _is_held(parsed):
+        # A node within a program, one that starts, or another command: the lock does not say which.
+        unknown = say("perhaps: a program has this home open, and answers no commands")
+        status["running"] = None if parsed.json else unknown
     return show(parsed, status, then="" if status.get("recoverable", True) else NOT_TOLD)
+
+
+def _is_held(parsed: argparse.Namespace) -> bool:
+    from p2pmed.node.home.backup import is_running
+
+    return is_running(home_of(parsed))

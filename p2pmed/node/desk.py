@@ -112,6 +112,17 @@ class NodeDesk(Keeping):
         """By the home ledger's rules."""
         return self.kind(kind, version) is not None
 
+    def must_know(self, bodies: Iterable[Wire]) -> None:
+        """Raises ``ConfigError`` if the ledger would refuse one for good, as ``unknown_type``."""
+        for body in {type(each): each for each in bodies}.values():
+            kind = self._node.inner.replica.registry.of(body)
+            if not self.knows(kind.name, kind.version):
+                raise ConfigError(
+                    f"not written: the mesh goes by older rules, which lack the type {kind.name}",
+                    hint="update the program of every seat: `p2pmed mesh status` shows which lack "
+                    "it",
+                )
+
     def ring(self, patient: bytes) -> KeyRing:
         """As far as somebody gave leave."""
         return self._node.patients.ring(patient)

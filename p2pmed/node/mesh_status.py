@@ -62,9 +62,11 @@ def describe_seats(node: Machine, home: HomeLedger) -> dict[str, Any]:
     """Seats, learners and the change that is under way, for people."""
     state = home.chain.state
     newer = node.inner.replica.ledgers.updating.newer()
+    behind = node.inner.replica.ledgers.updating.behind()
     seats = []
     for seat, validator in enumerate(home.epoch.validators):
         known = member(state, validator.node)
+        ready = not newer or newer[0] in rules_told(state, validator.node)
         seats.append(
             {
                 "seat": seat,
@@ -72,7 +74,8 @@ def describe_seats(node: Machine, home: HomeLedger) -> dict[str, Any]:
                 "name": known.name if known else None,
                 "here": validator.node == node.key or validator.node in node.inner.replica.links,
                 "keys_ahead": len(keys_ahead(state, validator.node)),
-                "updated": not newer or newer[0] in rules_told(state, validator.node),
+                "updated": ready and validator.node not in behind,
+                "lacks_rules": validator.node in behind,
             }
         )
     following = []

@@ -15,6 +15,13 @@ def waits_told(answer: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """What is waited for according to ``mesh.show``, and what to do."""
     for row in answer.get("waits", ()):
         yield _waits(row["name"] or (row["device"] or "")[:12], row["count"])[row["what"]]
+    for row in answer.get("seats", ()):
+        if row.get("lacks_rules"):
+            name = row["name"] or row["device"][:12]
+            yield (
+                say("{0} cannot vote: its program does not know the mesh's rules", name),
+                say("update it; until then the mesh has one seat less to spare"),
+            )
 
 
 def _waits(name: str, count: int) -> Mapping[str, tuple[str, str]]:
@@ -201,7 +208,12 @@ def _program_lines(answer: Mapping[str, Any]) -> list[str]:
     or have just connected.
     """
     by_version: dict[str, list[str]] = {}
+    # Older rules have no type by which a version is told; such seats show as updated above.
+    seats = answer["seats"] if answer.get("newer_rules") else ()
+    updated = {row["device"] for row in seats if row["updated"]}
     for row in answer["programs"]:
+        if not row["version"] and row["device"] in updated:
+            continue
         name = row["name"] or row["device"][:12]
         by_version.setdefault(row["version"] or "an unknown version", []).append(name)
     return [

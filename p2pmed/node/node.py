@@ -359,7 +359,9 @@ class Node(Formerly):
             raise LocalProtocolError(f"{len(drafts)} transactions where 1 to {SUBMIT_MAX} can be")
         last = drafts[-1].body  # what somebody says; those before it are its parts
         placeholders = [bytes(32)] * (len(drafts) - 1)
-        check_types(last if isinstance(last, Wire) else last(placeholders))
+        said = last if isinstance(last, Wire) else last(placeholders)
+        check_types(said)
+        self.desk.must_know([*(each.body for each in drafts if isinstance(each.body, Wire)), said])
         for draft in drafts[:-1]:
             if isinstance(draft.body, Wire):
                 check_fields(draft.body)

@@ -30,3 +30,10 @@ def test_whoever_waited_in_vain_for_finality_is_told(capsys: pytest.CaptureFixtu
         parsed = argparse.Namespace(json=False, wait=wait)
         assert show_written(parsed, {**answer, "height": height}) == 0
         assert ("not final after 10 s" in capsys.readouterr().out) is told
+
+
+def test_a_seat_that_lacks_the_rules_is_told() -> None:
+    """It is in sight and looks well, but the mesh stops when one more seat is away."""
+    seats = [{"name": name, "device": "ab", "lacks_rules": name == "D"} for name in "ABCD"]
+    ((says, _),) = waits_told({"waits": [], "seats": seats})
+    assert says.startswith("D cannot vote")

@@ -2,6 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
+
+import pytest
+
+from p2pmed.cli import main
 from p2pmed.medical import Recall
 from p2pmed.node.home.at_rest import status_at_rest
 from p2pmed.node.home.config import Config
@@ -38,3 +44,17 @@ async def test_a_stopped_home_tells_the_same_as_its_node() -> None:
         }
         (home / "boot").unlink()
         assert status_at_rest(home)["muted"], "as the next run will find"
+
+
+async def test_status_does_not_say_no_of_a_home_that_is_open(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    """A node within a program answers no commands; whether one runs is then unknown."""
+    async with local_network() as network:
+        home = network.home("clinic")
+        words = ["status", "--home", str(home), "--json"]
+        await asyncio.to_thread(main, words)
+        assert json.loads(capsys.readouterr().out)["running"] is False
+        with lock_home(home):
+            await asyncio.to_thread(main, words)
+        assert json.loads(capsys.readouterr().out)["running"] is None

@@ -150,14 +150,16 @@ def test_who_does_not_know_the_rules_carries_the_ledger_and_votes_again_when_upd
     mesh.work.write_at(asker)
     mesh.work.write_at(late)  # it records all the same
     mesh.until(lambda: asker.height > before)
-    assert late.home is not None
     assert late.replica is not None
+    assert asker.replica.ledgers.updating.behind() == [late.key]
+    assert late.home is not None
     ledger, carries = late.home.ledger, late.replica.chains
     mesh.until(lambda: carries.height(ledger) == asker.height)
     mesh.give(late, NEW)
     assert late.home is not None
     assert late.home.engine is not None
     assert _rules(late) == newest
+    mesh.until(lambda: asker.replica is not None and not asker.replica.ledgers.updating.behind())
     mesh.simulation.check_everywhere()
 
 

@@ -55,6 +55,19 @@ class Updating:
             return ()
         return known[: known.index(home.chain.rules)]
 
+    def behind(self) -> list[bytes]:
+        """Seats that cannot vote: the ledger took newer rules, and they never said to know them."""
+        home = self._ledgers.home
+        if home is None or self.newer() or not self._has_changed():
+            return []
+        ready = ready_for(home.chain.state, home.epoch, home.chain.rules)
+        return [node for node in nodes_of(home.epoch) if node not in ready]
+
+    def _has_changed(self) -> bool:
+        """Whether the ledger has other rules than it was founded with."""
+        home = self._ledgers.home
+        return home is not None and home.chain.rules != home.founding.genesis.rules
+
     def hear(self, turn: Turn, final: Final) -> None:
         """Take a block: the ledger's first, and each in which a seat says what it knows."""
         judged = zip(final.entries, final.verdicts, strict=True)
@@ -73,7 +86,7 @@ class Updating:
         told = rules_told(state, self._me)
         known = self._ledgers.machine.rules_known[:RULES_TOLD_MAX]
         drafts: list[Draft] = []
-        if told != known and (newer or told):
+        if told != known and (newer or told or self._has_changed()):
             drafts.append(Draft(body=MeshReady(rules=known)))
         if newer and next_epoch_of(state) is None and self._is_first():
             seats = len(home.epoch.validators)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 
-from p2pmed.errors import ConfigError
 from p2pmed.medical.columns import columns
 from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.finding import built
@@ -44,12 +43,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
 
 
 async def write(desk: Desk, body: Wire) -> Receipt:
-    """Submit it. Raises ``ConfigError`` where the ledger's rules do not know stock yet."""
-    if not desk.knows(KIND, 1):
-        raise ConfigError(
-            "the mesh goes by older rules, which do not know stock yet",
-            hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
-        )
+    """Submit it. Raises ``ConfigError`` where the ledger's rules do not know it yet."""
     return await desk.submit(body)
 
 

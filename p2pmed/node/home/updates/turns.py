@@ -51,6 +51,8 @@ async def take_turn(
     clock = asyncio.get_running_loop().time
     end, asked = clock() + patience_s, clock() - ASK_S
     while (home := node.inner.replica.home) is not None and home.seat is not None:
+        if not _knows(node, home.chain.rules):
+            raise LocalProtocolError(node.meaning("unknown_type"), hint=WITHOUT_TURN)
         holder = turn_of(node.state(), home.chain.time_ms)
         if holder in (b"", node.key) or clock() - asked >= ASK_S:
             asked = clock()
@@ -97,7 +99,7 @@ async def keep_telling(node: Machine) -> None:
 
 
 def _knows(node: Machine, rules: bytes) -> bool:
-    """Whether the ledger's rules have the type by which versions are told."""
+    """Whether the ledger's rules have the types by which versions are told and turns taken."""
     newest = node.inner.replica.registry
     known = registry_under(newest, rules) if rules else newest
     return known is not None and known.find("program.runs", 1) is not None
