@@ -14,6 +14,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.medical.answers import Written
 from p2pmed.medical.care.prescriptions.answers import Gave, Shown
+from p2pmed.medical.care.prescriptions.precautions import Against
 from p2pmed.medical.care.prescriptions.questions import BoxUnseen
 from p2pmed.values import Discreet
 from p2pmed.web.pages.photos import posted
@@ -21,7 +22,7 @@ from p2pmed.web.pages.site import Site
 
 __all__ = ["add_dispensing"]
 
-FIELDS: Final = ("code", "quantity", "packs", "medicine", "reason")
+FIELDS: Final = ("code", "quantity", "packs", "medicine", "reason", "because")
 
 
 class Done(Discreet, kw_only=True):
@@ -36,6 +37,11 @@ class Done(Discreet, kw_only=True):
     def asks_for_box(self) -> bool:
         """Whether somebody has to look at the sheet first."""
         return isinstance(self.fault, BoxUnseen)
+
+    @property
+    def against(self) -> Against | None:
+        """An allergy that the prescriber has not answered for."""
+        return self.fault if isinstance(self.fault, Against) else None
 
 
 def add_dispensing(site: Site) -> None:
@@ -67,6 +73,7 @@ async def _do(site: Site, act: str, typed: Mapping[str, str], *, box_empty: bool
             int(quantity or 0),
             medicine=typed["medicine"],
             reason=typed["reason"],
+            because=typed["because"],
             box_empty=box_empty,
             scan=tuple(filter(None, map(str.strip, typed["packs"].splitlines()))),
         )

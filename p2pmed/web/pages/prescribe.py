@@ -84,7 +84,7 @@ async def _issue(
             days=int(typed["days"] or 0),
             quantity=int(typed["quantity"] or 0),
             repeats=int(typed["repeats"] or 0),
-            unit=Unit(typed["unit"] or "tablet"),
+            unit=Unit(typed["unit"]) if typed["unit"] else None,
             directions=typed["directions"],
             controlled="controlled" in flags,
             fixed="fixed" in flags,

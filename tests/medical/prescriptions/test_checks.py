@@ -233,7 +233,7 @@ def test_an_allergy_stops_a_medicine_without_any_table(
     """By its words; where they share none, the allergy is named first of what was not checked."""
     record = known_of(WOMAN, [("", allergy(known))], today=TODAY, closed=0)
     found = check(Order(medicine=medicine, daily=None), record, {}, TODAY)
-    assert levels(found) == [Level.STOP] * same
+    assert levels(found) == [Level.STOP if same else Level.ASK]
     if same:
         assert known in found.found[0].text
     else:
@@ -365,3 +365,17 @@ def test_a_doubted_weight_raises_no_limit() -> None:
     pounds = weighs("18", TODAY) | {"status": "preliminary"}
     found = checked("Paracetamol 500 mg", weighs("8"), pounds, person=CHILD, mg=1_500)
     assert levels(found) == [Level.STOP, Level.ASK]
+
+
+def test_a_dose_is_not_called_checked_without_age_and_weight() -> None:
+    """A limit for children by the kilogram cannot be applied; the limit for a day still is."""
+    for person in ({"gender": "male"}, CHILD):
+        found = checked("Paracetamol 500 mg", person=person, mg=8_000)
+        assert "dose" not in found.checked
+        assert any(line.startswith("dose: ") for line in found.unchecked)
+        assert Level.STOP in levels(found)
+
+
+def test_an_allergy_that_cannot_be_compared_asks() -> None:
+    """No table knows the herb, so the prescriber compares it before anything is written."""
+    assert levels(checked("Amoxicillin 500 mg", allergy("Mountain herb"))) == [Level.ASK]

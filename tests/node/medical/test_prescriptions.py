@@ -398,3 +398,42 @@ async def test_part_of_a_pack_fills_a_prescription_and_comes_back(
         assert north.prescriptions.show(issued.code).given == given
         left = {lot.lot: lot.left for lot in north.drugs.stock().lots}
         assert left == {"L1": 100 - given, "L2": 20}
+
+
+async def test_another_strength_is_the_same_dose(opened_at: Any) -> None:
+    """The answer and the record count what was handed over; nothing is owed at the end."""
+    clinic = await opened_at("clinic", "clinic", "shan/mu")
+    patient = await registered(clinic)
+    issued = await clinic.prescriptions.issue(
+        patient, "Amoxicillin 250 mg", "500 mg", times=3, days=7, pharmacy="shan/mu"
+    )
+    other = {"medicine": "Amoxicillin 500 mg", "reason": "none left"}
+    part = await clinic.prescriptions.give(issued.number, 6, **other)
+    assert (part.gave, part.owed) == ("6\u00a0tablets", "15\u00a0tablets")
+    assert (part.dose, part.unchecked[1:]) == ("1\u00a0tablet 3 times a day", ())
+    assert (await clinic.prescriptions.give(issued.number, **other)).owed == ""
+    items = await clinic.timelines.of(patient)
+    told = [msgspec.json.decode(one.resource) for one in items if one.kind == "MedicationDispense"]
+    assert sorted(each["quantity"]["value"] for each in told) == [6, 15]
+    assert {each["dosageInstruction"][0]["text"] for each in told} == {"1 tablet 3 times a day"}
+
+
+async def test_an_allergy_recorded_since_is_heeded_at_the_counter(opened_at: Any) -> None:
+    """One that cannot be compared needs a reason, a grave one a new prescription; what the
+    prescriber has answered for is not asked again.
+    """
+    clinic = await opened_at("clinic", "clinic", "shan/mu")
+    patient, rx = await registered(clinic), clinic.prescriptions
+    await clinic.patients.add(AllergyIntolerance(patient=patient, substance="Sulfa"))
+    issued = await rx.issue(
+        patient, "Metronidazole 400 mg", "1", days=9, pharmacy="shan/mu", because="unrelated"
+    )
+    assert (await rx.give(issued.number, 1)).unchecked == ()
+    await clinic.patients.add(AllergyIntolerance(patient=patient, substance="Flagyl"))
+    with pytest.raises(ConfigError, match="CHECK FIRST: Allergic to Flagyl"):
+        await rx.give(issued.number, 1)
+    await rx.give(issued.number, 1, because="asked the doctor")
+    await clinic.patients.add(AllergyIntolerance(patient=patient, substance="Metronidazole"))
+    with pytest.raises(ConfigError, match=r"DO NOT GIVE IT: .*Allergic to Metronidazole"):
+        await rx.give(issued.number, 1, because="asked the doctor")
+    assert rx.show(issued.number).given == 2

@@ -38,7 +38,10 @@ async def test_a_prescription_from_the_form_to_the_label(clinic: Any) -> None:
     """The sheet has the code, the number and the box; part is given, and the rest is owed."""
     at = await _patient(clinic)
     order = {"medicine": "Metformin 500 mg", "dose": "1", "times": "2", "days": "3"}
-    _, _, sheet = await clinic.post(at, **order)
+    status, _, asked = await clinic.post(at, **order)
+    assert status == 400
+    assert "Allergic to penicillin: ask, and compare" in asked
+    _, _, sheet = await clinic.post(at, because="It is no penicillin.", **order)
     assert "<svg" in sheet
     assert "6\u00a0tablets" in sheet
     assert "Allergic to penicillin: ask, and compare" in sheet
@@ -112,7 +115,9 @@ async def test_an_allergy_is_asked_about_or_stops_it(clinic: Any) -> None:
 async def test_a_cancelled_prescription_is_not_given(clinic: Any) -> None:
     """By the clinic that wrote it; the counter says so."""
     at = await _patient(clinic)
-    _, _, sheet = await clinic.post(at, medicine="Ibuprofen 400 mg", dose="1", days="5")
+    _, _, sheet = await clinic.post(
+        at, medicine="Ibuprofen 400 mg", dose="1", days="5", because="unrelated"
+    )
     number = _number(sheet)
     _, _, page = await clinic.post(at, number=number, act="cancel")
     assert "Cancelled" in page

@@ -33,6 +33,8 @@ class Given(Discreet, kw_only=True):
     medicine: str
     """Where it is another one than was prescribed."""
     reason: str
+    amount: str = ""
+    """Of another strength, what was handed over: ``quantity`` counts the prescribed units."""
 
 
 class Shown(Discreet, kw_only=True):
@@ -141,6 +143,8 @@ class Gave(Written, kw_only=True):
     """Whether it was given without a connection: the box on the sheet is the only lock then."""
     unchecked: tuple[str, ...]
     """Of another medicine than prescribed: what nobody has compared with it, and what to ask."""
+    dose: str = ""
+    """How what was handed over is taken, for the label."""
 
 
 class Ended(Written, kw_only=True):

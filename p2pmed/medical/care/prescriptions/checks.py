@@ -17,11 +17,13 @@ from p2pmed.medical.care.prescriptions.quantities import spelled
 from p2pmed.medical.care.prescriptions.tables import Dose, Level, Substance
 from p2pmed.values import Discreet
 
-__all__ = ["ASK", "Checked", "Finding", "Order", "against_allergies", "check", "named_in"]
+__all__ = ["ASK", "Checked", "Finding", "Order", "against_allergies", "check", "named_in", "to_ask"]
 
 NEAR_WEEKS: Final = 4
 """A course may last into the weeks in which a medicine does harm."""
 ASK: Final = "Ask: has any medicine ever made you ill?"
+NO_TABLE: Final = "no table for this patient, or no strength"
+NO_WEIGHT: Final = "there is no recent weight"
 
 
 class Order(Discreet, kw_only=True):
@@ -55,7 +57,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance], today: st
     own = tuple(_found_in((order.medicine,), tables))
     allergic, uncompared = against_allergies(order.medicine, known, tables)
     unchecked = list(uncompared)
-    found = [*_never(order, known, own, tables), *allergic]
+    found = [*_never(order, known, own, tables), *allergic, *to_ask(uncompared)]
     if known.closed:
         unchecked.append(f"{known.closed} records are closed to this place. {ASK}")
     if not own:
@@ -72,6 +74,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance], today: st
             found.append(_twice(taken))
         found += _together(own, same)
     checks = ["the same medicine twice", "interactions"]
+    dose, lacking = _dose(order, own, known, today)
     if not known.asked:
         unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
     elif not uncompared:
@@ -79,8 +82,10 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance], today: st
     strange = [taken.words[0] for taken, same in others if not same and not taken.never]
     if strange:
         unchecked.append(f"interactions with {', '.join(strange)[:120]}: in no table here")
+    found += dose
+    checks += [] if lacking else ["dose"]
+    unchecked += [f"dose: {lacking}"] if lacking else []
     for name, looked, why in (
-        ("dose", _dose(order, own, known, today), "no table for this patient, or no strength"),
         ("pregnancy", _unborn(own, known), "its table says nothing. Ask"),
         ("kidneys", _kidneys(own, known), ""),
     ):
@@ -148,6 +153,11 @@ def against_allergies(
     return tuple(found), tuple(uncompared)
 
 
+def to_ask(uncompared: Iterable[str]) -> tuple[Finding, ...]:
+    """An allergy that no table can compare with a medicine is compared by a person, beforehand."""
+    return tuple(Finding(level=Level.ASK, text=f"{each}.") for each in uncompared)
+
+
 def named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...]:
     """The substances that the name of a medicine says; groups of them are none."""
     return tuple(_found_in((text,), tables))
@@ -209,17 +219,23 @@ def _together(own: Sequence[Substance], others: Sequence[Substance]) -> Iterator
     yield from found.values()
 
 
-def _dose(order: Order, own: Sequence[Substance], known: Known, today: str) -> list[Finding] | None:
-    """``None`` if there is nothing to compare with."""
+def _dose(
+    order: Order, own: Sequence[Substance], known: Known, today: str
+) -> tuple[list[Finding], str]:
+    """What speaks against the dose, and why it is not checked in full; empty if it is."""
     rows = [row for each in own for row in each.doses]
     if not rows or order.daily is None or len(own) != 1:
-        return None
+        return [], NO_TABLE
     again, fitting = _weigh_first(known, today), [row for row in rows if _fits(row, known)]
-    if not again and not fitting:
-        return None
     # A slip of the decimal point shows by an old weight too.
     found = [finding for row in fitting for finding in _beyond(row, order.daily, known)]
-    return [again, *found] if again else found
+    if again:
+        return [again, *found], NO_WEIGHT
+    if known.months is None and any(row.months_from or row.months_to for row in rows):
+        return found, "the age is not known"
+    if known.weight is None and any(row.most_kg_day for row in fitting):
+        return found, NO_WEIGHT
+    return found, "" if any(row.most_day or row.most_kg_day for row in fitting) else NO_TABLE
 
 
 def _weigh_first(known: Known, today: str) -> Finding | None:

@@ -9,11 +9,13 @@ from decimal import Decimal
 from fractions import Fraction
 from typing import Any, Final
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
-from p2pmed.medical.care.prescriptions.quantities import exact
+from p2pmed.medical.care.prescriptions.quantities import Unit, exact
 from p2pmed.medical.care.prescriptions.rows import GivenRow, State
 from p2pmed.medical.care.prescriptions.sentences import how_taken
+from p2pmed.medical.care.prescriptions.substitutes import count_in, substitute
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
@@ -51,7 +53,7 @@ def request_json(found: Found, patient: bytes, *, day: int, wall: int) -> bytes:
         dispenseRequest=filled(
             validityPeriod={"start": day_text(terms.written), "end": day_text(terms.until)},
             numberOfRepeatsAllowed=terms.supplies - 1 or None,
-            quantity=_counted(terms.quantity, said),
+            quantity=_counted(terms.quantity, said.unit),
             expectedSupplyDuration=_days(terms.days) if terms.days else None,
             performer=filled(display=terms.pharmacy),
         ),
@@ -65,20 +67,25 @@ def dispense_json(
     """What was handed over of it."""
     said, terms = found.prescribed, found.terms
     assert said is not None
+    count, unit = count_in(handed) or (row.quantity, said.unit)
+    packs = handed.packs[:-1] if count_in(handed) else handed.packs
+    try:
+        dosage = _dosage(substitute(said, handed.medicine).prescribed)
+    except ConfigError:  # an earlier release gave it without working the dose out
+        dosage = {"text": f"Prescribed was {said.medicine}: {_dosage(said)['text']}"}
     other = {"wasSubstituted": True, "reason": [{"text": handed.reason}]}
     return fhir_json(
         resourceType=DISPENSE,
         status="entered-in-error" if row.undone else "completed",
-        medicationCodeableConcept={
-            "text": ", ".join((handed.medicine or said.medicine, *handed.packs))
-        },
+        medicationCodeableConcept={"text": ", ".join((handed.medicine or said.medicine, *packs))},
         subject=reference(patient),
         performer=[{"actor": {"display": handed.pharmacy or row.place}}],
         authorizingPrescription=[{"identifier": _identifier(found.id)}],
-        quantity=_counted(row.quantity, said),
+        quantity=_counted(count, unit),
         daysSupply=_days(terms.days * row.quantity // terms.quantity) if terms.days else None,
         whenHandedOver=instant_of(wall),
-        dosageInstruction=[_dosage(said)],
+        note=[{"text": handed.reason}] if handed.reason and not handed.medicine else None,
+        dosageInstruction=[dosage],
         substitution=other if handed.medicine else None,
     )
 
@@ -96,17 +103,17 @@ def _dosage(said: Prescribed) -> dict[str, Any]:
     return {
         "text": text.replace("\u00a0", " "),
         "timing": {"repeat": repeat},
-        "doseAndRate": [{"doseQuantity": _counted(dose, said)}],
+        "doseAndRate": [{"doseQuantity": _counted(dose, said.unit)}],
     }
 
 
-def _counted(count: int | Fraction, said: Prescribed) -> dict[str, Any]:
+def _counted(count: int | Fraction, unit: Unit) -> dict[str, Any]:
     """Exact: a dose has halves, quarters or tenths, and nothing else."""
     number = Fraction(count)
     value = Decimal(number.numerator) / Decimal(number.denominator)
     return {
         "value": int(value) if number.denominator == 1 else value,
-        "unit": said.unit.word(number),
+        "unit": unit.word(number),
     }
 
 

@@ -24,6 +24,7 @@ __all__ = [
     "PRESCRIBERS",
     "Found",
     "find_prescription",
+    "is_ours",
     "opened",
     "place_of",
     "renewed",
@@ -55,6 +56,11 @@ class Found(Discreet, kw_only=True):
 def place_of(desk: Desk) -> str:
     """Where this device stands."""
     return desk.describe(desk.key).place or ""
+
+
+def is_ours(desk: Desk, found: Found) -> bool:
+    """Whether it was prescribed at this place."""
+    return desk.describe(found.by).place == place_of(desk)
 
 
 def find_prescription(desk: Desk, text: str) -> Found:

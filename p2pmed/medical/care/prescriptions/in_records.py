@@ -6,24 +6,35 @@ pharmacy has none of them. Each reading is announced as any other.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import asyncio
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.contents import key_of, names_of
 from p2pmed.medical.care.prescriptions.fhir import DISPENSE, REQUEST, dispense_json, request_json
-from p2pmed.medical.care.prescriptions.finding import Found, opened
+from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.care.prescriptions.showing import handed_of
 from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named
+from p2pmed.medical.record.access.referred import Result
+from p2pmed.medical.record.patients import PATIENTS
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Ledger, Records
 
-__all__ = ["GAVE", "PRESCRIBED", "prescribed_entries", "prescribed_notes", "prescriptions_of"]
+__all__ = [
+    "GAVE",
+    "PRESCRIBED",
+    "patient_of",
+    "prescribed_entries",
+    "prescribed_notes",
+    "prescriptions_of",
+]
 
 PRESCRIBED: Final = "prescription.issue"
 GAVE: Final = "prescription.give"
@@ -45,6 +56,33 @@ def prescriptions_of(node: Records, patient: bytes) -> list[Found]:
         if entry.kind == PRESCRIBED and (one := _opened(node, entry.id, key)) is not None:
             found.append(one)
     return found
+
+
+async def patient_of(node: Clinic, found: Found) -> bytes | None:
+    """Whose prescription it is, if that record opens here.
+
+    Nothing in the ledger leads from one to the other: only the patient's key for medicines shows
+    whose it is.
+    """
+    async for patient in _candidates(node, found):
+        if any(key_of(each, found.name) == found.key for each in medicine_keys(node, patient)):
+            return patient
+    return None
+
+
+async def _candidates(node: Clinic, found: Found) -> AsyncIterator[bytes]:
+    """People with the name on the sheet; then everybody, if it was prescribed at this place, which
+    may have no search index or may have corrected the name since.
+    """
+    assert found.prescribed is not None
+    with suppress(ConfigError, Denied):
+        named_so = await node.search.patients(name=found.prescribed.patient, beginnings=False)
+        for person in named_so.patients:
+            yield person.patient
+    if is_ours(node.desk, found):
+        for patient in [key for key, _ in PATIENTS.scan(node.state())]:
+            yield patient
+            await asyncio.sleep(0)
 
 
 def _opened(node: Ledger, prescription: bytes, key: bytes) -> Found | None:

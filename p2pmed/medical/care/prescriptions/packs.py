@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.finding import Found, written_at
+from p2pmed.medical.care.prescriptions.quantities import strength_of
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.care.prescriptions.showing import handed_of
 from p2pmed.medical.supply.drugs.codes import PackCode
@@ -70,7 +71,11 @@ def _check(node: Ledger, found: Found, code: PackCode) -> None:
         )
     ask_which_lot(state, code, row, compared=False)
     product, said = product_of(state, code.gtin), found.prescribed
-    if product and said and is_same(node.desk, said.medicine, product.name) is False:
+    if product is None or said is None:
+        return
+    one, other = strength_of(said.medicine), strength_of(product.name)
+    differs = one and other and one.in_one(said.unit) != other.in_one(said.unit)
+    if differs or is_same(node.desk, said.medicine, product.name) is False:
         raise ConfigError(f"Prescribed is {said.medicine}; pack {code.serial} is {product.name}.")
 
 

@@ -11,8 +11,17 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.identity.persons import Countersignature, Signer
-from p2pmed.medical.care.prescriptions.checks import ASK, Checked, Order, against_allergies, check
+from p2pmed.medical.care.prescriptions.checks import (
+    ASK,
+    Checked,
+    Finding,
+    Order,
+    against_allergies,
+    check,
+    to_ask,
+)
 from p2pmed.medical.care.prescriptions.known import Known, known_of
+from p2pmed.medical.care.prescriptions.questions import Against
 from p2pmed.medical.care.prescriptions.tables import Level, substances
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import parse
@@ -27,20 +36,19 @@ from p2pmed.wire.hashing import digest
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["Against", "accepted", "agreed", "given_despite", "precautions", "speaks_against"]
+__all__ = [
+    "Against",
+    "accepted",
+    "agreed",
+    "allergic_to",
+    "given_despite",
+    "precautions",
+    "speaks_against",
+]
 
 GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
 ALLERGY: Final = "AllergyIntolerance"
 PURPOSE: Final = "prescription.accept"
-
-
-class Against(ConfigError):
-    """Something speaks against a prescription, and nobody has answered for it."""
-
-    def __init__(self, message: str, *, hint: str, grave: bool) -> None:
-        super().__init__(message, hint=hint)
-        self.grave = grave
-        """Whether a reason alone is not enough."""
 
 
 async def precautions(node: Clinic, patient: bytes, order: Order) -> Checked:
@@ -52,14 +60,22 @@ async def precautions(node: Clinic, patient: bytes, order: Order) -> Checked:
 async def speaks_against(
     node: Clinic, patient: bytes, medicine: str
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """What the patient's allergies have against ``medicine``, and what could not be compared with
-    it, each with what to ask.
+    """What must be answered for before ``medicine`` is given: allergies that speak against it or
+    cannot be compared with it. And what could not be checked, each with what to ask.
     """
     known = await _known_allergies(node, patient)
     found, uncompared = against_allergies(medicine, known, substances(node.state()))
+    found += to_ask(uncompared)
     if not known.asked:
         uncompared = (f"allergies: nobody has asked. {ASK}", *uncompared)
     return tuple(each.text for each in found), uncompared
+
+
+async def allergic_to(node: Clinic, patient: bytes, medicine: str) -> tuple[Finding, ...]:
+    """The allergies that speak against ``medicine``, or cannot be compared with it."""
+    known = await _known_allergies(node, patient)
+    found, uncompared = against_allergies(medicine, known, substances(node.state()))
+    return (*found, *to_ask(uncompared))
 
 
 async def given_despite(node: Clinic, patient: bytes, medicines: Iterable[str]) -> tuple[str, ...]:

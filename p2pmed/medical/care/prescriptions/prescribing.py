@@ -20,7 +20,7 @@ from p2pmed.medical.asked import Card, Facility, Patient, ReasonCode
 from p2pmed.medical.care.prescriptions import words
 from p2pmed.medical.care.prescriptions.answers import Ended, Issued, OnPaper, Published, Waiting
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionIssue
-from p2pmed.medical.care.prescriptions.checks import Order
+from p2pmed.medical.care.prescriptions.checks import Finding, Order
 from p2pmed.medical.care.prescriptions.contents import (
     Prescribed,
     key_of,
@@ -29,10 +29,10 @@ from p2pmed.medical.care.prescriptions.contents import (
     tell_key,
 )
 from p2pmed.medical.care.prescriptions.finding import Found, find_prescription, place_of
-from p2pmed.medical.care.prescriptions.in_records import prescriptions_of
+from p2pmed.medical.care.prescriptions.in_records import patient_of, prescriptions_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
-from p2pmed.medical.care.prescriptions.precautions import accepted, agreed, precautions
-from p2pmed.medical.care.prescriptions.quantities import Unit, spelled, strength_of
+from p2pmed.medical.care.prescriptions.precautions import accepted, agreed, allergic_to, precautions
+from p2pmed.medical.care.prescriptions.quantities import Unit, spelled, strength_of, unit_for
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.service import Counter, Prescription
 from p2pmed.medical.care.prescriptions.sheet import Sheet, fitted, number_of, print_sheet
@@ -76,7 +76,7 @@ class Prescriptions(Counter):
             int, Says(help="1: daily; 2: every other day; 7: once a week", limit=366)
         ] = 1,
         quantity: Annotated[int, Says(help="where no dose says it", limit=1_000_000)] = 0,
-        unit: Annotated[Unit, Says(help="what is counted")] = Unit.TABLET,
+        unit: Annotated[Unit | None, Says(help="what is counted")] = None,
         directions: Annotated[str, Says(help="how it is taken, in words", limit=200)] = "",
         repeats: Annotated[int, Says(help="further supplies", limit=12)] = 0,
         controlled: Annotated[bool, Says(help="a controlled medicine")] = False,
@@ -104,7 +104,7 @@ class Prescriptions(Counter):
             raise ConfigError("that card is another patient's")
         wanted = Wanted(
             medicine=" ".join(medicine.split()),
-            unit=unit,
+            unit=unit_for(medicine, dose.strip(), unit),
             dose=dose.strip(),
             times=times,
             every=every,
@@ -306,6 +306,10 @@ class Prescriptions(Counter):
                 told = {"name": handed.patient, "birth_date": handed.birth}
                 return {**told, "phone": handed.reach}
         return {}
+
+    async def _allergies(self, found: Found, medicine: str) -> tuple[Finding, ...] | None:
+        patient = await patient_of(self._node, found)
+        return None if patient is None else await allergic_to(self._node, patient, medicine)
 
     async def _hand_out(
         self, found: Found, scans: tuple[str, ...], quantity: int

@@ -26,6 +26,8 @@ __all__ = [
     "in_units",
     "spelled",
     "strength_of",
+    "unit_for",
+    "unit_in",
 ]
 
 _MICROGRAMS: Final = {"mg": 1_000, "g": 1_000_000, "mcg": 1, "μg": 1, "ug": 1}
@@ -64,6 +66,45 @@ class Unit(StrEnum):
     def word(self, count: int | Fraction) -> str:
         """``tablet`` for one or a part of one, else ``tablets``."""
         return self.value if count <= 1 or self is Unit.ML else f"{self.value}s"
+
+
+_FORMS: Final = {
+    Unit.TABLET: r"\b(?:tablets?|tabs?|comprim[eé]s?|comprimidos?|tabletas?)\b|片|أقراص",
+    Unit.CAPSULE: r"\b(?:c[aá]psul[ea]s?|caps|gélules?)\b|胶囊|كبسول",
+    Unit.SACHET: r"\b(?:sachets?|sobres?)\b",
+    Unit.ML: r"(?<![a-z])ml\b|\b(?:syrup|suspensi[oó]n|solution|solución|elixir|liquid|sirop"
+    r"|jarabe)\b|糖浆|口服液|混悬液|毫升|شراب",
+}
+"""Words in a medicine's name that say what is counted; of several, the first row holds."""
+_NO_TABLET: Final = re.compile(
+    r"\b(?:inj(?:ection|ectable)?|inyectable|ampoules?|vials?|drops|gouttes|gotas|inhaler|spray"
+    r"|cream|crème|crema|ointment|gel|suppositor(?:y|ies)|patch(?:es)?)\b|注射|滴眼|软膏|乳膏|气雾",
+    re.IGNORECASE,
+)
+"""Forms that are counted in more ways than one."""
+
+
+def unit_in(medicine: str) -> Unit | None:
+    """What a medicine's name says is counted, if it says that."""
+    if _NO_TABLET.search(medicine):
+        return None
+    found = (unit for unit, words in _FORMS.items() if re.search(words, medicine, re.IGNORECASE))
+    return next(found, None)
+
+
+def unit_for(medicine: str, dose: str, chosen: Unit | None) -> Unit:
+    """What is counted: what was ``chosen``, else what the dose or the name says, else tablets,
+    or pieces of what is no tablet and has no dose.
+
+    Raises ``ConfigError`` where a liquid, an injection or a cream would be counted in tablets.
+    """
+    typed = (each for each in Unit if re.search(rf"[\d½¼¾ ]{each.value}s?\Z", dose.casefold()))
+    no_tablet = unit_in(medicine) is Unit.ML or _NO_TABLET.search(medicine)
+    usual = Unit.PIECE if no_tablet and not dose else Unit.TABLET
+    unit = chosen or next(typed, None) or unit_in(medicine) or usual
+    if no_tablet and unit in (Unit.TABLET, Unit.CAPSULE):
+        raise ConfigError("unit: by its name this is no tablet. In what is it counted?")
+    return unit
 
 
 class Strength(Value):

@@ -5,21 +5,40 @@ Rule: a question names what to do, and nothing is written before it is answered.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal
-from p2pmed.medical.care.prescriptions.checks import ASK, named_in
+from p2pmed.medical.care.prescriptions.checks import ASK, Finding, named_in
+from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found, place_of
 from p2pmed.medical.care.prescriptions.rules import refused
-from p2pmed.medical.care.prescriptions.sentences import counted
-from p2pmed.medical.care.prescriptions.tables import substances
+from p2pmed.medical.care.prescriptions.substitutes import Substitute
+from p2pmed.medical.care.prescriptions.tables import Level, substances
 from p2pmed.medical.desk import Desk
 
-__all__ = ["BoxUnseen", "ask_about", "left_of", "refusal", "refuse_alone"]
+__all__ = [
+    "Against",
+    "BoxUnseen",
+    "ask_about",
+    "ask_about_allergies",
+    "left_of",
+    "refusal",
+    "refuse_alone",
+]
 
 ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""
+
+
+class Against(ConfigError):
+    """Something speaks against a prescription, and nobody has answered for it."""
+
+    def __init__(self, message: str, *, hint: str, grave: bool) -> None:
+        super().__init__(message, hint=hint)
+        self.grave = grave
+        """Whether a reason alone is not enough."""
 
 
 class BoxUnseen(ConfigError):
@@ -69,6 +88,29 @@ def ask_about(desk: Desk, found: Found, medicine: str, reason: str) -> tuple[str
     return () if same else (f"allergies, and what {medicine} does not go with. {ASK}",)
 
 
+def ask_about_allergies(said: Prescribed, found: Sequence[Finding], because: str) -> bool:
+    """Whether something was ``found`` that the prescriber had not answered for.
+
+    Raises ``Against`` unless somebody says why it is given all the same. What is grave takes two
+    people, so it needs a new prescription.
+    """
+    seen = (*said.accepted, *said.unchecked)
+    new = [
+        each
+        for each in found
+        if each.level > Level.NOTE
+        and not any(line.startswith(each.text[:200].rstrip(".")) for line in seen)
+    ]
+    told = " ".join(each.text for each in new)
+    if any(each.level is Level.STOP for each in new):
+        hint = "the prescriber has not answered for this: ask for a new prescription"
+        raise Against(f"DO NOT GIVE IT: {told}", hint=hint, grave=True)
+    if new and not because.strip():
+        hint = "give another medicine, or say why it is right (--because)"
+        raise Against(f"CHECK FIRST: {told}", hint=hint, grave=False)
+    return bool(new)
+
+
 def is_same(desk: Desk, prescribed: str, given: str) -> bool | None:
     """Whether two names are of one substance; ``None`` if no published table knows them both."""
     tables = substances(desk.state())
@@ -85,7 +127,9 @@ GO_THERE: Final = (
 )
 
 
-def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empty: bool) -> None:
+def refuse_alone(
+    desk: Desk, found: Found, other: Substitute, quantity: int, pack: int, *, box_empty: bool
+) -> None:
     """Raises ``ConfigError`` if a pharmacy that is cut off may not give so much in one week.
 
     One in another village's mesh is cut off from the prescription's ledger, whoever is in sight.
@@ -101,7 +145,7 @@ def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empt
     if terms.controlled:
         raise ConfigError("This is given only with a connection.", hint=NAME_IT)
     most = -(-terms.quantity * ALONE_DAYS // terms.days) if terms.days else 0
-    most = max(min(most, terms.quantity), pack)
+    most = max(min(most, terms.quantity), int(pack * other.worth))
     if not most:
         raise ConfigError(
             "This was written in another village's mesh, and nobody can say for how long it is "
@@ -114,16 +158,17 @@ def refuse_alone(desk: Desk, found: Found, quantity: int, pack: int, *, box_empt
     gifts = [row for _, row in found.facts.given if row.place == here and row.day > week]
     given = sum(row.quantity for row in gifts)
     if given + quantity > most:
-        before = f", {given} of which you gave this week" if given else ""
+        before = f", {other.count(given)} of which you gave this week" if given else ""
+        allowed = other.prescribed.unit.many(int(most / other.worth))
         if abroad:
             raise ConfigError(
                 "This was written in another village's mesh: "
-                f"{counted(found.prescribed, most)} may be given now, "
+                f"{allowed} may be given now, "
                 f"{ALONE_DAYS} days' supply{before}.",
                 hint=GO_THERE,
             )
         raise ConfigError(
-            f"There is no connection: {counted(found.prescribed, most)} may be given now, "
+            f"There is no connection: {allowed} may be given now, "
             f"{ALONE_DAYS} days' supply{before}.",
             hint=f"all of it may be given by {who}, or here once there is a connection"
             if who

@@ -23,23 +23,33 @@ from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionRelease,
     PrescriptionUndo,
 )
+from p2pmed.medical.care.prescriptions.checks import ASK, Finding
 from p2pmed.medical.care.prescriptions.contents import Handed, seal_contents, tell_key
 from p2pmed.medical.care.prescriptions.finding import (
     Found,
     find_prescription,
+    is_ours,
     place_of,
     renewed,
     written_at,
 )
-from p2pmed.medical.care.prescriptions.questions import ask_about, left_of, refusal, refuse_alone
-from p2pmed.medical.care.prescriptions.sentences import counted, why_not
+from p2pmed.medical.care.prescriptions.questions import (
+    ask_about,
+    ask_about_allergies,
+    left_of,
+    refusal,
+    refuse_alone,
+)
+from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.showing import shown
+from p2pmed.medical.care.prescriptions.substitutes import substitute
 from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Place
+from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 __all__ = ["Counter", "Prescription"]
@@ -100,6 +110,9 @@ class Counter:
         scan: Annotated[
             tuple[str, ...], Says(help="the code of a pack that is given", items=PACKS_MAX)
         ] = (),
+        because: Annotated[
+            str, Says(help="why it is right, whatever speaks against it", limit=120)
+        ] = "",
     ) -> Gave:
         """Hand over all or part of a prescription.
 
@@ -109,23 +122,44 @@ class Counter:
         self._must_be_known()  # before a pack leaves the shelf
         found = find_prescription(self._desk, prescription)
         self._refuse(found)
-        left = left_of(self._desk, found)
-        wanted = quantity or left
-        if wanted > left and wanted - left < pack:
-            wanted = left  # the last pack is given whole, and nothing is owed
-        self._refuse(found, wanted)
         unchecked = ask_about(self._desk, found, medicine, reason)
+        assert found.prescribed is not None
+        other, left = substitute(found.prescribed, medicine), left_of(self._desk, found)
+        count = quantity or other.count(left)
+        if 0 < count - other.count(left) < pack:
+            count = other.count(left)  # the last pack is given whole, and nothing is owed
+        wanted = other.booked(count, left)
+        allergies = await self._allergies(found, other.prescribed.medicine)
+        if ask_about_allergies(found.prescribed, allergies or (), because):
+            reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
+        if allergies is None and is_ours(self._desk, found):
+            unchecked += (f"allergies recorded since it was prescribed. {ASK}",)
+        changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
+        gave = other.prescribed.unit.many(count)
+        if changed and len(scan) >= PACKS_MAX:
+            raise ConfigError("packs: too many at once")
         alone = not await self._may_give_all(found)
         if alone:
             try:
-                refuse_alone(self._desk, found, wanted, pack, box_empty=box_empty)
+                refuse_alone(self._desk, found, other, wanted, pack, box_empty=box_empty)
             except ConfigError:
                 await self._let_go(found)
                 raise
-        packs = await self._hand_out(found, scan, 0 if pack else wanted)
+        as_given = replace(found, prescribed=other.prescribed)
+        packs = await self._hand_out(as_given, scan, 0 if pack else count)
+        packs += (gave,) if changed else ()
         body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
         receipt = await self._write(found.name, body)
-        return self._gave(found, receipt, wanted, alone=alone, unchecked=unchecked)
+        after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
+        return Gave(
+            receipt=receipt,
+            gave=gave,
+            owed=other.counted(after.left) if after.left else "",
+            due=day_text(after.due) if after.due is not None else None,
+            alone=alone,
+            unchecked=unchecked,
+            dose=how_taken(other.prescribed),
+        )
 
     def _written(
         self, found: Found, quantity: int, *, medicine: str, reason: str, packs: tuple[str, ...]
@@ -152,24 +186,9 @@ class Counter:
             sealed=seal_contents(handed, key=found.key, place=place, entropy=self._desk.entropy),
         )
 
-    def _gave(
-        self,
-        found: Found,
-        receipt: Receipt,
-        quantity: int,
-        *,
-        alone: bool,
-        unchecked: tuple[str, ...],
-    ) -> Gave:
-        after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
-        return Gave(
-            receipt=receipt,
-            gave=counted(found.prescribed, quantity),
-            owed=counted(found.prescribed, after.left) if after.left else "",
-            due=day_text(after.due) if after.due is not None else None,
-            alone=alone,
-            unchecked=unchecked,
-        )
+    async def _allergies(self, found: Found, medicine: str) -> tuple[Finding, ...] | None:
+        """What the record has against ``medicine`` today; ``None`` if it does not open here."""
+        return None
 
     async def _hand_out(
         self, found: Found, scans: tuple[str, ...], quantity: int

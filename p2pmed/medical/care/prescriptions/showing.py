@@ -15,6 +15,7 @@ from p2pmed.medical.care.prescriptions.questions import refusal
 from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, GivenRow, State, facts_of
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
+from p2pmed.medical.care.prescriptions.substitutes import count_in
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.sealed import Place
@@ -95,6 +96,7 @@ def _gift(desk: Desk, found: Found, entry_id: bytes, row: GivenRow) -> Given:
         quantity=row.quantity,
         medicine=handed.medicine if handed else "",
         reason=handed.reason if handed else "",
+        amount=handed.packs[-1] if handed and count_in(handed) else "",
     )
 
 

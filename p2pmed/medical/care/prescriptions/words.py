@@ -31,7 +31,12 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
         say("number {0}, from {1} to {2}", answer["number"], answer["written"], answer["until"]),
     ]
     gifts = [
-        say("given {0} at {1}: {2}", each["day"], each["place"], each["quantity"])
+        say(
+            "given {0} at {1}: {2}",
+            each["day"],
+            each["place"],
+            each.get("amount") or each["quantity"],
+        )
         + (say(" of {0} ({1})", each["medicine"], each["reason"]) if each["medicine"] else "")
         for each in answer["gifts"]
     ]
@@ -97,6 +102,7 @@ def held(answer: Mapping[str, Any]) -> list[str]:
 def gave(answer: Mapping[str, Any]) -> list[str]:
     """What was handed over, and what is still to come."""
     lines = [say("given: {0}", answer["gave"])]
+    lines += [answer["dose"]] if answer.get("dose") else []
     lines += [say("owed: {0}", answer["owed"])] if answer["owed"] else []
     lines += [say("the next supply is due from {0}", answer["due"])] if answer["due"] else []
     lines += [say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]]
