@@ -124,7 +124,7 @@ class Correction(Discreet, kw_only=True):
         check_several(self.phones or (), "Correction.phones", of=str, hint='write phones=("0911",)')
         for phone in self.phones or ():
             check_phone(phone, "Correction.phones")
-        check_died(self.died or "", self.birth_date or "", "Correction.died")
+        check_died(self.died or "", self.birth_date or "", "died")
         check_text(self.address or "", "Correction.address", empty=True)
         told = (
             *(self.family, self.given, self.birth_date, self.gender),
@@ -156,7 +156,7 @@ class Correction(Discreet, kw_only=True):
             ]
             patient["telecom"] = [*telephones(self.phones), *others]
         if self.died is not None:
-            check_died(self.died, str(patient.get("birthDate", "")), "Correction.died")
+            check_died(self.died, str(patient.get("birthDate", "")), "died")
             dead = ("deceasedBoolean", "deceasedDateTime", "_deceasedBoolean", "_deceasedDateTime")
             patient = {name: value for name, value in patient.items() if name not in dead}
             patient |= deceased(self.died)

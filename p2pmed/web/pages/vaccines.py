@@ -25,6 +25,7 @@ from p2pmed.medical.care.vaccines.answers import (
 from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.events import SeriousReaction
+from p2pmed.medical.care.vaccines.products import others_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.supply.stockbook import Kept, item_of, own_place, shelves, warm_percent
@@ -171,6 +172,7 @@ async def _child(site: Site, request: web.Request, told: Told, typed: Form) -> w
         vial=lambda vaccine: _vial(site.node, vials, vaccine),
         sites=tuple(VaccineSite),
         schedule=vaccines.schedule,
+        products={one.word: one.name for line in vaccines.schedule for one in others_of(line)},
         given=[
             each
             for doses in (*(line.doses for line in card.lines), card.others)

@@ -6,6 +6,7 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, Immunization, PatientName
+from p2pmed.medical.care.certificates.papers import check_birth
 from p2pmed.medical.finding import day_text
 
 
@@ -103,3 +104,14 @@ async def test_a_birth_and_a_death_are_notified(opened_at):
     assert again.lines[1] == died.lines[1]
     with pytest.raises(ConfigError, match=f"died on {day}"):
         await mu.certificates.died(patient, today - 1, "Mu village")
+
+
+@pytest.mark.parametrize(
+    ("mother", "hour", "weight"),
+    [("2024", "", ""), ("2000-03-04", "27:90", ""), ("", "", "31 kg"), ("", "", "3.1 g")],
+)
+def test_no_notice_for_a_birth_that_cannot_be(mother: str, hour: str, weight: str) -> None:
+    """Before its mother's, at no time of day, or with no newborn's weight."""
+    check_birth("2000", 19_000, hour="4:30", weight="3,1 kg")
+    with pytest.raises(ConfigError):
+        check_birth(mother, 19_000, hour=hour, weight=weight)

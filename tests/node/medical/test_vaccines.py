@@ -300,3 +300,54 @@ async def test_a_session_opens_the_records_of_the_vaccinated_only(opened_at: Any
         clinic.vaccines.book.forget()
     long_ago = (await clinic.vaccines.day(on=ago(clinic, 8_000))).protected
     assert long_ago == {"Measles-rubella": 1}
+
+
+async def test_the_record_names_the_vaccine_that_was_given(opened_at: Any) -> None:
+    """Also after a correction and on paper; the three-dose rotavirus vaccine needs three."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    woman = await born(clinic, 9_000)
+    gave = await clinic.vaccines.give(woman, "td", lot="T1")
+    assert (gave.name, gave.dose_verdict) == ("Td", Verdict.VALID)
+    assert (await clinic.vaccines.correct(gave.receipt.id, lot="T2")).name == "Td"
+    assert any(line.startswith("Td: ") for line in (await clinic.vaccines.paper(woman)).lines)
+    child = await born(clinic, 140)
+    for days in (90, 60):
+        await clinic.vaccines.elsewhere(child, "116", ago(clinic, days))
+    await clinic.vaccines.give(child, "146", lot="H1")
+    lines = {each.vaccine: each for each in (await clinic.vaccines.show(child)).lines}
+    assert [lines[code].dose for code in ("rota", "penta", "ipv")] == [3, 2, 2]
+    assert await clinic.vaccines.singles() == {("penta", "T2"): 1, ("penta", "H1"): 1}
+
+
+async def test_a_certificate_counts_the_doses_that_were_entered_later(opened_at: Any) -> None:
+    """The card with the first dose is shown after the second was given."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    child = await born(clinic, 160)
+    gave = await clinic.vaccines.give(child, "penta")
+    await clinic.vaccines.elsewhere(child, "penta", ago(clinic, 100))
+    assert "Dose: 2" in (await clinic.certificates.vaccinated(gave.receipt.id)).lines
+
+
+async def test_oral_polio_at_birth_needs_no_reason(opened_at: Any) -> None:
+    """It is dose 0, and the first of three is due at six weeks."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    child = await born(clinic, 1)
+    gave = await clinic.vaccines.give(child, "opv")
+    assert (gave.dose, gave.following) == (0, (today(clinic) + timedelta(days=41)).isoformat())
+    [line] = [each for each in (await clinic.vaccines.show(child)).lines if each.vaccine == "opv"]
+    assert line.dose == 1
+
+
+async def test_an_expired_lot_is_not_the_one_to_use_first(opened_at: Any) -> None:
+    """Of two lots, the question names the one that may be used."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    await clinic.stock.item("mr", "Measles-rubella", unit="dose", packs=("vial=10",))
+    await clinic.stock.receive("mr", "20", lot="K1", expiry="2020-01-31")
+    await clinic.stock.receive("mr", "20", lot="K2", expiry="2099-01-31")
+    with pytest.raises(ConfigError, match="which one") as asked:
+        await clinic.vaccines.open_vial("mr")
+    assert asked.value.hint == "use K2 first"

@@ -8,6 +8,8 @@ network, so that a checker needs this text alone to say which device signed it.
 
 from __future__ import annotations
 
+import re
+import unicodedata
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final
@@ -30,6 +32,7 @@ __all__ = [
     "Fitness",
     "Paper",
     "birth",
+    "check_birth",
     "death",
     "fitness",
     "parse_certificate",
@@ -46,6 +49,16 @@ BACKDATED_DAYS: Final = 3
 SICK_DAYS: Final = 90
 """Longer ones are a slip, or a matter for a doctor's letter."""
 FITNESS_DAYS: Final = 90
+
+MOTHER_YEARS_MIN: Final = 8
+NEWBORN_GRAMS: Final = (200, 8_000)
+"""Beyond these it is a slip of the pen. No clinician has confirmed them."""
+GRAMS: Final = {
+    **dict.fromkeys(("g", "gr", "gram", "grams", "克", "غ", "غرام"), 1),
+    **dict.fromkeys(("kg", "公斤", "千克", "كغ"), 1_000),
+    **dict.fromkeys(("lb", "lbs"), 454),
+    "斤": 500,
+}
 
 LINE_CHARS: Final = 100
 LINES_MAX: Final = 6
@@ -141,17 +154,20 @@ def fitness(seen: int, purpose: str, result: Fitness, limits: str = "") -> Told:
     return {"paper": Paper.FITNESS, "first": seen, "last": seen + FITNESS_DAYS, "lines": lines}
 
 
-def vaccination(immunization: Mapping[str, Any], day: int) -> Told:
-    """One vaccination, by its FHIR Immunization. Raises ``ConfigError`` if it was not given."""
+def vaccination(immunization: Mapping[str, Any], day: int, number: int | None = None) -> Told:
+    """One vaccination, by its FHIR Immunization. Raises ``ConfigError`` if it was not given.
+
+    ``number``: which dose it is by now, in the place of what the record says; 0 prints none.
+    """
     if immunization.get("status") != "completed" or not day:
         raise ConfigError("that vaccination has no day, or was not given")
     maker, place = (immunization.get(name) for name in ("manufacturer", "location"))
-    doses = immunization.get("protocolApplied") or [{}]
+    stated = (immunization.get("protocolApplied") or [{}])[0].get("doseNumberPositiveInt", "")
     said = {
         "Vaccine": concept_text(immunization.get("vaccineCode")),
         "Maker": plain(maker.get("display")) if isinstance(maker, dict) else "",
         "Lot": plain(immunization.get("lotNumber")),
-        "Dose": str(doses[0].get("doseNumberPositiveInt", "")),
+        "Dose": str(stated if number is None else number or ""),
         "Place": plain(place.get("display")) if isinstance(place, dict) else "",
     }
     lines = tuple(_line(f"{what}: {text}") for what, text in said.items() if text)
@@ -185,6 +201,29 @@ def vaccination_card(doses: Iterable[tuple[str, str]], day: int) -> Told:
             more += 1
     lines += [f"and {more} more in the record"] if more else []
     return {"paper": Paper.CARD, "first": day, "last": 0, "lines": tuple(lines)}
+
+
+def check_birth(mother_born: str, day: int, *, hour: str, weight: str) -> None:
+    """Raises ``ConfigError`` for a day, an hour or a weight that no birth has."""
+    if mother_born and int(day_text(day)[:4]) - int(mother_born[:4]) < MOTHER_YEARS_MIN:
+        raise ConfigError(
+            "day: the mother was not born yet, or a small child", hint="compare the two dates"
+        )
+    clock = re.fullmatch(r"(\d{1,2})[:.h](\d\d)", unicodedata.normalize("NFKC", hour).strip())
+    if hour.strip() and not (clock and int(clock[1]) < 24 and int(clock[2]) < 60):
+        raise ConfigError("hour: that is no time of day", hint="such as 04:30")
+    if weight.strip() and not NEWBORN_GRAMS[0] <= _grams(weight) <= NEWBORN_GRAMS[1]:
+        raise ConfigError("weight: no newborn weighs that", hint="such as 3100 g")
+
+
+def _grams(weight: str) -> float:
+    """0 if it cannot be read; a bare number is kilograms where it is small."""
+    typed = unicodedata.normalize("NFKC", weight).casefold().strip()
+    found = re.fullmatch(r"(\d+(?:[.,]\d+)?) ?([^\d ]*)(?: ?\d+ ?oz)?", typed)
+    if found is None:
+        return 0
+    number = float(found[1].replace(",", "."))
+    return number * GRAMS.get(found[2] or ("kg" if number < 10 else "g"), 0)
 
 
 def birth(

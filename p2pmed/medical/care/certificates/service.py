@@ -19,6 +19,7 @@ from p2pmed.medical.care.certificates.papers import (
     Certificate,
     Fitness,
     birth,
+    check_birth,
     death,
     fitness,
     parse_certificate,
@@ -29,6 +30,7 @@ from p2pmed.medical.care.certificates.papers import (
 from p2pmed.medical.care.visits.agenda import WITHDRAWN
 from p2pmed.medical.care.visits.answers import Person
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
@@ -96,7 +98,9 @@ class Certificates:
             )
         text = occurred_day(members)
         day = (date.fromisoformat(text) - EPOCH).days if len(text) == 10 else 0
-        return await self.issue(patient, day, vaccination(members, day))
+        series = plain(next(iter(objects(members.get("protocolApplied"))), {}).get("series"))
+        number = await self._node.vaccines.number_of(patient, record, series) if series else None
+        return await self.issue(patient, day, vaccination(members, day, number))
 
     @act(example="3f2a 2027-03-04 --sex female --place 'Mu clinic'", words=words.issued)
     async def born(
@@ -114,6 +118,7 @@ class Certificates:
         """Write the birth notice for the registrar; it names no father and no illness."""
         person = await self._person(mother)
         self._must_have_been(day)
+        check_birth(person.birth_date, day, hour=hour, weight=weight)
         more = {"Weight": weight, "Of several": twin}
         told = birth(person.name, child, day, sex=sex, at=hour, place=place, more=more)
         return await self.issue(mother, self._node.desk.days.this_day(), told)

@@ -111,6 +111,8 @@ class Vaccinated(Written, Discreet, kw_only=True):
     """Doses left in the vial."""
     not_given: str = ""
     """Why it was not given; empty if it was."""
+    dose_verdict: Verdict | None = None
+    """The same as ``verdict``, which in JSON is the ledger's."""
 
 
 class DueVaccine(Value, kw_only=True):

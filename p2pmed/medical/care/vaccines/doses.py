@@ -19,7 +19,6 @@ from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.record.typed import Coding
 from p2pmed.medical.record.typed_fields import CVX, VIAL
 from p2pmed.values import Discreet
 
@@ -28,7 +27,6 @@ __all__ = [
     "Dose",
     "NotVaccinated",
     "VaccineSite",
-    "coding_of",
     "dose_of",
     "given_in",
     "twice",
@@ -162,12 +160,6 @@ def _codes(concept: Any) -> Iterator[str]:
         code, system = plain(coding.get("code")), plain(coding.get("system"))
         if system in ("", CVX) or not (code.isdecimal() and len(code) <= CVX_DIGITS):
             yield code
-
-
-def coding_of(vaccine: Vaccine) -> Coding | str:
-    """How a record names a vaccine: by the CVX code of the schedule, with the schedule's name."""
-    code = vaccine.products[0]
-    return Coding(code, CVX, vaccine.name) if code.isdecimal() else vaccine.name
 
 
 def twice(vaccines: Sequence[Vaccine], doses: Iterable[Dose]) -> list[tuple[Vaccine, Dose, Dose]]:

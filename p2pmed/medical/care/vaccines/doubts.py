@@ -20,6 +20,7 @@ from p2pmed.medical.care.vaccines.engine import (
     accepts,
     standings,
 )
+from p2pmed.medical.care.vaccines.products import Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 
 __all__ = ["CheckFirst", "against", "judged"]
@@ -37,15 +38,16 @@ class CheckFirst(ConfigError):
 
 
 def judged(
-    vaccines: Sequence[Vaccine], vaccine: Vaccine, child: Child, day: date
+    vaccines: Sequence[Vaccine], product: Product, child: Child, day: date
 ) -> tuple[Judged | None, Next | None]:
     """What a dose on ``day`` would be worth, and the next one without it.
 
     ``None`` where nobody knows the birth date, or nobody is called for this vaccine.
     """
+    vaccine = product.line
     if child.birth is None or not vaccine.courses:
         return None, None
-    new = Shot(day=day, products=frozenset(vaccine.products), record=b"\xff")
+    new = Shot(day=day, products=frozenset({product.word}), record=b"\xff")
     before = standings(vaccines, child.birth, child.shots, day)
     after = standings(vaccines, child.birth, [*child.shots, new], day)
     following = next(each.next for each in before if each.vaccine.code == vaccine.code)
@@ -54,12 +56,13 @@ def judged(
 
 
 def against(
-    vaccines: Sequence[Vaccine], vaccine: Vaccine, child: Child, day: date
+    vaccines: Sequence[Vaccine], product: Product, child: Child, day: date
 ) -> Iterator[str]:
-    """Sentences about a dose of ``vaccine`` on ``day``; none if all is well."""
+    """Sentences about a dose of ``product`` on ``day``; none if all is well."""
+    vaccine = product.line
     if child.died:
         yield "The record says that this person has died."
-    dose, following = judged(vaccines, vaccine, child, day)
+    dose, following = judged(vaccines, product, child, day)
     if dose is None:
         return
     own = [

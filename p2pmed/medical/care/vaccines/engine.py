@@ -96,7 +96,7 @@ class Standing(Discreet, kw_only=True):
     @property
     def valid(self) -> int:
         """How many doses count."""
-        return sum(each.verdict is Verdict.VALID for each in self.judged)
+        return sum(each.verdict is Verdict.VALID and each.dose > 0 for each in self.judged)
 
 
 def later(day: date, span: Span) -> date:
@@ -151,9 +151,10 @@ def _standing(
         if at < len(course.doses) and (previous is None or previous.day < shot.day):
             rule, counted = course.doses[at], not judged or judged[-1].verdict is Verdict.VALID
             verdict = _verdict(vaccine, rule, birth, shot.day, previous, others, counted=counted)
-        judged.append(Judged(shot=shot, verdict=verdict, dose=valid + 1))
+        at_birth = at == 0 and _is_birth_dose(course.doses[0])
+        judged.append(Judged(shot=shot, verdict=verdict, dose=0 if at_birth else valid + 1))
         if verdict is Verdict.VALID:
-            at, valid = at + 1, valid + 1
+            at, valid = at + 1, valid + (not at_birth)
     at = _without_skipped(course, at, birth, today)
     while at < len(course.doses) and course.doses[at].optional:
         at += 1
@@ -162,6 +163,11 @@ def _standing(
         last = own[-1].day if own else None
         following = _next(course.doses[at], valid + 1, birth, last, others, today)
     return Standing(vaccine=vaccine, judged=tuple(judged), next=following)
+
+
+def _is_birth_dose(rule: DoseRule) -> bool:
+    """Whether a first dose is an optional one in the first days, which is number 0."""
+    return rule.optional and not rule.min_age and bool(rule.skip_age)
 
 
 def _course(vaccine: Vaccine, birth: date, own: Sequence[Shot], today: date) -> Course:

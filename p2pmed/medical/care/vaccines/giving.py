@@ -20,12 +20,12 @@ from p2pmed.medical.care.vaccines.doses import (
     Dose,
     NotVaccinated,
     VaccineSite,
-    coding_of,
     dose_of,
 )
 from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, judged
 from p2pmed.medical.care.vaccines.engine import standings
 from p2pmed.medical.care.vaccines.lists import On
+from p2pmed.medical.care.vaccines.products import Product, product_in
 from p2pmed.medical.care.vaccines.records import VaccineRecords
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.visits.before import local_time
@@ -63,26 +63,29 @@ class Vaccines(VaccineRecords):
 
         Raises ``CheckFirst`` where something speaks against it and no reason was given.
         """
-        found, child, day = self.find(vaccine), await self._child(patient), self._day(on)
-        source = await self._vial(found, vial, lot, day)
+        product, child, day = self.product(vaccine), await self._child(patient), self._day(on)
+        found = product.line
+        # The open vial of a line is not that of another product.
+        of_vial = product.is_usual or vial or lot
+        source = await self._vial(found, vial, lot, day) if of_vial else None
         item, used = (source.item, source.lot) if source else (found.code, lot.strip())
         doubts = (
-            *against(self.schedule, found, child, day),
+            *against(self.schedule, product, child, day),
             *_worn(source),
             *(self.lot_doubts(item, used, (day - EPOCH).days) if used else ()),
         )
         if doubts and not because.strip():
             raise CheckFirst(doubts)
-        dose, _ = judged(self.schedule, found, child, day)
+        dose, _ = judged(self.schedule, product, child, day)
         note = " ".join((*doubts, because.strip())) if doubts else because.strip()
-        made = self._made(patient, found, day, lot=lot, site=site, note=note)
+        made = self._made(patient, product, day, lot=lot, site=site, note=note)
         if source is not None:
             made = replace(made, lot=source.lot, vial=source.vial)
         if dose is not None:
-            made = replace(made, dose=dose.dose, series=found.code)
+            made = replace(made, dose=dose.dose or None, series=found.code)
         left = max(0, source.left - 1) if source else None
         receipt = await self._node.patients.add(made)
-        return self._told(receipt, made, found, child, doubts=doubts, left=left)
+        return self._told(receipt, made, product, child, doubts=doubts, left=left)
 
     @act(example="3f2a penta 2026-03-26 --source 'card seen'", words=words.gave)
     async def elsewhere(
@@ -96,12 +99,12 @@ class Vaccines(VaccineRecords):
         place: Annotated[str, Says(help="where it was given", limit=80)] = "",
     ) -> Vaccinated:
         """Record a dose that another place gave."""
-        found, child, day = self.find(vaccine), await self._child(patient), self._day(on)
+        found, child, day = self.product(vaccine), await self._child(patient), self._day(on)
         if child.birth is not None and day < child.birth:
             raise ConfigError("on: that is before the birth", hint="compare the two dates")
         made = Immunization(
             patient=patient,
-            vaccine=coding_of(found),
+            vaccine=found.coding,
             occurred=day.isoformat(),
             lot=lot,
             place=place,
@@ -114,7 +117,7 @@ class Vaccines(VaccineRecords):
         self, patient: Patient, vaccine: VaccineName, reason: NotVaccinated, *, on: On = None
     ) -> Receipt:
         """Record that a dose was not given, and why."""
-        found, day = self.find(vaccine), self._day(on)
+        found, day = self.product(vaccine), self._day(on)
         made = self._made(patient, found, day)
         return await self._node.patients.add(replace(made, not_given=reason.value))
 
@@ -137,7 +140,7 @@ class Vaccines(VaccineRecords):
         )
         if child is None or before is None:
             raise ConfigError("that record is no dose that stands", hint="`p2pmed vaccines show`")
-        found = self.find(vaccine) if vaccine else self._vaccine_of(before)
+        found = self.product(vaccine) if vaccine else product_in(self._vaccine_of(before), before)
         day = self._day(on) if on is not None else before.day or today(self._node)
         others = replace(child, doses=tuple(each for each in child.doses if each is not before))
         dose, _ = judged(self.schedule, found, others, day)
@@ -145,11 +148,11 @@ class Vaccines(VaccineRecords):
         vial = before.vial if lot in ("", before.lot) else ""
         made = Immunization(
             patient=child.patient,
-            vaccine=coding_of(found),
+            vaccine=found.coding,
             occurred=day.isoformat(),
             lot=lot or before.lot,
-            dose=dose.dose if dose and not not_so else None,
-            series=found.code if dose and not not_so else "",
+            dose=dose.dose if dose and dose.dose and not not_so else None,
+            series=found.line.code if dose and not not_so else "",
             site=before.site,
             by=before.by or self._staff(),
             place=before.place or self._place(),
@@ -215,7 +218,7 @@ class Vaccines(VaccineRecords):
     def _made(
         self,
         patient: bytes,
-        vaccine: Vaccine,
+        product: Product,
         day: date,
         *,
         lot: str = "",
@@ -225,7 +228,7 @@ class Vaccines(VaccineRecords):
         now = local_time(self._node.desk.now_ms())
         return Immunization(
             patient=patient,
-            vaccine=coding_of(vaccine),
+            vaccine=product.coding,
             occurred=now if now.startswith(day.isoformat()) else day.isoformat(),
             lot=lot.strip(),
             site=site.value if site else "",
@@ -238,7 +241,7 @@ class Vaccines(VaccineRecords):
         self,
         receipt: Receipt,
         made: Immunization,
-        vaccine: Vaccine,
+        product: Product,
         child: Child,
         *,
         doubts: tuple[str, ...] = (),
@@ -252,14 +255,15 @@ class Vaccines(VaccineRecords):
         if child.birth is not None:
             day = max(new.day or today(self._node), today(self._node))
             for each in standings(self.schedule, child.birth, after.shots, day):
-                if each.vaccine.code == vaccine.code:
+                if each.vaccine.code == product.line.code:
                     own = [one for one in each.judged if one.shot.record == receipt.id]
                     mine, following = next(iter(own), None), each.next
         return Vaccinated(
             receipt=receipt,
-            name=vaccine.name,
+            name=product.name,
             dose=mine.dose if mine else None,
             verdict=mine.verdict if mine else None,
+            dose_verdict=mine.verdict if mine else None,
             lot=made.lot,
             following=following.due.isoformat() if following else "",
             doubts=doubts,

@@ -17,6 +17,7 @@ from p2pmed.medical.care.vaccines.book import VaccineBook, born_within
 from p2pmed.medical.care.vaccines.doses import Child, given_in, twice
 from p2pmed.medical.care.vaccines.engine import accepts
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
+from p2pmed.medical.care.vaccines.products import line_for, product_in
 from p2pmed.medical.care.vaccines.showing import Judged, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.clinic_time import today
@@ -102,8 +103,7 @@ class VaccineLists(VaccineSums):
             (vaccine.code, dose.lot)
             for dose in doses
             if agenda.is_ours(dose.by_device)
-            for vaccine in self.schedule
-            if accepts(vaccine, dose.products)
+            if (vaccine := line_for(self.schedule, dose.products))
         )
 
     async def _vaccinated_today(self) -> Sequence[Child]:
@@ -152,7 +152,9 @@ class VaccineLists(VaccineSums):
             if dose.day == now and dose.lot and dose.by_device == self._desk.key
         ]
         for dose in sorted(doses, key=lambda each: each.told):
-            found |= {each.code: dose.lot for each in self.schedule if accepts(each, dose.products)}
+            line = line_for(self.schedule, dose.products)
+            if line is not None and product_in(line, dose).is_usual:
+                found[line.code] = dose.lot
         return found
 
     @act(words=words.vaccine_day)

@@ -12,9 +12,10 @@ from p2pmed.medical.care.certificates.words import issued
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import Reported, VaccineCard
 from p2pmed.medical.care.vaccines.doses import Child, Dose, given_in
-from p2pmed.medical.care.vaccines.engine import accepts
+from p2pmed.medical.care.vaccines.engine import Verdict
 from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.care.vaccines.lists import On, VaccineLists
+from p2pmed.medical.care.vaccines.products import line_for, product_in
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.vaccines.showing import card_of
 from p2pmed.medical.care.vaccines.vials import vial_number
@@ -56,11 +57,12 @@ class VaccineRecords(VaccineLists):
         vaccine, day = self._vaccine_of(given), given.day or today(self._node)
         vials = {vial_number(vial): row for vial, row in self.all_vials()}
         opened = vials.get(given.vial)
+        number = await self.number_of(child.patient, dose, given.series) or given.number
         told = Reaction(
-            vaccine=vaccine.name,
+            vaccine=self._name_of(given),
             lot=given.lot,
             diluent=diluent.strip(),
-            dose=str(given.number or ""),
+            dose=str(number or ""),
             vial=given.vial,
             opened=when(opened.vial.at) if opened else "",
             given=day.isoformat(),
@@ -86,7 +88,7 @@ class VaccineRecords(VaccineLists):
         """Print a vaccination card that anybody can check without a network."""
         child = await self._child(patient)
         doses = [
-            (self._line_of(each), each.day.isoformat())
+            (self._name_of(each), each.day.isoformat())
             for each in given_in(child.doses)
             if each.day is not None
         ]
@@ -118,14 +120,25 @@ class VaccineRecords(VaccineLists):
 
     def _vaccine_of(self, dose: Dose) -> Vaccine:
         """The line of the card on which a dose stands. Raises ``ConfigError``."""
-        for each in self.schedule:
-            if accepts(each, dose.products):
-                return each
-        raise ConfigError("vaccine: it is in no line of the schedule", hint="say which one it was")
+        line = line_for(self.schedule, dose.products)
+        if line is None:
+            hint = "say which one it was"
+            raise ConfigError("vaccine: it is in no line of the schedule", hint=hint)
+        return line
 
-    def _line_of(self, dose: Dose) -> str:
-        found = (each.name for each in self.schedule if accepts(each, dose.products))
-        return next(found, dose.name)
+    def _name_of(self, dose: Dose) -> str:
+        line = line_for(self.schedule, dose.products)
+        return product_in(line, dose).name if line else dose.name
+
+    async def number_of(self, patient: bytes, record: bytes, series: str) -> int | None:
+        """Which dose of ``series`` a record is by all that is known now; 0 if it does not count,
+        ``None`` if that is no line of the schedule.
+        """
+        for line in (await self.show(patient)).lines:
+            for dose in line.doses if line.vaccine == series else ():
+                if dose.record == record:
+                    return (dose.number or 0) if dose.verdict is Verdict.VALID else 0
+        return None
 
 
 def _adverse(patient: bytes, told: Reaction, dose: bytes, serious: SeriousReaction | None) -> bytes:

@@ -84,7 +84,7 @@ class Vaccine(Wire):
     code: Code
     name: Word
     products: Annotated[tuple[Word, ...], msgspec.Meta(min_length=1, max_length=60)]
-    """What counts for it: CVX codes and names, in small letters. The first one is recorded."""
+    """What counts for it: CVX codes and names, in small letters. The first is the usual one."""
     live: bool
     """An injected live vaccine: on the same day as another one, or 28 days apart."""
     zero_age: Span

@@ -9,6 +9,7 @@ from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.asked import Day
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import Published
+from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
 from p2pmed.medical.desk import Desk
@@ -34,14 +35,18 @@ class VaccineStore:
 
     def find(self, text: str) -> Vaccine:
         """A vaccine by its code or name. Raises ``ConfigError`` unless it is one."""
+        return self.product(text).line
+
+    def product(self, text: str) -> Product:
+        """The very vaccine that ``text`` names, with its line. Raises ``ConfigError``."""
         wanted, schedule = text.strip().casefold(), self.schedule
-        exact = [each for each in schedule if wanted in (each.code, each.name.casefold())]
-        found = exact or [each for each in schedule if wanted in each.products]
-        if len(found) != 1:
+        exact = (each for each in schedule if wanted in (each.code, each.name.casefold()))
+        line = next(exact, None) or line_for(schedule, (wanted,))
+        if line is None:
             known = ", ".join(each.code for each in schedule)
             hint = f"one of {known}" if known else "an authority publishes a schedule first"
             raise ConfigError(f"vaccine: {text[:40]!r} is none of the schedule", hint=hint)
-        return found[0]
+        return named(line, wanted)
 
     @act(
         name="schedule",

@@ -11,7 +11,7 @@ from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import calendar_day
 from p2pmed.medical.function import Says
 
-__all__ = ["CallResult", "ComingDay", "Ended", "NextVisit", "Then"]
+__all__ = ["After", "CallResult", "ComingDay", "Ended", "NextVisit", "Then"]
 
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)
 _DAYS: Final = {"d": 1, "w": 7, "m": 28}
@@ -62,10 +62,15 @@ class Then(StrEnum):
     VISIT = "visit"
 
 
+class After(int):
+    """A day that was said as so long after today: of an earlier visit, it is so long after that."""
+
+
 def _later(desk: Desk, text: str) -> int:
     """``28``, ``4w`` or a date as a day."""
     if match := _AFTER.fullmatch(text.strip()):
-        return desk.days.this_day() + int(match[1]) * _DAYS[(match[2] or "d")[0].lower()]
+        days = int(match[1]) * _DAYS[(match[2] or "d")[0].lower()]
+        return After(desk.days.this_day() + days)
     try:
         return calendar_day(desk.days, text, "date")
     except ConfigError as error:

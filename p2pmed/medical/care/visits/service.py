@@ -16,7 +16,7 @@ from p2pmed.medical.care.prescriptions.precautions import given_despite
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import Corrected, Measured, Recorded
-from p2pmed.medical.care.visits.asked import ComingDay, Ended, NextVisit
+from p2pmed.medical.care.visits.asked import After, ComingDay, Ended, NextVisit
 from p2pmed.medical.care.visits.before import Standing
 from p2pmed.medical.care.visits.danger import PREGNANT, Danger, find_danger, signs_in
 from p2pmed.medical.care.visits.facts import What
@@ -173,6 +173,8 @@ class Visits(WithheldEntries):
         ``ConfigError`` if nothing was said, or the next visit is no later day.
         """
         now = await self._standing(patient, at)
+        if isinstance(next_visit, After):
+            next_visit += now.day - self._node.desk.days.this_day()
         readings = self._read(numbers, now, sure=sure)
         begun = self._date(last_period) if last_period is not None else ""
         found = _findings(now, reasons, diagnoses, (*tests, *closed), begun)

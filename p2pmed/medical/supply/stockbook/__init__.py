@@ -46,9 +46,8 @@ from p2pmed.medical.supply.stockbook.finding import (
     find_end,
     find_goods,
     own_place,
-    which_lot,
 )
-from p2pmed.medical.supply.stockbook.keeping import is_held, kept_cold
+from p2pmed.medical.supply.stockbook.keeping import is_held, kept_cold, which_lot
 from p2pmed.medical.supply.stockbook.lineage import coded, warm_percent, ways_of
 from p2pmed.medical.supply.stockbook.moving import Asked, UnfitLot, record
 from p2pmed.medical.supply.stockbook.norms import CLASSES, norm, norms_under

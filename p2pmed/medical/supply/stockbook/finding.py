@@ -12,13 +12,11 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.supply.drugs import pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
-from p2pmed.medical.supply.stockbook.lineage import warm_percent
-from p2pmed.medical.supply.stockbook.queries import expiry_of, item_of, items
-from p2pmed.medical.supply.stockbook.sharing import there
+from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Value, replace
 
-__all__ = ["Goods", "end_text", "find_end", "find_goods", "own_place", "which_lot"]
+__all__ = ["Goods", "end_text", "find_end", "find_goods", "own_place"]
 
 GTIN_DIGITS: Final = 14
 TOLD_MAX: Final = 5
@@ -140,24 +138,3 @@ def end_text(end: End, here: str = "") -> str:
         case _:
             word = end.kind.name.lower()
     return word if end.place == here else f"{word} at {end.place}"
-
-
-def which_lot(desk: Desk, goods: Goods, source: End) -> str:
-    """The lot that is meant: the one that was said, or the only one there.
-
-    Raises ``ConfigError`` that names the lots, the one that expires first before the others.
-    """
-    if goods.lot:
-        return goods.lot
-    state = desk.state()
-    held = there(state, source, goods.code)
-    lots = list(dict.fromkeys(each.lot for each in held if each.quantity > 0))
-    if len(lots) > 1:
-        warm = {lot: warm_percent(desk, goods.code, lot, source.place) for lot in lots}
-        last = {lot: expiry_of(state, goods.code, lot) or 10**9 for lot in lots}
-        first = sorted(lots, key=lambda lot: (-warm[lot], last[lot], lot))
-        raise ConfigError(
-            f"lot: which one? There are {', '.join(each or 'none printed' for each in first)}",
-            hint=f"use {first[0]} first" if first[0] else "",
-        )
-    return lots[0] if lots else ""

@@ -6,17 +6,20 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TypeAlias
 
+from p2pmed.errors import ConfigError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.desk import Days, Desk
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.drugs import lot_standing
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept
+from p2pmed.medical.supply.stockbook.finding import Goods as Typed
 from p2pmed.medical.supply.stockbook.finding import own_place
-from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, passed
-from p2pmed.medical.supply.stockbook.queries import history, shelves
+from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, passed, warm_percent
+from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
+from p2pmed.medical.supply.stockbook.sharing import there
 
-__all__ = ["is_held", "kept_cold"]
+__all__ = ["is_held", "kept_cold", "which_lot"]
 
 Goods: TypeAlias = tuple[str, str]
 """An item's code, and a lot."""
@@ -100,3 +103,30 @@ def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
         for row in carried_holds(desk, item, place):
             return f"{row.reason.replace('-', ' ')}, at {row.place}"
     return ""
+
+
+def which_lot(desk: Desk, goods: Typed, source: End) -> str:
+    """The lot that is meant: the one that was said, or the only one there.
+
+    Raises ``ConfigError`` that names the lots, and the first one that may be used.
+    """
+    if goods.lot:
+        return goods.lot
+    state = desk.state()
+    held = there(state, source, goods.code)
+    lots = list(dict.fromkeys(each.lot for each in held if each.quantity > 0))
+    if len(lots) > 1:
+        warm = {lot: warm_percent(desk, goods.code, lot, source.place) for lot in lots}
+        last = {lot: expiry_of(state, goods.code, lot) or 10**9 for lot in lots}
+        first = sorted(lots, key=lambda lot: (-warm[lot], last[lot], lot))
+        usable = [
+            lot
+            for lot in first
+            if last[lot] >= desk.days.this_day()
+            and not is_held(desk, goods.code, lot, source.place)
+        ]
+        raise ConfigError(
+            f"lot: which one? There are {', '.join(each or 'none printed' for each in first)}",
+            hint=f"use {usable[0]} first" if usable and usable[0] else "",
+        )
+    return lots[0] if lots else ""

@@ -9,8 +9,8 @@ from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.finding import built, day_text
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, StockMove
-from p2pmed.medical.supply.stockbook.finding import Goods, end_text, own_place, which_lot
-from p2pmed.medical.supply.stockbook.keeping import is_held
+from p2pmed.medical.supply.stockbook.finding import Goods, end_text, own_place
+from p2pmed.medical.supply.stockbook.keeping import is_held, which_lot
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
 from p2pmed.medical.supply.stockbook.publishing import write
 from p2pmed.medical.supply.stockbook.quantities import counted

@@ -32,8 +32,8 @@ from p2pmed.medical.supply.stockbook.finding import (
     find_end,
     find_goods,
     own_place,
-    which_lot,
 )
+from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.moving import Asked, record
 from p2pmed.medical.supply.stockbook.publishing import Published, write
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text

@@ -1,0 +1,87 @@
+"""Which vaccine was given: a line of the card takes several, such as Td on that of pentavalent.
+
+Rule: pure; the record names what was given, and the line only says which series it counts for.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from p2pmed.medical.care.vaccines.doses import Dose
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.record.typed import Coding
+from p2pmed.medical.record.typed_fields import CVX
+from p2pmed.values import Value
+
+__all__ = ["Product", "line_for", "named", "others_of", "product_in"]
+
+NAMES: Final = {
+    "01": "DTP",
+    "03": "MMR",
+    "05": "Measles",
+    "09": "Td",
+    "94": "MMRV",
+    "102": "DTP-Hib-HepB",
+    "110": "DTaP-HepB-IPV",
+    "116": "RV5",
+    "120": "DTaP-Hib-IPV",
+    "130": "DTaP-IPV",
+    "146": "DTaP-IPV-Hib-HepB",
+}
+"""Short names of CVX codes that stand on another vaccine's line."""
+_SPELLED: Final = {name.casefold(): name for name in NAMES.values()}
+
+
+class Product(Value, kw_only=True):
+    """What was given."""
+
+    line: Vaccine
+    word: str
+    """One of the line's ``products``."""
+    name: str
+
+    @property
+    def is_usual(self) -> bool:
+        """Whether it is the vaccine that the line is named after."""
+        return self.word == self.line.products[0]
+
+    @property
+    def coding(self) -> Coding | str:
+        """How a record names it, so that the line knows it again."""
+        if self.word.isdecimal():
+            return Coding(self.word, CVX, self.name)
+        return self.name if self.name.casefold() in self.line.products else self.word
+
+
+def named(line: Vaccine, word: str) -> Product:
+    """The product ``word`` of a line; the line's own code or name means its first one."""
+    if word in (line.code, line.name.casefold(), line.products[0]):
+        return Product(line=line, word=line.products[0], name=line.name)
+    name = NAMES.get(word, f"CVX {word}") if word.isdecimal() else _SPELLED.get(word, word)
+    return Product(line=line, word=word, name=name)
+
+
+def others_of(line: Vaccine) -> list[Product]:
+    """The further products of a line that people know by name, to choose from."""
+    return [named(line, word) for word in line.products[1:] if word in NAMES]
+
+
+def line_for(schedule: Sequence[Vaccine], words: Collection[str]) -> Vaccine | None:
+    """The line of a dose. A combination counts on several, and is stock of one: the one that has
+    it nearest to the front.
+    """
+    places = [
+        (place, number)
+        for number, line in enumerate(schedule)
+        for place, word in enumerate(line.products)
+        if word in words
+    ]
+    return schedule[min(places)[1]] if places else None
+
+
+def product_in(line: Vaccine, dose: Dose) -> Product:
+    """What a recorded dose of ``line`` was; its code says more than its name."""
+    words = [word for word in line.products if word in dose.products]
+    found = named(line, next((word for word in words if word.isdecimal()), words[0]))
+    return found if found.is_usual else Product(line=line, word=found.word, name=dose.name)
