@@ -1,7 +1,7 @@
 """A visit in one screen, and who has come.
 
-Rule: saving is never refused for what was typed. A form that cannot be saved now, because the
-screen was locked meanwhile, is kept sealed, and ``/today`` offers to go on with it.
+Rule: saving is never refused for what was typed; an allergy asks once. A form that cannot be saved
+now, because the screen was locked meanwhile, is kept sealed, and ``/today`` offers it again.
 """
 
 from __future__ import annotations
@@ -12,12 +12,15 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction
+from p2pmed.medical.care.prescriptions.checks import COMPARE
+from p2pmed.medical.care.prescriptions.precautions import speaks_against
 from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.danger import signs_for
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.finding import day_text
+from p2pmed.values import replace
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment
@@ -39,11 +42,17 @@ def add_visit(site: Site, saved: Saved) -> None:
     async def recorded(request: web.Request) -> web.StreamResponse:
         handle, typed = request.match_info["handle"], await typed_form(request)
         patient = site.handles.patient(handle)
+        if against := await _allergies(site, patient, typed):
+            await visits.unfinished.keep(patient, typed)
+            return await _form(site, request, typed, 400, against=against)
         try:  # what was typed comes back with the reason
             visit = await visits.record(patient, **_said(typed))
         except (ConfigError, Denied, InvalidTransaction) as error:
             return await _form(site, request, typed, 400, f"{error}. {error.hint}".strip())
         await visits.unfinished.drop(patient)
+        compared = tuple(f"{name} was given." for name in texts_of(typed, "compared"))
+        seen = {each for each in visit.allergies if each.startswith(compared) and COMPARE in each}
+        visit = replace(visit, allergies=tuple(one for one in visit.allergies if one not in seen))
         danger = visit.danger.level or visit.danger.again
         warned = visit.packs or visit.short or visit.allergies or visit.withheld
         checks = bool(visit.questions or danger or warned or _must_be_told(visit))
@@ -77,8 +86,26 @@ def add_visit(site: Site, saved: Saved) -> None:
     site.add("/p/{handle}/visit/later", asked, changes=put_off, late=kept, of="visits")
 
 
+async def _allergies(site: Site, patient: bytes, typed: Typed) -> Mapping[str, Sequence[str]]:
+    """By medicine, the allergies that somebody must look at before it is given and written.
+
+    Nothing holds up a danger sign or a referral, and a visit that is entered later has happened.
+    """
+    given = texts_of(typed, "give")
+    if texts_of(typed, "sign", "then", "at") or set(given) <= set(texts_of(typed, "compared")):
+        return {}
+    found = {name: (await speaks_against(site.node, patient, name))[0] for name in given}
+    return found if any(found.values()) else {}
+
+
 async def _form(
-    site: Site, request: web.Request, typed: Typed, status: int = 200, fault: str = ""
+    site: Site,
+    request: web.Request,
+    typed: Typed,
+    status: int = 200,
+    fault: str = "",
+    *,
+    against: Mapping[str, Sequence[str]] | None = None,
 ) -> web.StreamResponse:
     """The form of a visit, or of who has come, with what was typed already."""
     person = await site.person(request)
@@ -95,6 +122,7 @@ async def _form(
         offers=_next_days(site, before),
         typed=typed,
         fault=fault,
+        against=against or {},
     )
 
 

@@ -402,7 +402,9 @@ async def test_what_has_no_key_of_its_own_goes_along_in_words(
     allergy = await village.patients.add(
         AllergyIntolerance(patient=patient, substance="penicillin", reaction="face swelled")
     )
-    issued = await village.prescriptions.issue(patient, "Amlodipine 5 mg", "1", times=1, days=30)
+    issued = await village.prescriptions.issue(
+        patient, "Amlodipine 5 mg", "1", days=30, because="unrelated"
+    )
     await meet(village, county)
     chosen = [allergy.id, issued.receipt.id]
     told = await village.referrals.send(patient, "shan/county", reason="I10", records=chosen)

@@ -87,6 +87,9 @@ async def before(day: Day) -> None:
     await clinic.visits.record(late.patient, diagnoses=("Diabetes",), at=at, next_visit=missed)
     await clinic.patients.add(json.dumps(_ecg(day.day(-28))).encode(), patient=day.mei)
     await clinic.stock.receive("mr", "3 vials", lot="MR1", expiry=day.day(300))
+    known = ("penicillin", "amlodipine", "metformin", "paracetamol")
+    rows = [{"code": name, "names": [name]} for name in known]
+    await day.county.prescriptions.publish({"source": "test", "substances": rows})
     await day.county.products.publish(
         f"gtin,name,unit,units,maker,keeping\n{GTIN},Paracetamol 500 mg,tablet,20,,\n"
     )

@@ -16,7 +16,7 @@ from .test_prescriptions import _patient
 
 async def test_a_prescription_s_number_is_read_as_it_is_typed(clinic: Any) -> None:
     """Its groups stand from left to right whatever the page's language."""
-    at = await _patient(clinic)
+    at = await _patient(clinic, allergic=False)
     await clinic.post("/language", language="ar", to="/today")
     _, _, page = await clinic.post(at, medicine="Metformin 500 mg", dose="1", times="2", days="3")
     number = r"[0-9a-f]{4} [0-9a-f]{4} \w"

@@ -49,6 +49,8 @@ async def test_a_pack_is_given_after_its_print_was_compared(clinic: Any) -> None
     _, _, page = await clinic.post(at, act="give", drug="Benzylpenicillin 600 mg", **pack)
     assert "Check first:" in page
     _, _, page = await clinic.post(at, act="give", drug="Paracetamol 500 mg", **pack)
+    assert "Allergic to penicillin: ask, and compare" in page
+    _, _, page = await clinic.post(at, act="give", drug="Paracetamol 500 mg", why="other", **pack)
     assert "Handed out." in page
     assert "Paracetamol 500 mg" in await clinic.get(await clinic.find("Wang Mei"))
 
@@ -81,7 +83,7 @@ async def test_a_recalled_lot_stops_and_names_whom_to_call(clinic: Any) -> None:
     await _on_the_shelf(clinic, "P90")
     at = f"/medicines?for={await _patient(clinic)}"
     given = {"pack": f"(01){GTIN}(21)M22-1", "lot": "M22", "expiry": "2099-05-31"}
-    await clinic.post(at, act="give", drug="Paracetamol", **given)
+    await clinic.post(at, act="give", drug="Paracetamol", why="no penicillin", **given)
     _, _, page = await clinic.post("/medicines", act="recall", pack=GTIN, lot="M22", reason="other")
     calls = page.partition("Call these people")[2].partition("</section>")[0]
     assert re.search(r'Wang Mei.*href="tel:0005550119"', calls, re.DOTALL)

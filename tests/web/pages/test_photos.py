@@ -114,7 +114,9 @@ async def test_a_clinic_needs_no_scanner_for_packs(clinic: Any, symbol: str) -> 
 async def test_a_pharmacy_needs_none_for_prescriptions(clinic: Any) -> None:
     """The sheet is read from its photograph."""
     made = await _with_card(clinic.node)
-    issued = await clinic.node.prescriptions.issue(made.patient, "Ibuprofen 400 mg", "1", days=5)
+    issued = await clinic.node.prescriptions.issue(
+        made.patient, "Ibuprofen 400 mg", "1", days=5, because="unrelated"
+    )
     _, page = await sent(clinic, "/dispense", photograph(issued.code))
     assert "Hand it out" in page
 

@@ -14,7 +14,7 @@ from p2pmed.medical.care.prescriptions.table_file import example
 from .conftest import faults, signed_in
 
 
-async def _patient(clinic: Any) -> str:
+async def _patient(clinic: Any, *, allergic: bool = True) -> str:
     who = Demographics(
         patient=clinic.node.patients.new_pseudonym(),
         names=(PatientName(text="Wang Mei"),),
@@ -24,7 +24,8 @@ async def _patient(clinic: Any) -> str:
     rash = AllergyIntolerance(
         patient=patient, substance="penicillin", reaction="rash", recorded="2019-04-01"
     )
-    await clinic.node.patients.add(rash)
+    if allergic:
+        await clinic.node.patients.add(rash)
     return f"{await clinic.find('Wang Mei')}/prescribe"
 
 
@@ -89,7 +90,11 @@ async def test_a_known_allergy_stops_it_without_any_table(clinic: Any) -> None:
     assert path == f"{visit}/saved"
     assert "Look at the patient at once" in page
     assert "Penicillin V 250 mg was given. The patient had rash in 2019 from penicillin." in page
-    _, path, _ = await clinic.post(visit, give="Metformin 500 mg")
+    status, path, page = await clinic.post(visit, give="Metformin 500 mg")
+    assert (status, path) == (400, visit)
+    assert "Metformin 500 mg: Allergic to penicillin: ask, and compare" in page
+    assert 'name="compared" value="Metformin 500 mg"' in page
+    _, path, _ = await clinic.post(visit, give="Metformin 500 mg", compared="Metformin 500 mg")
     assert path == "/today"
 
 
@@ -141,7 +146,7 @@ async def test_what_is_typed_wrong_is_asked_about(clinic: Any) -> None:
 @pytest.mark.parametrize("width", [360, 1100])
 async def test_prescribe_and_fill_in_a_browser(clinic: Any, browser: Any, width: int) -> None:
     """On a phone and a laptop, readable for everybody; the scanner presses Enter."""
-    await _patient(clinic)
+    await _patient(clinic, allergic=False)
     await signed_in(browser, clinic, (width, 740), "/find")
     await browser.enter("#who", "Wang Mei")
     await browser.press("[href$=prescribe]")

@@ -64,7 +64,8 @@ async def test_no_list_stays_english(clinic: Any) -> None:
     """Doses, vaccines, certificates, waste, forms and states are said in Chinese too."""
     await clinic.node.vaccines.publish(since=0)
     at = (await _patient(clinic)).removesuffix("/prescribe")
-    await clinic.post(f"{at}/prescribe", medicine="Metformin 500 mg", dose="1", times="2", days="3")
+    order = {"dose": "1", "times": "2", "days": "3", "because": "无关"}
+    await clinic.post(f"{at}/prescribe", medicine="Metformin 500 mg", **order)
     await clinic.post(f"{at}/operate", what="Appendectomy")
     await clinic.post(f"{at}/certificate", until=today(clinic.node).isoformat())
     await clinic.post("/language", language="zh", to="/today")

@@ -60,7 +60,9 @@ async def test_a_patient_is_sent_on_and_the_answer_returns() -> None:
             ),
         ):
             await nodes[0].patients.add(record)
-        await nodes[0].prescriptions.issue(patient, "Amlodipine 5 mg", "1", times=1, days=30)
+        await nodes[0].prescriptions.issue(
+            patient, "Amlodipine 5 mg", "1", days=30, because="unrelated"
+        )
         await nodes[0].certificates.sick(patient, nodes[0].desk.days.this_day())
         await nodes[0].visits.arrive(patient, signs=("Bleeds heavily", "Strong headache"))
         await nodes[0].visits.record(patient, temperature="38.5")

@@ -17,11 +17,22 @@ from p2pmed.medical.care.prescriptions.quantities import spelled
 from p2pmed.medical.care.prescriptions.tables import Dose, Level, Substance
 from p2pmed.values import Discreet
 
-__all__ = ["ASK", "Checked", "Finding", "Order", "against_allergies", "check", "named_in", "to_ask"]
+__all__ = [
+    "ASK",
+    "COMPARE",
+    "Checked",
+    "Finding",
+    "Order",
+    "against_allergies",
+    "check",
+    "named_in",
+    "to_ask",
+]
 
 NEAR_WEEKS: Final = 4
 """A course may last into the weeks in which a medicine does harm."""
 ASK: Final = "Ask: has any medicine ever made you ill?"
+COMPARE: Final = "ask, and compare"
 NO_TABLE: Final = "no table for this patient, or no strength"
 NO_WEIGHT: Final = "there is no recent weight"
 
@@ -149,7 +160,7 @@ def against_allergies(
         if finding := _against(allergy, to, medicine, own):
             found.append(finding)
         elif allergy.to_medicine and not (own and to):
-            uncompared.append(f"{_allergic(allergy)}: ask, and compare")
+            uncompared.append(f"{_allergic(allergy)}: {COMPARE}")
     return tuple(found), tuple(uncompared)
 
 

@@ -21,7 +21,6 @@ from p2pmed.medical.care.prescriptions.showing import handed_of
 from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named
-from p2pmed.medical.record.access.referred import Result
 from p2pmed.medical.record.patients import PATIENTS
 
 if TYPE_CHECKING:

@@ -79,13 +79,13 @@ async def allergic_to(node: Clinic, patient: bytes, medicine: str) -> tuple[Find
 
 
 async def given_despite(node: Clinic, patient: bytes, medicines: Iterable[str]) -> tuple[str, ...]:
-    """Which of the ``medicines`` an allergy in the record speaks against, and why."""
+    """Which of the ``medicines`` an allergy speaks against or cannot be compared with, and why."""
     known, tables = await _known(node, patient), substances(node.state())
-    return tuple(
-        f"{medicine} was given. {finding.text}"
-        for medicine in dict.fromkeys(medicines)
-        for finding in against_allergies(medicine, known, tables)[0]
-    )
+    told = []
+    for medicine in dict.fromkeys(medicines):
+        found, uncompared = against_allergies(medicine, known, tables)
+        told += [f"{medicine} was given. {each.text}" for each in (*found, *to_ask(uncompared))]
+    return tuple(told)
 
 
 async def _known_allergies(node: Clinic, patient: bytes) -> Known:
