@@ -242,6 +242,7 @@ async def test_pictures_and_curves_are_shown(clinic: Any) -> None:
     for raw in (
         media("image/png", RED_DOT),
         media("image/svg+xml", "PHN2Zy8+"),
+        media("application/pdf", "JVBERi0="),
         json.dumps(ecg).encode(),
     ):
         await clinic.node.patients.add(raw, patient=patient)
@@ -258,7 +259,9 @@ async def test_pictures_and_curves_are_shown(clinic: Any) -> None:
     async with clinic.client.get(picture) as answer:
         assert answer.content_type == "image/png"
         assert (await answer.read()).startswith(b"\x89PNG")
-    (kept,) = re.findall(r'<a class="button" href="([^"]*/0)"', "".join(pages))
-    async with clinic.client.get(kept) as answer:
-        assert answer.content_type == "application/octet-stream"
-        assert answer.headers["Content-Disposition"].startswith("attachment")
+    names = set()
+    for kept in re.findall(r'<a class="button" href="([^"]*/0)"', "".join(pages)):
+        async with clinic.client.get(kept) as answer:
+            assert answer.content_type == "application/octet-stream"
+            names.add(answer.headers["Content-Disposition"])
+    assert names == {'attachment; filename="file"', 'attachment; filename="file.pdf"'}

@@ -83,6 +83,7 @@ async def test_a_day_without_the_clinic(browser: Any, open_clinic: Any) -> None:
     await browser.go(f"{url}/day/")
     await says(browser, "none")
     await browser.run("return navigator.serviceWorker.ready.then(() => 1)")
+    await browser.find("#untrusted[hidden]")
     await shot(browser, "open")
     await unlock(browser, PIN, made.code.upper().replace("0", "O"))
     assert "Wang Mei" in await browser.text(LIST)
@@ -186,3 +187,16 @@ async def test_a_lost_phone_tells_nothing(browser: Any, open_clinic: Any, tmp_pa
     await unlock(browser, "000000", made.code)
     await says(browser, "gone")
     assert "1" in await browser.text("#back .waiting")
+
+
+async def test_a_phone_that_cannot_keep_the_page_says_so(browser: Any, open_clinic: Any) -> None:
+    """As after a certificate's warning was clicked away: the browser refuses the worker."""
+    refuse = "navigator.serviceWorker.register = () => Promise.reject(new Error('SecurityError'))"
+    await browser.ask(
+        "POST",
+        "/goog/cdp/execute",
+        cmd="Page.addScriptToEvaluateOnNewDocument",
+        params={"source": refuse},
+    )
+    await browser.go(f"{open_clinic[1]}/day/")
+    assert "will not open away" in await browser.text("#untrusted:not([hidden])")

@@ -122,6 +122,11 @@ NAME_IT: Final = (
     "all of it is given once there is a connection, or by a pharmacy that the prescription names"
 )
 
+SAY_PACK: Final = "of packs that cannot be split, say how many are in one (--pack)"
+STAMP_IT: Final = (
+    "if it is, write the date and the quantity into it, stamp it, and say so (--box-empty); if it "
+    "is not, this was given already"
+)
 GO_THERE: Final = (
     "all of it is given in the prescriber's village, or by a pharmacy that the prescription names"
 )
@@ -146,13 +151,15 @@ def refuse_alone(
         raise ConfigError("This is given only with a connection.", hint=NAME_IT)
     most = -(-terms.quantity * ALONE_DAYS // terms.days) if terms.days else 0
     most = max(min(most, terms.quantity), int(pack * other.worth))
-    if not most:
+    if not most and abroad:
         raise ConfigError(
             "This was written in another village's mesh, and nobody can say for how long it is "
-            "enough."
-            if abroad
-            else "There is no connection, and nobody can say for how long this is enough.",
-            hint="of packs that cannot be split, say how many are in one (--pack)",
+            "enough.",
+            hint=SAY_PACK,
+        )
+    if not most:
+        raise ConfigError(
+            "There is no connection, and nobody can say for how long this is enough.", hint=SAY_PACK
         )
     here, week = place_of(desk), desk.days.this_day() - ALONE_DAYS
     gifts = [row for _, row in found.facts.given if row.place == here and row.day > week]
@@ -174,12 +181,14 @@ def refuse_alone(
             if who
             else NAME_IT,
         )
-    if not box_empty:
+    if not box_empty and abroad:
         raise BoxUnseen(
             "This was written in another village's mesh: is the box on the sheet empty, but for "
-            "your own stamps?"
-            if abroad
-            else "There is no connection: is the box on the sheet empty, but for your own stamps?",
-            hint="if it is, write the date and the quantity into it, stamp it, and say so "
-            "(--box-empty); if it is not, this was given already",
+            "your own stamps?",
+            hint=STAMP_IT,
+        )
+    if not box_empty:
+        raise BoxUnseen(
+            "There is no connection: is the box on the sheet empty, but for your own stamps?",
+            hint=STAMP_IT,
         )
