@@ -30,7 +30,7 @@ def test_the_commands_and_the_program_run_as_they_stand(tmp_path: Path) -> None:
         "P2PMED_CHEAP_KEYSTORE": "1",
     }
     done = subprocess.run(
-        ["bash", "-euc", f"{shell}\npython -W error program.py"],
+        ["bash", "-euc", f"{shell}\nfor run in 1 2; do python -W error program.py; done"],
         cwd=tmp_path,
         env=environment,
         capture_output=True,
@@ -40,13 +40,13 @@ def test_the_commands_and_the_program_run_as_they_stand(tmp_path: Path) -> None:
     )
     assert done.returncode == 0, done.stderr
     assert done.stderr == ""
-    assert done.stdout.splitlines()[-1] == words.group(1)
+    assert done.stdout.splitlines()[-2:] == [words.group(1)] * 2
 
 
 def test_the_program_is_short() -> None:
     """Embedding takes a dozen lines, or the README promises too much."""
     (program,) = blocks("python")
-    assert len([line for line in program.splitlines() if line.strip()]) <= 11
+    assert len([line for line in program.splitlines() if line.strip()]) <= 12
 
 
 def test_the_two_commands_are_targets_of_the_makefile() -> None:

@@ -62,9 +62,9 @@ PROGRAMS = sorted(
 
 @pytest.mark.parametrize("page", PROGRAMS)
 def test_the_programs_of_a_page_run(page: str, tmp_path: Path) -> None:
-    """All Python of a page, put together in order, is one program that runs without a warning."""
+    """All Python of a page, in order, is one program that runs twice without a warning."""
     (tmp_path / "program.py").write_text("".join(blocks(page, "python")), encoding="utf-8")
-    done = run_shell("python -W error program.py", tmp_path)
+    done = run_shell("python -W error program.py >/dev/null; python -W error program.py", tmp_path)
     assert done.returncode == 0, done.stderr
     assert done.stderr == ""
     for shown in blocks(page, "text"):
