@@ -6,6 +6,7 @@ only (``lan.py``). Without the extra ``pages`` it serves programs, and tells bro
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -24,6 +25,7 @@ from p2pmed.web.guard import HOST, host_fault
 from p2pmed.web.lan import Lan, serve_lan
 from p2pmed.web.phone.trust import trust_app
 from p2pmed.web.problems import problem
+from p2pmed.web.silent import KEEP_ALIVE_S, Silent
 
 __all__ = ["serve_http"]
 
@@ -104,11 +106,15 @@ async def serve_http(node: Node, port: int) -> AsyncIterator[int]:
 
 @asynccontextmanager
 async def _ready(app: web.Application) -> AsyncIterator[web.AppRunner]:
-    runner = web.AppRunner(app, access_log=None, shutdown_timeout=2)
+    silent = Silent(app)
+    runner = web.AppRunner(app, access_log=None, shutdown_timeout=2, keepalive_timeout=KEEP_ALIVE_S)
     await runner.setup()
+    assert runner.server is not None  # it is set up
+    watching = asyncio.create_task(silent.watch(runner.server))
     try:
         yield runner
     finally:
+        watching.cancel()
         await runner.cleanup()
 
 

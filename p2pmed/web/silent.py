@@ -1,0 +1,63 @@
+"""Connections that say nothing are closed: each takes a file of the process, and needs no token."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from aiohttp import StreamReader, web
+
+__all__ = ["KEEP_ALIVE_S", "Silent"]
+
+LOOK_S: Final = 1.0
+LOOKS: Final = 15
+"""After so many looks without a request, or without more of its body, a connection is closed."""
+SILENT_MAX: Final = 128
+"""Beyond so many the oldest are closed without that wait."""
+KEEP_ALIVE_S: Final = 30.0
+"""Between an answer and the next request; aiohttp sees to that."""
+
+
+class Silent:
+    """Watches the connections of one application; make it before that is set up."""
+
+    def __init__(self, app: web.Application) -> None:
+        self._asked: dict[object, StreamReader | None] = {}
+        """By connection, the body of the request that is being answered; ``None`` after it."""
+
+        @web.middleware
+        async def heard(
+            request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
+        ) -> web.StreamResponse:
+            self._asked[request.protocol] = request.content
+            try:
+                return await handler(request)
+            finally:
+                self._asked[request.protocol] = None
+
+        app.middlewares.insert(0, heard)
+
+    async def watch(self, server: web.Server) -> None:
+        """Runs until it is cancelled."""
+        silent: dict[object, tuple[int, int]] = {}  # bytes heard, and looks since
+        while True:
+            await asyncio.sleep(LOOK_S)
+            connections = server.connections
+            self._asked = {each: self._asked[each] for each in connections if each in self._asked}
+            before, silent = silent, {}
+            for each in reversed(connections):
+                heard = self._heard(each)
+                if heard is None:
+                    continue
+                was, looks = before.get(each, (heard, 0))
+                silent[each] = heard, (looks := looks + 1 if was == heard else 0)
+                if looks > (1 if len(silent) > SILENT_MAX else LOOKS) and each.transport:
+                    each.transport.abort()
+
+    def _heard(self, connection: object) -> int | None:
+        """Bytes of the body that is waited for, -1 before a request; ``None``: it owes nothing."""
+        if connection not in self._asked:
+            return -1
+        body = self._asked[connection]
+        return None if body is None or body.is_eof() else body.total_bytes

@@ -1,0 +1,53 @@
+"""Connections that say nothing do not keep the node's files."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+import pytest
+from aiohttp import web
+
+from p2pmed.web import silent
+
+
+@pytest.mark.parametrize(
+    "said", [b"", b"GET / HT", b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nhalf"]
+)
+async def test_a_connection_that_owes_words_is_closed(
+    said: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One that waits for its answer, as a stream does, stays open meanwhile."""
+    monkeypatch.setattr(silent, "LOOK_S", 0.005)
+    asked, answer = asyncio.Event(), asyncio.Event()
+
+    async def slow(request: web.Request) -> web.Response:
+        asked.set()
+        with contextlib.suppress(ConnectionError):
+            await request.read()
+            await answer.wait()
+        return web.Response(text="done")
+
+    app = web.Application()
+    app.router.add_route("*", "/", slow)
+    watcher, runner = silent.Silent(app), web.AppRunner(app, access_log=None, shutdown_timeout=1)
+    await runner.setup()
+    await web.TCPSite(runner, "127.0.0.1", 0).start()
+    waiting, first = await asyncio.open_connection(*runner.addresses[0])
+    first.write(b"GET / HTTP/1.0\r\n\r\n")
+    await asked.wait()
+    idle, second = await asyncio.open_connection(*runner.addresses[0])
+    second.write(said)
+    assert runner.server is not None
+    watching = asyncio.create_task(watcher.watch(runner.server))
+    try:
+        async with asyncio.timeout(60):
+            with contextlib.suppress(ConnectionError):
+                assert await idle.read() == b""
+            answer.set()
+            assert (await waiting.read()).endswith(b"done")
+    finally:
+        watching.cancel()
+        first.close()
+        second.close()
+        await runner.cleanup()
