@@ -23,8 +23,10 @@ from p2pmed.medical.columns import money
 from p2pmed.medical.patient.audit.service import ReadEvent
 from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.patient_keys import Hand
+from p2pmed.medical.record.cards import card_row
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.emergency import emergency_of
+from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
@@ -72,7 +74,9 @@ class Table:
 
     def __init__(self, node: Node) -> None:
         self._cards: dict[str, tuple[Hand, float]] = {}
+        self._node = node
         node.sessions.at_lock.append(self._cards.clear)
+        node.erasure.at_erasure.append(self._drop_ended)
 
     def put(self, browser: str, hand: Hand) -> None:
         """A card is here."""
@@ -83,15 +87,19 @@ class Table:
         self._cards.pop(browser, None)
 
     def hand(self, browser: str) -> Hand | None:
-        """The card's keys, unless its patient has left."""
-        now = time.monotonic()
-        for one, (_, touched) in list(self._cards.items()):
-            if now - touched > IDLE_S:
-                self.take(one)
+        """The card's keys, unless its patient has left, was erased, or has reported it lost."""
+        self._drop_ended()
         if browser not in self._cards:
             return None
         self.put(browser, self._cards[browser][0])
         return self._cards[browser][0]
+
+    def _drop_ended(self) -> None:
+        now, state = time.monotonic(), self._node.state()
+        for one, (hand, touched) in list(self._cards.items()):
+            row = card_row(state, hand.card)
+            if now - touched > IDLE_S or is_erased(state, hand.patient) or (row and row.revoked):
+                self.take(one)
 
 
 def add_own(site: Site) -> None:

@@ -128,6 +128,8 @@ class Site:
                         return await asked(request)
                 except Locked:
                     raise web.HTTPSeeOther("/signin") from None
+                except P2pmedError as error:
+                    return self.show(request, "sorry.html", 400, title=str(error), hint=error.hint)
 
             return answered
 

@@ -69,6 +69,7 @@ class Saved:
         self._session = 0
         self._visits: dict[bytes, Recorded] = {}
         self._news: bytes = b""
+        site.node.erasure.at_erasure.append(self._visits.clear)
 
     def keep(self, patient: bytes, visit: Recorded, *, news: bool = True) -> None:
         """A visit was saved, or a number of it was put right."""

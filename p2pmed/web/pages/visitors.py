@@ -67,8 +67,9 @@ class Visitors:
         )
 
     def knew(self, request: web.Request) -> bool:
-        """Whether it comes from a browser of the last session, which may have locked since."""
-        return bool(self.name(request))
+        """Whether it comes from a staff browser of the last session, which may have locked."""
+        browser = self._browsers.get(self.name(request))
+        return browser is not None and not browser.for_patients
 
     async def sign_in(
         self, request: web.Request, answer: web.StreamResponse, person: str, words: str

@@ -19,6 +19,7 @@ from p2pmed.medical import (
 )
 from p2pmed.medical.answers import plain
 from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
+from p2pmed.medical.record.keyring import Category
 from p2pmed.node.operations import Arguments, operation_of
 
 PASSPHRASE = "for these tests only"
@@ -344,6 +345,40 @@ async def test_what_was_erased_or_closed_is_on_no_list(opened_at, meet):
     await mu.patients.grant(closed, door.keys.box_public)
     await meet(mu, door)
     assert [each.patient for each in (await door.visits.today()).waiting] == [closed]
+
+
+@pytest.mark.parametrize("how", ["revoked", "expired"])
+async def test_a_row_goes_with_the_grant_under_which_it_was_read(opened_at, meet, monkeypatch, how):
+    """Also where the name stays open; and the name goes with the last grant."""
+    mu, door = await opened_at("mu"), await opened_at("door")
+    patient, now = await register(mu), door.opener.now_ms()
+    reader = door.keys.box_public
+    grant = await mu.patients.grant(patient, reader, until_ms=now + DAY_MS)
+    only = (Category.DEMOGRAPHICS,)
+    await mu.patients.grant(patient, reader, categories=only, until_ms=now + 3 * DAY_MS)
+    await missed(mu, patient)
+    await meet(mu, door)
+    assert (await door.visits.today()).missed
+    if how == "revoked":
+        await mu.patients.revoke(patient, grant.id)
+        await meet(mu, door)
+    else:
+        monkeypatch.setattr(door.opener, "now_ms", lambda: now + 2 * DAY_MS)
+    assert not (await door.visits.today()).missed
+    assert await door.visits.people([patient])
+    monkeypatch.setattr(door.opener, "now_ms", lambda: now + 4 * DAY_MS)
+    assert not await door.visits.people([patient])
+
+
+async def test_an_erased_name_is_not_remembered(opened_at):
+    """Though it was read in this session, and no list was asked for since."""
+    mu = await opened_at("mu")
+    patient = await register(mu)
+    await mu.visits.today()
+    assert await mu.visits.people([patient])
+    staff = [PersonKeys.generate(mu.inner.world.entropy) for _ in range(2)]
+    await mu.erasure.shred(patient, reason=ShredReason.PATIENT_WISH, staff=staff)
+    assert not await mu.visits.people([patient])
 
 
 async def test_a_pack_without_a_name_is_compared_with_allergies(opened_at, meet):

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
+from datetime import date
 from typing import Any
 
 import aiohttp
 import pytest
 
-from p2pmed.medical import AllergyIntolerance, Condition, Demographics, PatientName
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.medical import AllergyIntolerance, Condition, Demographics, PatientName, ShredReason
+from p2pmed.medical.patient.cards import reader
 from p2pmed.testing.homes import local_network
 from p2pmed.web.pages import own
 
@@ -62,6 +65,59 @@ async def test_a_device_that_locks_meanwhile_asks_for_its_staff(
     monkeypatch.setattr(clinic.node.visits, "question", asleep)
     status, path, _ = await clinic.post("/mine", act="ask", words="Why?")
     assert (status, path) == (200, "/signin")
+
+
+async def test_guesses_at_a_pin_are_counted(clinic: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The right one begins the count anew; after too many it opens nothing for a day."""
+    monkeypatch.setattr(reader, "TRIES_MAX", 2)
+    made = await _with_card(clinic.node)
+    await clinic.post("/patients")
+
+    async def opens(pin: str) -> bool:
+        await clinic.post("/mine", act="done")
+        _, _, page = await clinic.post("/mine", act="open", card=made.card.text, pin=pin)
+        return "penicillin" in page
+
+    pins = ("0000", "4711", "0001", "4711", "0002", "0003", "4711")
+    assert [await opens(pin) for pin in pins] == [False, True, False, True, False, False, False]
+    monkeypatch.setattr(reader, "DAY_MS", 0)
+    assert await opens("4711")
+
+
+async def test_the_patients_screen_leaves_no_draft(clinic: Any) -> None:
+    """Not even with the address of a visit."""
+    await _with_card(clinic.node)
+    path = await clinic.find("Wang Mei")
+    await clinic.post("/patients")
+    await clinic.post(f"{path}/visit/later", note="typed")
+    assert not clinic.node.visits.unfinished.all()
+
+
+async def test_an_open_record_closes_when_it_is_erased(clinic: Any) -> None:
+    """The screen asks for the next card."""
+    node, made = clinic.node, await _with_card(clinic.node)
+    await clinic.post("/patients")
+    await clinic.post("/mine", act="open", card=made.card.text, pin="4711")
+    staff = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+    await node.erasure.shred(made.patient, reason=ShredReason.COURT_ORDER, staff=staff)
+    assert 'name="pin"' in await clinic.get("/mine")
+
+
+async def test_who_saw_nothing_of_a_record_is_not_said_to_have_opened_it(clinic: Any) -> None:
+    """Lists and indexes are built from it; only whoever is shown the patient is named."""
+    node, made = clinic.node, await _with_card(clinic.node)
+    await node.visits.record(made.patient, reasons=("Cough",))
+    aye = await node.sessions.add("Ma Aye", "seven other words")
+    await clinic.post("/signin", person="Ma Aye", words="seven other words", to="/today")
+    assert "Wang Mei" not in await clinic.get("/today")
+    await clinic.post("/find", who="Zaw")
+    await node.search.learning.done()
+    await node.search.born_since(date(2000, 1, 1))
+    await node.resources.filled()
+    events = await node.reads.readers(made.patient)
+    assert not [each for each in events if each.actor == aye]
+    await clinic.find("Wang Mei")
+    assert [each for each in await node.reads.readers(made.patient) if each.actor == aye]
 
 
 async def test_a_patient_objects_and_the_staff_read_it(clinic: Any) -> None:

@@ -29,6 +29,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.shredding import shreds
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
@@ -62,6 +63,8 @@ class VaccineBook:
         """Who was read, and has not changed since; ``None`` where who it is is closed here."""
         self._linked: dict[bytes, tuple[bytes, ...]] = {}
         """Of those who are registered several times, all registrations."""
+        self._ends: dict[bytes, int] = {}
+        """Of those who were read under a leave that ends, when it does."""
         self._followed: dict[Any, int] = {}
         """By author log, the first seq not looked at."""
         self._visitors: set[bytes] = set()
@@ -114,6 +117,8 @@ class VaccineBook:
             found = await self._taken(some)
             for each in some:
                 self._known[each] = found.get(each)
+                if ends := [g.row.until for g in self._node.opener.grants(each) if g.row.until]:
+                    self._ends[each] = min(ends)
                 if len(group := person_of(self._node.state(), each)) > 1:
                     self._linked[each] = group
 
@@ -127,8 +132,21 @@ class VaccineBook:
         await self._node.catch_up()
         return (await self._opened([patient], Purpose.TREATMENT)).get(patient)
 
+    def forget_erased(self) -> None:
+        """Something is erased: nothing stays in memory of whom it may be."""
+        state = self._node.state()
+        for patient in self._known:
+            if any(shreds(state, each) for each in self._linked.get(patient, (patient,))):
+                self._known[patient], self._ends[patient] = None, 0
+
     def _follow(self) -> None:
-        """Forget of whom something came since last time: they are read again when asked for."""
+        """Forget of whom something came since last time, or whose leave has ended: they are read
+        again when asked for.
+        """
+        now = self._node.opener.now_ms()
+        for patient in [each for each, end in self._ends.items() if end <= now]:
+            del self._ends[patient]
+            self._known.pop(patient, None)
         logs, agenda, first = self._node.desk.logs, self._node.visits.agenda, not self._followed
         for lane in list(logs):
             end, ours = lane.durable_next, agenda.is_ours(lane.key.author)

@@ -48,6 +48,11 @@ class VaccineLists(VaccineSums):
         self._today = Judged((), today(node))
         self._reading: asyncio.Task[None] | None = None
         node.sessions.at_lock.append(self._forget)
+        node.erasure.at_erasure.append(self._erased)
+
+    def _erased(self) -> None:
+        self._today = Judged((), self._today.day)
+        self.book.forget_erased()
 
     def _forget(self) -> None:
         """The session is over."""
@@ -121,7 +126,11 @@ class VaccineLists(VaccineSums):
         limit: Annotated[int, Says(help="so many people", limit=5_000)] = LISTED,
     ) -> DueList:
         """Who is to be vaccinated, with telephone and village; most late doses first."""
-        day = self._day(on, ahead=True)
+        found = await self._due(self._day(on, ahead=True), village, late, years, limit)
+        await self._node.visits.people(each.patient for each in found.people)  # tells who was shown
+        return found
+
+    async def _due(self, day: date, village: str, late: bool, years: int, limit: int) -> DueList:
         return due_list(
             self._judged(day),
             await self.book.born_since(born_within(years, day)),
@@ -135,7 +144,7 @@ class VaccineLists(VaccineSums):
         """How many are late; ``None`` without a schedule, or while records are still being read."""
         if not self.schedule or not self.is_read():
             return None
-        found = await self.due(late=True, limit=1)
+        found = await self._due(today(self._node), "", True, CHILD_YEARS, 1)
         return len(found.people) + found.more
 
     async def lots_today(self) -> Mapping[str, str]:

@@ -10,12 +10,14 @@ Rows of ``Space.LOCAL``, after ``day.``:
 ====  ============================  ===========================================================
 key   nothing                       the key, wrapped to this device (``day_key.py``)
 log   author log (48)               the first seq not read (8)
-who   patient (16)                  the day (4), then the sealed facts
-(``medical/care/visits/facts.py``) due   day (4) + patient (16)        nothing not   patient (16)
-nothing: some of it is closed; 1: never here, so nothing is read dos   first byte of patients (1)
-sealed: which of them were vaccinated (``vaccinated.py``) gone  number of a certificate (8)   the
-device that withdrew it ====  ============================
-===========================================================
+who   patient (16)                  the day (4), then the sealed facts (``facts.py``)
+due   day (4) + patient (16)        nothing
+end   time (8) + patient (16)       nothing: a leave to read ends then, and all is read again
+chk   nothing                       nothing: rows of versions without ``end`` were looked through
+not   patient (16)                  nothing: some of it is closed; 1: never here, so not read
+dos   first byte of patients (1)    sealed: which of them were vaccinated (``vaccinated.py``)
+gone  number of a certificate (8)   the device that withdrew it
+====  ============================  ===========================================================
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -36,7 +39,7 @@ from p2pmed.medical.care.visits.unfinished import FORMS, WITHHELD
 from p2pmed.medical.care.visits.vaccinated import Vaccinated
 from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.access.bodies import open_all
-from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.consent import Purpose, grants
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import RecordAmend, RecordRetract, record_row
@@ -51,6 +54,8 @@ __all__ = ["Agenda", "forget_day"]
 CURSOR: Final = PREFIX + b"log"
 WHO: Final = PREFIX + b"who"
 DUE: Final = PREFIX + b"due"
+ENDS: Final = PREFIX + b"end"
+CHECKED: Final = PREFIX + b"chk"
 CLOSED: Final = PREFIX + b"not"
 STRANGER: Final = b"\x01"
 GONE: Final = PREFIX + b"gone"
@@ -62,6 +67,8 @@ RECORDS: Final = frozenset({"record.add", "record.amend"})
 TAKEN_BACK: Final = frozenset({"record.retract", "record.shred", "shred.receipt"})
 OPENING: Final = ("patient.", "access.", "facility.", "emergency.")
 """Kinds after which something may be read that was closed."""
+CLOSING: Final = frozenset({"access.revoke", "emergency.close"})
+"""Kinds after which something may be closed that was read."""
 SLICE: Final = 256
 AT_ONCE: Final = 8
 """Patients read before other tasks get their turn."""
@@ -95,6 +102,10 @@ class Agenda:
         if self._reading is not None:
             self._reading.cancel()
             self._reading = None
+
+    def forget_rows(self) -> None:
+        """Something is erased: no text that was worked out stays in memory."""
+        self._rows.clear()
 
     # --- reading what came ------------------------------------------------------------------
 
@@ -136,6 +147,7 @@ class Agenda:
         node, disk = self._node, self._node.desk.disk
         self._key.open()
         with node.sessions.unattended():  # nobody asked to read these
+            await self._read_ended()
             for lane in list(node.desk.logs):
                 name = CURSOR + lane.key.to_bytes()
                 at, end = _number(disk.get(Space.LOCAL, name)), lane.durable_next
@@ -146,6 +158,39 @@ class Agenda:
                     disk.stage(Space.LOCAL, name, at.to_bytes(8, "big"))
                     await self._pause()
         await node.desk.flush()
+
+    async def _read_ended(self) -> None:
+        """Read again those whose facts were read under a leave that has ended by now."""
+        disk, opener = self._node.desk.disk, self._node.opener
+        if disk.get(Space.LOCAL, CHECKED) is None:
+            for number, patient in enumerate(
+                [who for who, _ in rows_under(disk, Space.LOCAL, WHO)]
+            ):
+                given = grants(self._node.state(), patient)
+                if any(each.row.revoked or each.row.until for each in given):
+                    disk.stage(Space.LOCAL, ENDS + bytes(8) + patient, b"")
+                if number % SLICE == 0:
+                    await asyncio.sleep(0)
+            disk.stage(Space.LOCAL, CHECKED, b"")
+        now = opener.now_ms()
+        names = (name for name, _ in rows_under(disk, Space.LOCAL, ENDS))
+        ended = takewhile(lambda name: _number(name[:8]) <= now, names)
+        due = [name for name in ended if opener.hand(name[8:]) is None]
+        for at in range(0, len(due), SLICE):
+            some = due[at : at + SLICE]
+            await self._read({}, {name[8:]: None for name in some})
+            for name in some:
+                disk.stage(Space.LOCAL, ENDS + name, None)
+
+    def _note_end(self, patient: bytes) -> None:
+        """Note when the leave ends under which a patient is read now; a card's, when it is gone."""
+        opener = self._node.opener
+        ends = [grant.row.until for grant in opener.grants(patient) if grant.row.until]
+        if opener.hand(patient) is not None:
+            ends.append(0)
+        if ends:
+            name = ENDS + min(ends).to_bytes(8, "big") + patient
+            self._node.desk.disk.stage(Space.LOCAL, name, b"")
 
     async def _pause(self) -> None:
         await (self._node.sessions.give_way() if self._left() > SOON else asyncio.sleep(0))
@@ -166,11 +211,12 @@ class Agenda:
                 else:
                     disk.stage(Space.LOCAL, CLOSED + patient, STRANGER)
             elif entry.kind in TAKEN_BACK:
-                whole[patient] = None
+                whole[patient] = self.changed[patient] = None
                 self._note_withdrawn(entry)
             elif entry.kind.startswith(OPENING):
                 self.changed[patient] = None
-                if disk.get(Space.LOCAL, CLOSED + patient) == b"":
+                closes = entry.kind in CLOSING and disk.get(Space.LOCAL, WHO + patient)
+                if closes or disk.get(Space.LOCAL, CLOSED + patient) == b"":
                     whole[patient] = None
         await self._read(records, whole)
 
@@ -307,6 +353,7 @@ class Agenda:
         if not facts:
             disk.stage(Space.LOCAL, WHO + patient, None)
             return
+        self._note_end(patient)
         due = listed_from(facts, today)
         day = (NEVER if due is None else due).to_bytes(4, "big")
         sealed = self._key.sealed(patient, msgspec.msgpack.encode(facts))  # some thirty lines

@@ -1,7 +1,8 @@
 """The clinic's day as its people see it: the lists of ``agenda.py`` with names and telephones.
 
 Rule of this file: a row that cannot name its person is not shown. Who somebody is is told of as a
-search is, once in a session, and read again when anything about them changes. ``node.visits``.
+search is, once in a session, and read again when anything about them changes, or the leave to
+read them. ``node.visits``.
 """
 
 from __future__ import annotations
@@ -51,7 +52,10 @@ class DayLists:
         self._node = node
         self.agenda = Agenda(node)
         self.unfinished = Unfinished(node)
-        self._people: dict[bytes, Person | None] = {}
+        self._people: dict[bytes, tuple[object, Person | None]] = {}
+        """By patient: the leave under which the person was read, and who it is."""
+        node.erasure.at_erasure.append(self._people.clear)
+        node.erasure.at_erasure.append(self.agenda.forget_rows)
 
     def forget(self) -> None:
         """The session is over."""
@@ -109,16 +113,26 @@ class DayLists:
         if b"" in self.agenda.changed or len(self._people) > PEOPLE_KEPT:
             self._people.clear()  # a facility's key, say, which is about nobody
         self.agenda.changed.clear()
-        wanted = list(dict.fromkeys(patients))
-        lives = self._node.people.lives(each for each in wanted if each not in self._people)
+        leaves = {each: self._leave(each) for each in patients}
+        found: dict[bytes, Person | None] = {}
+        for patient, leave in leaves.items():
+            if (held := self._people.get(patient)) and held[0] == leave:
+                found[patient] = held[1]
+        lives = self._node.people.lives(each for each in leaves if each not in found)
         if lives:
             today = self._today().isoformat()
             async with self._node.reads.searched(entries_in(lives)):
                 for patient, life in lives.items():
                     raw = self._node.people.read(life)
-                    self._people[patient] = _person(patient, raw, today) if raw else None
-        found = {each: self._people[each] for each in wanted}
-        return {patient: person for patient, person in found.items() if person is not None}
+                    found[patient] = _person(patient, raw, today) if raw else None
+                    self._people[patient] = leaves[patient], found[patient]
+        return {patient: person for patient in leaves if (person := found.get(patient))}
+
+    def _leave(self, patient: bytes) -> object:
+        """By what a patient may be read now: grants, referrals and a card, which all end."""
+        opener = self._node.opener
+        grants = [grant.id for grant in opener.grants(patient)]
+        return grants, opener.lent_records.received(patient), opener.hand(patient) is not None
 
     def _today(self) -> Any:
         return EPOCH + timedelta(days=self._node.desk.days.this_day())

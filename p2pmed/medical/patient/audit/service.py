@@ -121,13 +121,15 @@ class Reads:
     @contextlib.asynccontextmanager
     async def searched(self, entries: Iterable[Entry]) -> AsyncIterator[None]:
         """As ``announced``, for what is opened to find somebody: told to each patient, and to no
-        member which patients have in common what was asked for (``audit.search``).
+        member which patients have in common what was asked for (``audit.search``). What the
+        node opens by itself, such as for an index, is told of as upkeep: nobody sees it.
         """
         with self._batch(entries) as batch:
             # A reader by an emergency or a referral is always named with the patient.
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
-            drafts = list(self._search_drafts(batch, apart))
-            drafts += self._drafts(apart, Purpose.TREATMENT, b"")
+            purpose = Purpose.TREATMENT if self._node.sessions.is_attended else Purpose.UPKEEP
+            drafts = list(self._search_drafts(batch, apart, purpose))
+            drafts += self._drafts(apart, purpose, b"")
             async with self._open(batch, drafts):
                 yield
 
@@ -136,7 +138,7 @@ class Reads:
         lent = opener.lent_records.under(patient, (name for _, name in rows))
         return bool(lent) or opener.glass.row(patient) is not None
 
-    def _search_drafts(self, batch: Batch, apart: Batch) -> Iterator[Draft]:
+    def _search_drafts(self, batch: Batch, apart: Batch, purpose: Purpose) -> Iterator[Draft]:
         keys = [
             self._key(patient, category)
             for patient, rows in batch.items()
@@ -146,7 +148,7 @@ class Reads:
         for at in range(0, len(keys), SEARCHED_MAX):
             body = make_search(
                 keys[at : at + SEARCHED_MAX],
-                purpose=Purpose.TREATMENT.value,
+                purpose=purpose.value,
                 now_ms=self._node.desk.clock.wall_ms(),
                 entropy=self._node.desk.entropy,
             )

@@ -9,9 +9,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.cards import (
@@ -31,11 +32,17 @@ from p2pmed.medical.record.holding import Holding, open_vault
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
 __all__ = ["CardReader", "Scanned"]
+
+TRIES: Final = b"card.tries"
+"""In ``Space.LOCAL``, before a card's id: PINs since the right one (1), and the last's time (8)."""
+TRIES_MAX: Final = 10
+"""After so many wrong PINs a card has one try a day: whoever guesses shuts nobody out for good."""
 
 
 class Scanned(Discreet, kw_only=True):
@@ -98,8 +105,8 @@ class CardReader:
     async def open(self, text: str, *, pin: str = "") -> Hand:
         """The patient's keys, by the card's text and PIN.
 
-        Raises ``DecodeError`` (no card), ``Denied`` (revoked, unknown issuer, wrong PIN) or
-        ``LocalProtocolError`` (what it opens has not reached this node yet).
+        Raises ``DecodeError`` (no card), ``Denied`` (revoked, unknown issuer, wrong PIN, too
+        many of them) or ``LocalProtocolError`` (what it opens has not reached this node yet).
         """
         scanned = self.scan(text)
         if scanned.row is None:
@@ -115,8 +122,28 @@ class CardReader:
                 "a family card opens nothing alone", hint="use it with `p2pmed card release`"
             )
         issue = self.issue_of(scanned.row)
+        is_guess = issue.pin is not None and bool(pin)
+        if is_guess:
+            await self._count_try(scanned.card.card)
         secret = await asyncio.to_thread(card_secret_key, scanned.card, pin, issue.pin)
-        return self._hand(scanned.card, issue, secret)
+        hand = self._hand(scanned.card, issue, secret)
+        if is_guess:
+            self._node.desk.disk.stage(Space.LOCAL, TRIES + scanned.card.card, None)
+            await self._node.desk.flush()
+        return hand
+
+    async def _count_try(self, card: bytes) -> None:
+        """Count a PIN on the disk before it is looked at. Raises ``Denied`` after too many."""
+        desk = self._node.desk
+        raw, now = desk.disk.get(Space.LOCAL, TRIES + card) or bytes(9), desk.clock.wall_ms()
+        if raw[0] >= TRIES_MAX and abs(now - int.from_bytes(raw[1:], "big")) < DAY_MS:
+            raise Denied(
+                "too many wrong PINs: this card opens nothing here for a day",
+                hint="two custodians can make a new one",
+            )
+        row = bytes([min(raw[0] + 1, TRIES_MAX)]) + max(0, now).to_bytes(8, "big")
+        desk.disk.stage(Space.LOCAL, TRIES + card, row)
+        await desk.flush()
 
     def issue_of(self, row: CardRow) -> CardIssue:
         """The transaction that issued a card. Raises ``LocalProtocolError`` if it is not here."""

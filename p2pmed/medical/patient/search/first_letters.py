@@ -3,7 +3,7 @@
 Rule of this file: it proposes, and an opened record decides, as with tokens. Names are read when
 somebody first searches by one, and again when something may have changed them or who may read them.
 They are in memory until the session ends; of many, a copy is kept in one sealed file of whoever
-read them (``medical/record/access/index_file.py``). What was read is told as a search.
+read them (``medical/record/access/index_file.py``). What was read is told as upkeep.
 """
 
 from __future__ import annotations
@@ -94,7 +94,8 @@ class FirstLetters:
                 await self._begin()
             await self._follow()
         if (self._waiting or self._new >= KEPT_FROM) and self._reading is None:
-            self._reading = asyncio.create_task(self._read())
+            with self._node.sessions.unattended():  # whoever is shown is opened, and told, again
+                self._reading = asyncio.create_task(self._read())
             self._reading.add_done_callback(self._ended)
         if (reading := self._reading) is not None:
             patience = PATIENCE_S

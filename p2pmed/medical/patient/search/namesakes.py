@@ -104,8 +104,9 @@ class Learning:
             await asyncio.wait([self.begin()], timeout=self._node.sessions.patience(PATIENCE_S))
             if len(self._new(FEW + 1)) > FEW:
                 return False
-        while some := self._new(LEARNED_AT_ONCE):
-            await self._learn(some)
+        with self._node.sessions.unattended():  # nobody is shown these
+            while some := self._new(LEARNED_AT_ONCE):
+                await self._learn(some)
         return True
 
     def _new(self, limit: int) -> list[bytes]:
