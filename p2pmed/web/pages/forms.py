@@ -175,8 +175,9 @@ async def _answered(site: Site, request: web.Request) -> web.StreamResponse:
 
 def _is_news(asked: Asked, seen: frozenset[str]) -> bool:
     """Whether whoever saves has not seen it yet."""
-    visible = asked.is_asked and not asked.item.is_hidden and asked.item.type != "group"
-    return visible and asked.mark not in seen and (not asked.is_calculated or bool(asked.answers))
+    visible = asked.is_asked and not asked.is_hidden and asked.item.type != "group"
+    has_news = not asked.is_calculated or bool(asked.answers or asked.unknown)
+    return visible and asked.mark not in seen and has_news
 
 
 def _add_time(answers: dict[str, Any], path: list[Any]) -> None:

@@ -178,3 +178,68 @@ async def test_a_broken_form_is_refused_by_its_file(
     with pytest.raises(ConfigError, match=rf"broken\.json.*({says})"):
         await node.forms.load(str(tmp_path / "broken.json"))
     assert all(form.own for form in (await node.forms.all()).forms)
+
+
+async def loaded_form(node: Node, folder: Path, *resources: dict[str, Any]) -> Any:
+    """The form among these resources, once they are loaded."""
+    bundle = {"resourceType": "Bundle", "entry": [{"resource": each} for each in resources]}
+    (folder / "some.json").write_text(json.dumps(bundle))
+    return (await node.forms.load(str(folder / "some.json"))).forms[0]
+
+
+async def test_weights_come_from_value_sets_and_code_systems(
+    node: Node, patient: bytes, tmp_path: Path
+) -> None:
+    """The value set's comes first; an answer without one is named, and gives no score."""
+    weight = [{"url": "http://hl7.org/fhir/StructureDefinition/ordinalValue", "valueDecimal": 3}]
+    concepts = [
+        {"code": "a", "property": [{"code": "itemWeight", "valueDecimal": 1}]},
+        {"code": "b", "extension": weight},
+        {"code": "c", "property": [{"code": "itemWeight", "valueDecimal": 9}]},
+        {"code": "d"},
+    ]
+    system = {"resourceType": "CodeSystem", "url": "urn:often", "concept": concepts}
+    parts = [
+        {"system": "urn:often"},
+        {"system": "urn:often", "concept": [concepts[1] | {"code": "c"}]},
+    ]
+    score = {"language": "text/fhirpath", "expression": "item.answer.value.weight().sum()"}
+    sums = [{"url": "sdc-questionnaire-calculatedExpression", "valueExpression": score}]
+    form = FORM | {
+        "contained": [{"resourceType": "ValueSet", "id": "v", "compose": {"include": parts}}],
+        "item": [
+            {"linkId": "q", "type": "choice", "repeats": True, "answerValueSet": "#v"},
+            {"linkId": "s", "type": "integer", "readOnly": True, "extension": sums},
+        ],
+    }
+    (lack,) = (await loaded_form(node, tmp_path, system, form)).lacks
+    assert "answer d: it has no weight" in lack
+    assert not (await node.forms.fill(patient, "Why today", {"q": ["a", "b", "c"]})).notes
+    (response,) = (await records(node, patient))["QuestionnaireResponse"]
+    assert response["item"][1]["answer"] == [{"valueInteger": 7}]
+    (note,) = (await node.forms.fill(patient, "Why today", {"q": ["a", "d"]})).notes
+    assert note.startswith("s: not calculated")
+
+
+async def test_a_form_without_an_address_is_filled_in(
+    node: Node, patient: bytes, tmp_path: Path
+) -> None:
+    """It makes no second patient, and definitions that make no record are named."""
+    core = "http://hl7.org/fhir/StructureDefinition/"
+    part = [{"url": "definition", "valueCanonical": f"{core}Patient"}]
+    items = [
+        {
+            "linkId": "born",
+            "type": "date",
+            "definition": f"{core}Patient#Patient.birthDate",
+            "extension": [{"url": "sdc-questionnaire-definitionExtract", "extension": part}],
+        },
+        {"linkId": "sys", "type": "integer", "definition": "urn:systolic#Observation.value[x]"},
+    ]
+    form = {"resourceType": "Questionnaire", "id": "intake", "item": items}
+    told = await loaded_form(node, tmp_path, form)
+    assert [each.partition(":")[0] for each in told.lacks] == ["born", "sys"]
+    assert (await loaded_form(node, tmp_path, form)).url == told.url
+    done = await node.forms.fill(patient, "intake", {"born": "2001-02-03", "sys": 170})
+    assert done.records == ()
+    assert (await loaded_form(node, tmp_path, form | {"item": items[1:]})).url != told.url

@@ -69,3 +69,5 @@ class FilledIn(Written, kw_only=True):
 
     named = "response"
     records: tuple[Made, ...]
+    notes: tuple[str, ...] = ()
+    """What was not calculated, and answers that were not kept, each beginning with the item."""

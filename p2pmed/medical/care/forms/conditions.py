@@ -28,12 +28,15 @@ COMPARED: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
 OPERATORS: Final = frozenset({"exists", *COMPARED})
 
 
-def is_met(item: Item, answers_to: Callable[[str], tuple[Member, ...]]) -> bool:
-    """Whether an item is asked; ``answers_to`` gives the answers to a question by its linkId."""
-    if not item.enable_when:
-        return True
-    met = (_holds(each, answers_to(each.question)) for each in item.enable_when)
-    return any(met) if item.enable_behavior == "any" else all(met)
+def is_met(item: Item, answers_to: Callable[[str], tuple[Member, ...] | None]) -> bool | None:
+    """Whether an item is asked; ``answers_to`` gives the answers to a question by its linkId.
+
+    ``None``, of both: that is not known.
+    """
+    answers = ((each, answers_to(each.question)) for each in item.enable_when)
+    met = {None if found is None else _holds(each, found) for each, found in answers}
+    decides = item.enable_behavior == "any" and bool(met)
+    return decides if decides in met else None if None in met else not decides
 
 
 def _holds(condition: Condition, answers: tuple[Member, ...]) -> bool:

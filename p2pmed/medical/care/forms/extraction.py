@@ -16,12 +16,12 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.filling import Asked, Filled
-from p2pmed.medical.care.forms.questionnaire import Extension, Item
+from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnaire
 from p2pmed.medical.care.forms.reading import Member, shown
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.schema import is_resource_type, spellings
 
-__all__ = ["check_extraction", "extracted"]
+__all__ = ["check_extraction", "extracted", "unused_definitions"]
 
 OBSERVATION: Final = "sdc-questionnaire-observationExtract"
 CATEGORY: Final = "sdc-questionnaire-observation-extract-category"
@@ -45,7 +45,8 @@ def extracted(filled: Filled, response: Mapping[str, Any]) -> Iterator[dict[str,
         if asked.answers and asked.item.code and _inherited(filled, asked, OBSERVATION) is True:
             yield from _observations(filled, asked, response)
         for each in asked.item.all(DEFINITION):
-            yield _defined(asked, each, response)
+            if not _fault(asked.item, each):
+                yield _defined(asked, each, response)
 
 
 def _inherited(filled: Filled, asked: Asked, name: str) -> Any:
@@ -144,17 +145,35 @@ def check_extraction(item: Item) -> str:
         return "observations within others are not made"
     if any(each.part("expression") for each in item.all(VALUE)):
         return "calculated values are not put into records"
-    for each in item.all(DEFINITION):
-        kind = _kind(each)
-        if not is_resource_type(kind):
-            return f"{each.part('definition')} is no resource type of FHIR R4"
-        for below in _scope(item):
-            for path in _paths(below, kind):
-                try:
-                    _place({}, kind, path, [])
-                except ConfigError as error:
-                    return str(error)
+    return next(filter(None, (_fault(item, each) for each in item.all(DEFINITION))), "")
+
+
+def _fault(item: Item, extension: Extension) -> str:
+    """Why the resource that an extension asks for is not made; empty if it is."""
+    kind = _kind(extension)
+    if not is_resource_type(kind):
+        return f"{extension.part('definition')} is no resource type of FHIR R4"
+    if kind == "Patient":
+        return "a form does not change who the patient is"
+    for below in _scope(item):
+        for path in _paths(below, kind):
+            try:
+                _place({}, kind, path, [])
+            except ConfigError as error:
+                return str(error)
     return ""
+
+
+def unused_definitions(form: Questionnaire) -> list[str]:
+    """The linkIds of questions that name an element of a resource, but of which none is made."""
+    used: set[str] = set()
+    for item in form.every():
+        for kind in map(_kind, item.all(DEFINITION)):
+            used |= {each.link_id for each in _scope(item) if any(_paths(each, kind))}
+        if item.says(OBSERVATION) is True or form.says(OBSERVATION) is True:
+            used |= {each.link_id for each in _scope(item) if each.code}
+    named = (each for each in form.every() if each.is_question and "#" in each.definition)
+    return [each.link_id for each in named if each.link_id not in used]
 
 
 def _kind(extension: Extension) -> str:

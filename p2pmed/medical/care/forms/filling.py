@@ -3,19 +3,31 @@
 Rule: pure, and the same for a page and a program. Answers come as people typed them; what is not
 asked because of other answers counts nowhere and is not kept. Conditions and calculations are
 worked out again until nothing changes.
+
+What cannot be calculated is unknown, not empty: the item gets a note, so does all that reads it,
+and a question whose condition is unknown is asked. Nothing that people cannot see blocks saving.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.conditions import is_met
-from p2pmed.medical.care.forms.expressions import calculate
-from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Item, Questionnaire
+from p2pmed.medical.care.forms.expressions import (
+    NEEDS_UNKNOWN,
+    Budget,
+    Chosen,
+    Found,
+    Unknown,
+    calculate,
+)
+from p2pmed.medical.care.forms.operations import amount_of, is_time, rounded
+from p2pmed.medical.care.forms.questionnaire import Expression, Item, Questionnaire
 from p2pmed.medical.care.forms.reading import (
     Clock,
     Fault,
@@ -37,9 +49,12 @@ TITLE: Final = "http://hl7.org/fhir/StructureDefinition/display"
 """Of an answered form: what it was called, for those who do not have it."""
 ROUNDS_MAX: Final = 12
 REPEATS_MAX: Final = 100
+ASKED_MAX: Final = 5_000
+"""Items, with every time of the groups that repeat."""
 CALCULATED: Final = "sdc-questionnaire-calculatedExpression"
 INITIAL: Final = "sdc-questionnaire-initialExpression"
 ASKED_IF: Final = "sdc-questionnaire-enableWhenExpression"
+_CLOCK: Final = re.compile(r"\b(now|timeOfDay)\s*\(")
 
 
 class Offer(Value):
@@ -61,6 +76,10 @@ class Asked(Mutable):
     answers: tuple[Member, ...] = ()
     fault: str = ""
     is_asked: bool = True
+    unknown: str = ""
+    """Why its answer could not be calculated."""
+    unsure: str = ""
+    """Why it is not known whether it applies. It is asked then, but needs no answer."""
     below: list[Asked] = field(default_factory=list)
 
     @property
@@ -71,12 +90,37 @@ class Asked(Mutable):
     @property
     def mark(self) -> str:
         """What a page notes as shown: its name, and the value that was calculated for it."""
-        return self.name + "".join(map(shown, self.answers)) if self.is_calculated else self.name
+        calculated = self.item.calculates(CALCULATED)
+        if calculated is None or _CLOCK.search(calculated.expression):
+            return self.name
+        return self.name + "".join(map(shown, self.answers)) + ("?" if self.unknown else "")
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether it, or what it stands in, is not shown."""
+        return self.item.is_hidden or (self.above is not None and self.above.is_hidden)
+
+    @property
+    def is_fixed(self) -> bool:
+        """Whether people cannot answer it on a page."""
+        return self.item.read_only or self.is_hidden
+
+    @property
+    def is_unsure(self) -> bool:
+        """Whether it, or what it stands in, may not apply."""
+        return bool(self.unsure) or (self.above is not None and self.above.is_unsure)
+
+    @property
+    def note(self) -> str:
+        """What whoever fills it in should know; it does not block saving."""
+        if self.is_asked and self.unsure:
+            return f"it is not known whether this applies: {self.unsure}"
+        return f"not calculated: {self.unknown}" if self.is_asked and self.unknown else ""
 
     @property
     def is_calculated(self) -> bool:
         """Whether the form answers it by itself."""
-        return bool(self.item.calculates(CALCULATED))
+        return self.item.calculates(CALCULATED) is not None
 
     def every(self) -> Iterator[Asked]:
         """This one and all below, in their order."""
@@ -94,6 +138,8 @@ class Filled(Mutable):
 
     form: Questionnaire
     top: list[Asked]
+    given: list[Asked] = field(default_factory=list)
+    """Items for which an answer was given."""
 
     def every(self) -> Iterator[Asked]:
         """All items, in their order."""
@@ -103,6 +149,16 @@ class Filled(Mutable):
     def faults(self) -> list[Asked]:
         """What must be answered otherwise."""
         return [each for each in self.every() if each.fault and each.is_asked]
+
+    def notes(self) -> list[str]:
+        """What was not calculated, and answers that are not kept, each beginning with its item."""
+        notes = [f"{each.item.link_id}: {each.note}" for each in self.every() if each.note]
+        for each in self.given:
+            if not each.is_asked:
+                notes.append(f"{each.item.link_id}: not asked with these answers, so not kept")
+            elif not each.item.is_question or (each.is_calculated and each.item.read_only):
+                notes.append(f"{each.item.link_id}: takes no answer, so the one given is not kept")
+        return list(dict.fromkeys(notes))
 
     def response(self) -> dict[str, Any]:
         """As a FHIR QuestionnaireResponse, numbers as they were written."""
@@ -145,15 +201,11 @@ def fill(
 
     Raises ``ConfigError`` for an answer to what the form does not ask.
     """
-    top = _asked(form.items, answers, (), None, _Page(offers, clock, seen))
-    filled = Filled(form, top)
-    known = {each.item.link_id for each in filled.every()}
-    for link in answers:
-        if link not in known:
-            raise ConfigError(f"{link[:64]!r} is no question of the form")
+    page = _Page(offers, clock, seen, [], [])
+    _check_links(form.items, answers)
+    filled = Filled(form, _asked(form.items, answers, (), None, page), page.given)
     calculation = _Calculation(filled, clock, patient or {})
-    if seen is not None:
-        calculation.begin(seen)
+    calculation.begin(seen)
     calculation.settle()
     for each in filled.every():
         each.fault = each.fault or _missing(each)
@@ -166,6 +218,22 @@ class _Page(Value):
     offers: Mapping[str, Offer]
     clock: Clock
     seen: Collection[str] | None
+    made: list[Path]
+    given: list[Asked]
+
+
+def _check_links(items: Sequence[Item], answers: Mapping[str, Any]) -> None:
+    """Raise ``ConfigError`` for an answer that belongs to none of these items."""
+    known, waiting = set(), list(items)
+    for item in waiting:
+        known.add(item.link_id)
+        waiting += () if item.type == "group" and item.repeats else item.item
+    for link in answers:
+        if link not in known:
+            raise ConfigError(
+                f"{link[:64]!r} is no question of the form",
+                hint="answers of a group that repeats go in a list under its linkId",
+            )
 
 
 def _asked(
@@ -178,16 +246,22 @@ def _asked(
     """Items with their answers, a group that repeats as often as it was answered."""
     made = []
     for item in items:
+        page.made.append(prefix)
+        if len(page.made) > ASKED_MAX:
+            raise ConfigError(f"at most {ASKED_MAX} of these")
         if item.type == "group" and item.repeats:
             times = _times(item, answers.get(item.link_id))
             for number, inner in enumerate(times):
                 path = (*prefix, item.link_id, number)
+                _check_links(item.item, inner)
                 group = Asked(item, path, above)
                 group.below = _asked(item.item, inner, path, group, page)
                 made.append(group)
             continue
         offer = page.offers.get(item.link_id, Offer())
         one = Asked(item, (*prefix, item.link_id), above, offer)
+        if answers.get(item.link_id) not in (None, "", []):
+            page.given.append(one)
         if item.is_question:
             _answer(one, answers.get(item.link_id), page)
         one.below = _asked(item.item, answers, prefix, one, page)
@@ -210,7 +284,7 @@ def _answer(one: Asked, answered: Any, page: _Page) -> None:
     typed = answered if isinstance(answered, list) else [answered]
     one.typed = tuple(_written(each) for each in typed if each not in (None, ""))
     is_fresh = page.seen is not None and one.name not in page.seen
-    if not one.typed and (is_fresh or item.is_hidden or item.read_only):
+    if not one.typed and (is_fresh or one.is_fixed):
         chosen = [each for each in item.answer_option if each.initial_selected]
         one.answers = tuple(given(each) for each in item.initial or chosen)
         one.typed = tuple(map(shown, one.answers))
@@ -245,9 +319,10 @@ def _written(value: Any) -> str:
 def _missing(asked: Asked) -> str:
     """Why an item is not answered enough; empty if it is."""
     item = asked.item
-    if not asked.is_asked or item.type == "display" or (asked.is_calculated and item.read_only):
+    if not asked.is_asked or item.type == "display" or (asked.is_fixed and item.is_question):
         return ""
-    if item.required and not asked.is_answered() and not _in_blank(asked):
+    is_needed = item.required and not asked.is_unsure and not asked.is_hidden
+    if is_needed and not asked.is_answered() and not _in_blank(asked):
         return "this needs an answer"
     least, most = item.says("questionnaire-minOccurs"), item.says("questionnaire-maxOccurs")
     if item.is_question and asked.answers and least and len(asked.answers) < least:
@@ -273,110 +348,237 @@ class _Calculation:
     def __init__(self, filled: Filled, clock: Clock, patient: Mapping[str, Any]) -> None:
         self._filled = filled
         self._clock = clock
-        self._patient = patient
-        self._response: Any = None
+        self._patient = _read(json.dumps(patient))
+        self._every = list(filled.every())
+        self._given = set(map(id, filled.given))
+        self._budget = Budget()
+        self._within: dict[tuple[int, str], list[Asked]] = {}
+        for each in self._every:
+            for owner in (*_owners(each)[1:], None):
+                self._within.setdefault((id(owner), each.item.link_id), []).append(each)
+        self._source: dict[str, Any] = {}
+        self._defined: dict[Any, Any] = {}
+        self._response: dict[str, Any] = {}
+        self._items: dict[int, dict[str, Any]] = {}
+        self._variables: dict[tuple[int, int], list[Found]] = {}
 
-    def begin(self, seen: Collection[str]) -> None:
-        """Fill in what the form calculates for the start."""
-        self._response = self._read()
-        for each in self._filled.every():
-            if (
-                not each.typed
-                and each.name not in seen
-                and (expression := each.item.calculates(INITIAL))
-            ):
-                self._put(each, self._value(each, expression))
+    def begin(self, seen: Collection[str] | None) -> None:
+        """Fill in what the form calculates for the start. A program gets this only where a page
+        would not let it be changed.
+        """
+        self._look()
+        for each in self._every:
+            is_fresh = each.is_fixed or (seen is not None and each.name not in seen)
+            if is_fresh and not each.typed and (expression := each.item.calculates(INITIAL)):
+                self._work_out(each, expression)
+                each.unknown = each.unknown if each.is_fixed else ""  # people can answer it
 
     def settle(self) -> None:
         """Until nothing changes. Raises ``ConfigError`` if that does not end."""
-        every = list(self._filled.every())
+        begun = [(each.answers, each.unknown) for each in self._every]
         for _ in range(ROUNDS_MAX):
-            self._response = self._read()
-            before = [(each.is_asked, each.answers) for each in every]
-            for each in every:
+            self._look()
+            before = self._standing()
+            for each in self._every:
                 each.is_asked = self._is_asked(each)
-            for each in every:
+            for each, start in zip(self._every, begun, strict=True):
                 expression = each.item.calculates(CALCULATED)
-                if expression and each.is_asked and (each.item.read_only or not each.typed):
-                    self._put(each, self._value(each, expression))
-            if before == [(each.is_asked, each.answers) for each in every]:
+                is_ours = expression or (each.is_fixed and start[0])
+                if each.is_unsure and is_ours and id(each) not in self._given:
+                    each.answers, each.unknown = (), NEEDS_UNKNOWN
+                elif expression and each.is_asked and (each.item.read_only or not each.typed):
+                    self._work_out(each, expression)
+                elif not expression:
+                    each.answers, each.unknown = start
+            if before == self._standing():
                 return
         raise ConfigError("the form's conditions and calculations turn in a circle")
 
-    def _read(self) -> Any:
-        """The response with numbers as numbers."""
-        return json.loads(spelled(self._filled.response()), parse_float=Decimal)
+    def _standing(self) -> list[object]:
+        return [(each.is_asked, each.answers, each.unknown, each.unsure) for each in self._every]
+
+    def _look(self) -> None:
+        """Take the answers as they stand now, for expressions to read."""
+        self._items, self._variables = {}, {}
+        self._response = {
+            "resourceType": "QuestionnaireResponse",
+            "questionnaire": self._filled.form.canonical,
+            "status": "completed",
+            "item": self._seen(self._filled.top),
+        }
+
+    def _seen(self, some: Sequence[Asked]) -> list[dict[str, Any]]:
+        """Items as in the response, with weights and with those that are unknown."""
+        found = []
+        for asked in some:
+            if not asked.is_asked or asked.item.type == "display":
+                continue
+            is_unknown = asked.unknown and asked.item.is_question
+            item = self._items[id(asked)] = Unknown() if is_unknown else {}
+            item.update(linkId=asked.item.link_id, text=asked.item.text or None)
+            answers = [_seen_answer(asked, each) for each in asked.answers]
+            if below := self._seen(asked.below):
+                (answers[0] if answers else item)["item"] = below
+            if answers:
+                item["answer"] = answers
+            if answers or below or is_unknown:
+                found.append(item)
+        return found
 
     def _is_asked(self, asked: Asked) -> bool:
-        if asked.above is not None and not asked.above.is_asked:
+        above, asked.unsure = asked.above, ""
+        if above is not None and not above.is_asked:
             return False
-        above = asked.above
         if above is not None and above.item.is_question and not above.answers:
             return False  # it belongs to an answer that was not given
-        expression = asked.item.calculates(ASKED_IF)
-        if expression:
-            return self._value(asked, expression) == [True]
-        return is_met(asked.item, lambda link: _nearest(self._filled, asked, link))
+        if expression := asked.item.calculates(ASKED_IF):
+            try:
+                return [each.data for each in self._value(asked, expression)] == [True]
+            except ConfigError as error:
+                asked.unsure = self._told(error)
+                return True
+        met = is_met(asked.item, lambda link: self._nearest(asked, link))
+        asked.unsure = NEEDS_UNKNOWN if met is None else ""
+        return met is not False
 
-    def _value(self, asked: Asked, expression: str) -> list[Any]:
-        """What an expression gives; nothing where it cannot be calculated (``support.py``)."""
-        variables: dict[str, Any] = {
+    def _nearest(self, asked: Asked, link: str) -> tuple[Member, ...] | None:
+        """The answers to a question that is asked: in the same time of a group that repeats, if
+        there; else where it stands. ``None`` if they could not be calculated.
+        """
+        places = (self._within.get((id(each), link)) for each in (*_owners(asked)[1:], None))
+        found = [each for each in next(filter(None, places), []) if each.is_asked]
+        if any(each.unknown for each in found):
+            return None
+        return tuple(answer for each in found for answer in each.answers)
+
+    def _told(self, error: ConfigError) -> str:
+        """Why one calculation failed. Raises ``ConfigError`` if the form has used up its steps."""
+        if self._budget.left < 0:
+            raise ConfigError(f"not calculated: {error}")
+        return str(error)
+
+    def _value(self, asked: Asked, expression: Expression) -> list[Found]:
+        """What an item's expression gives. Raises ``ConfigError``."""
+        return self._calculate(expression, asked, len(asked.item.extension), is_inside=False)
+
+    def _calculate(
+        self, expression: Expression, owner: Asked | None, at: int, *, is_inside: bool
+    ) -> list[Found]:
+        """An expression that stands at the extension ``at`` of an item, or of the form.
+
+        ``item`` means the items within for a variable of a group, else those at the top.
+        """
+        own = self._items.get(id(owner), {})
+        focus = own if is_inside else self._response
+        if owner is not None and not is_inside:
+            focus = {**self._response, **own, "item": self._response["item"]}
+
+        def variable(name: str) -> list[Found]:
+            found = self._variable(name, owner, at)
+            return self._built_in(name, owner, focus) if found is None else found
+
+        return calculate(expression.path, focus, variable, self._clock.now, self._budget, own)
+
+    def _variable(self, name: str, asked: Asked | None, before: int) -> list[Found] | None:
+        """The value of the nearest definition, worked out once in a round; ``None`` without one."""
+        for owner in (*(_owners(asked) if asked else ()), None):
+            extensions = (owner.item if owner else self._filled.form).extension
+            for at in reversed(range(before if owner is asked else len(extensions))):
+                self._budget.left -= 1
+                found = extensions[at].value_expression
+                if found and found.name == name and extensions[at].name == "variable":
+                    if (id(owner), at) not in self._variables:
+                        is_inside = owner is not None and owner.item.type == "group"
+                        value = self._calculate(found, owner, at, is_inside=is_inside)
+                        self._variables[id(owner), at] = value
+                    return self._variables[id(owner), at]
+        return None
+
+    def _built_in(self, name: str, asked: Asked | None, focus: dict[str, Any]) -> list[Found]:
+        if name in ("questionnaire", "qitem") and not self._source:
+            self._source = _read(bytes(self._filled.form.source))
+            waiting = list(self._source.get("item", ()))
+            for each in waiting:
+                self._defined[each.get("linkId")] = each
+                waiting += each.get("item", ())
+        known = {
             "resource": self._response,
-            "context": self._response,
+            "context": focus,
             "patient": self._patient,
+            "questionnaire": self._source,
+            "qitem": self._defined.get(asked.item.link_id) if asked else None,
+            "ucum": "http://unitsofmeasure.org",
         }
+        if name not in known:
+            raise ConfigError(f"%{name[:64]} is not known")
+        return [Found(known[name])] if known[name] else []
+
+    def _work_out(self, asked: Asked, expression: Expression) -> None:
+        """Answer an item by a calculation. A result outside the form's limits is a fault where
+        people can see it.
+        """
+        item, texts = asked.item, []
+        asked.answers, asked.fault, asked.unknown = (), "", ""
         try:
-            for each in self._variables(asked):
-                found = each.value
-                if isinstance(found, Expression) and found.name:
-                    variables[found.name] = self._calculate(found.expression, variables)
-            return self._calculate(expression, variables)
-        except ConfigError:
-            return []
-
-    def _calculate(self, expression: str, variables: Mapping[str, Any]) -> list[Any]:
-        return calculate(expression, self._response, variables, self._clock.day)
-
-    def _variables(self, asked: Asked) -> list[Extension]:
-        """Definitions that hold here, the outermost first."""
-        found: list[Extension] = []
-        here: Asked | None = asked
-        while here is not None:
-            found = [*here.item.all("variable"), *found]
-            here = here.above
-        return [*self._filled.form.all("variable"), *found]
-
-    def _put(self, asked: Asked, values: Sequence[Any]) -> None:
-        """Answer an item by what was calculated; a number keeps at most six decimals."""
-        texts = []
-        for value in values:
-            if isinstance(value, Mapping):
-                value = value.get("code", value.get("value", ""))
-            if isinstance(value, Decimal | float):
-                value = format(round(Decimal(str(value)), 6).normalize(), "f")
-            texts.append(_written(value))
-        try:
+            texts = [_as_typed(item, each.data) for each in self._value(asked, expression)]
+            if len(texts) > (REPEATS_MAX if item.repeats else 1):
+                raise ConfigError("there are several values where one is needed")
             asked.answers = tuple(
-                read_answer(asked.item, text, asked.offer.options, self._clock) for text in texts
+                read_answer(item, text, asked.offer.options, self._clock) for text in texts
             )
-            asked.fault = ""
         except Fault as fault:
-            asked.answers, asked.fault = (), f"calculated as {texts[0][:40]}: {fault}"
+            said = f"calculated as {texts[0][:40]}: {fault}"
+            asked.unknown, asked.fault = (str(fault), "") if asked.is_hidden else ("", said)
+        except ConfigError as error:
+            asked.unknown = self._told(error)
 
 
-def _nearest(filled: Filled, asked: Asked, link: str) -> tuple[Member, ...]:
-    """The answers to a question that is asked: in the same time of a group that repeats, if there;
-    else where it stands.
-    """
-    here = asked.above
-    while here is not None:
-        found = [each for each in here.every() if each.item.link_id == link]
-        if found:
-            return tuple(answer for each in found if each.is_asked for answer in each.answers)
-        here = here.above
-    return tuple(
-        answer
-        for each in filled.every()
-        if each.item.link_id == link and each.is_asked
-        for answer in each.answers
-    )
+def _owners(asked: Asked) -> list[Asked]:
+    """An item and all that it stands in, the nearest first."""
+    found = [asked]
+    while (above := found[-1].above) is not None:
+        found.append(above)
+    return found
+
+
+def _read(raw: bytes | str) -> Any:
+    """JSON with exact numbers."""
+    return json.loads(raw, parse_float=Decimal)
+
+
+def _seen_answer(asked: Asked, answer: Member) -> dict[str, Any]:
+    """An answer as expressions see it."""
+    name, value = answer
+    plain: dict[str, Any] = _read(spelled({name: value}))
+    if asked.item.type not in ("choice", "open-choice"):
+        return plain
+
+    def key(of: Any) -> Any:
+        return (
+            (of.get("system"), of.get("code") or of.get("display")) if isinstance(of, dict) else of
+        )
+
+    chosen = Chosen(plain)
+    fitting = (each for each in asked.offer.options if key(each.member[1]) == key(value))
+    chosen.weight = next((each.weight for each in fitting), None)
+    return chosen
+
+
+def _as_typed(item: Item, value: Any) -> str:
+    """A calculated value as people would type it; a number keeps at most six decimals."""
+    if amount := amount_of(value):
+        units = [each.code or each.display for each in item.units]
+        unit = units[0] if units and amount.unit not in units else amount.unit
+        number = _as_typed(item, amount.within(unit))
+        return f"{number} {unit}" if item.type not in ("decimal", "integer") else number
+    if isinstance(value, Mapping):
+        named = "display" if item.type in ("string", "text") and "display" in value else "code"
+        value = value.get(named, value.get("value"))
+    if isinstance(value, Decimal):
+        places = item.says("maxDecimalPlaces")
+        places = min(max(places, 0), 6) if isinstance(places, int) else 6
+        return format(rounded(value, places).normalize(), "f")
+    text = str(value) if is_time(value) else _written(value)
+    if item.type == "date":
+        return text.partition("T")[0]
+    return re.sub(r"(:\d\d)\.\d+", r"\1", text) if item.type in ("dateTime", "time") else text

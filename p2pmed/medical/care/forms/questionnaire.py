@@ -12,9 +12,10 @@ from typing import Any
 
 import msgspec
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
-from p2pmed.values import Value, field
+from p2pmed.values import Value, field, replace
 
 __all__ = ["Answer", "Condition", "Expression", "Extension", "Item", "Questionnaire", "read_form"]
 
@@ -29,6 +30,13 @@ class Expression(_Element):
     language: str = ""
     expression: str = ""
     name: str = ""
+
+    @property
+    def path(self) -> str:
+        """Its text. Raises ``ConfigError`` if that is in another language."""
+        if self.language != "text/fhirpath":
+            raise ConfigError("it is not in FHIRPath")
+        return self.expression
 
 
 class _Concept(_Element):
@@ -81,10 +89,14 @@ class _Extended(_Element):
         found = self.all(name)
         return found[0].value if found else None
 
-    def calculates(self, name: str) -> str:
-        """The expression that an extension holds, or nothing."""
-        found = self.says(name)
-        return found.expression if isinstance(found, Expression) else ""
+    def calculates(self, name: str) -> Expression | None:
+        """The expression that an extension holds; of a broken one, one that is in no language."""
+        found = self.all(name)
+        return (found[0].value_expression or Expression()) if found else None
+
+    def expressions(self) -> Iterator[Expression]:
+        """All that its extensions hold."""
+        return (each.value_expression for each in self.extension if each.value_expression)
 
 
 class Quantity(_Element):
@@ -203,6 +215,9 @@ class Questionnaire(_Extended, kw_only=True):
     resource_type: str
     meta: _Meta = _Meta()
     """Its labels say how sensitive the answers are."""
+    source: msgspec.Raw = msgspec.Raw(b"{}")
+    """All of it as it was read, for expressions that look at ``%questionnaire``."""
+    id: str = ""
     url: str = ""
     version: str = ""
     name: str = ""
@@ -235,4 +250,4 @@ class Questionnaire(_Extended, kw_only=True):
 
 def read_form(raw: bytes, path: str) -> Questionnaire:
     """A Questionnaire. Raises ``InvalidTransaction`` that names ``path`` and the field."""
-    return typed(raw, Questionnaire, path)
+    return replace(typed(raw, Questionnaire, path), source=msgspec.Raw(raw))

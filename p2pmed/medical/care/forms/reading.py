@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import date
 from decimal import Decimal, InvalidOperation
 from typing import Any, Final
@@ -44,6 +44,13 @@ class Clock(Value):
     day: date
     calendar: Calendar
     zone: str
+    time: str = ""
+    """Of the day, such as 14:30:00."""
+
+    @property
+    def now(self) -> str:
+        """As FHIR writes it."""
+        return f"{self.day}T{self.time}{self.zone}" if self.time else str(self.day)
 
 
 class Option(Value):
@@ -53,6 +60,8 @@ class Option(Value):
     """What is sent for it."""
     text: str
     member: Member
+    weight: Decimal | None = None
+    """What it counts for in a score, if that is known."""
 
 
 def _plain(value: Any) -> Any:
@@ -77,8 +86,27 @@ def given(answer: Answer) -> Member:
     return name, _plain(value)
 
 
-def options_of(answers: Sequence[Answer], codes: Sequence[Coding]) -> tuple[Option, ...]:
-    """What can be chosen: the form's own answers, or the codes of its value set."""
+def _weight(answer: Answer) -> Decimal | None:
+    own = (*answer.extension, *(answer.value_coding.extension if answer.value_coding else ()))
+    said = (each.value for each in own if each.name in ("ordinalValue", "itemWeight"))
+    return next((Decimal(each) for each in said if isinstance(each, int | Decimal)), None)
+
+
+def options_of(
+    answers: Sequence[Answer],
+    codes: Sequence[Coding],
+    weights: Mapping[tuple[str, str], Decimal] | None = None,
+) -> tuple[Option, ...]:
+    """What can be chosen: the form's own answers, or the codes of its value set.
+
+    ``weights`` are by system and code; what the form itself says of an answer comes first.
+    """
+    known = weights or {}
+    listed = [
+        known.get((each.system, each.code)) if each else None
+        for each in (*(answer.value_coding for answer in answers), *codes)
+    ]
+    own = [*map(_weight, answers), *(None for _ in codes)]
     members = [given(each) for each in answers]
     members += [("valueCoding", _plain(each)) for each in codes]
     plain = [_key(member) for member in members]
@@ -87,8 +115,9 @@ def options_of(answers: Sequence[Answer], codes: Sequence[Coding]) -> tuple[Opti
             key if plain.count(key) == 1 else f"{member[1].get('system', '')}|{key}",
             shown(member),
             member,
+            other if weight is None else weight,
         )
-        for key, member in zip(plain, members, strict=True)
+        for key, member, weight, other in zip(plain, members, own, listed, strict=True)
     )
 
 

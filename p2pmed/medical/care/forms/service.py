@@ -6,12 +6,17 @@ that are made of it are one submission, the response last: whoever has it has al
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime, timedelta
+from decimal import Decimal
 from functools import cache
+from hashlib import sha256
 from importlib.resources import files
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+import msgspec
 
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.asked import Patient
@@ -25,6 +30,7 @@ from p2pmed.medical.care.forms.answers import (
     Made,
     Question,
 )
+from p2pmed.medical.care.forms.expressions import names_in
 from p2pmed.medical.care.forms.extraction import extracted
 from p2pmed.medical.care.forms.filling import Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import Item, Questionnaire, read_form
@@ -42,7 +48,7 @@ from p2pmed.medical.care.terminology import (
     works,
 )
 from p2pmed.medical.desk import Rows
-from p2pmed.medical.fhir.json import spelled
+from p2pmed.medical.fhir.json import spelled, typed
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.calendars import EPOCH
@@ -102,13 +108,13 @@ class Forms:
         forms = [each for each in package.resources if each[0] == QUESTIONNAIRE]
         if not forms:
             raise ConfigError(f"{name}: no Questionnaire is in it")
-        made = [(_checked(raw, file), raw) for _, file, raw in forms]
+        made = [_checked(raw, file) for _, file, raw in forms]
         has_codes = any(kind in CODES for kind, _, _ in package.resources)
         loaded = await self._node.codes.put(package) if has_codes else None
         now = self._node.desk.now_ms()
 
         def write(rows: Rows) -> None:
-            for form, content in made:
+            for form in made:
                 head = Resource(
                     resource_type=QUESTIONNAIRE,
                     url=form.url,
@@ -116,10 +122,10 @@ class Forms:
                     name=form.name,
                     title=form.title,
                 )
-                put(rows, head, content, package=package.name, now_ms=now)
+                put(rows, head, bytes(form.source), package=package.name, now_ms=now)
 
         await self._node.desk.library.write(write)
-        told = tuple([await self._told(form) for form, _ in made])
+        told = tuple([await self._told(form) for form in made])
         return LoadedForms(forms=told, works=len(loaded.works) if loaded else 0)
 
     @act(name="list", words=words.listed)
@@ -163,7 +169,9 @@ class Forms:
         return [read_form(work.body.encode(), work.called) for work in found]
 
     async def _told(self, form: Questionnaire) -> Form:
-        lacks = [*lacking(form)]
+        lacks = await asyncio.to_thread(list, lacking(form))
+        if await asyncio.to_thread(_is_scored, form):
+            lacks += _unweighed(await self._offers(form, {}))
         for item in form.every():
             if item.answer_value_set:
                 try:
@@ -201,12 +209,14 @@ class Forms:
         """The form with these answers, checked and calculated; ``seen`` as ``fill`` has it."""
         days, now = self._node.desk.days, self._moment()
         today = EPOCH + timedelta(days=days.this_day())
-        clock = Clock(today, days.calendar, now.isoformat()[-6:])
+        clock = Clock(today, days.calendar, now.isoformat()[-6:], f"{now:%H:%M:%S}")
         person = {}
-        if any("%patient" in each for each in _expressions(form)):
+        if any("patient" in each for each in _expressions(form)):
             person = json.loads(await self._node.people.known(patient) or b"{}")
         offers = await self._offers(form, answers)
-        return fill(form, answers, offers, clock, seen=seen, patient=person)
+        return await asyncio.to_thread(
+            fill, form, answers, offers, clock, seen=seen, patient=person
+        )
 
     @act(example="3f2a 'Antenatal contact' answers.json", words=words.filled)
     async def fill(self, patient: Patient, form: FormName, answers: Answers) -> FilledIn:
@@ -239,7 +249,9 @@ class Forms:
         *receipts, last = await together.write()
         made = zip(types, receipts, strict=False)
         return FilledIn(
-            receipt=last, records=tuple(Made(type=type_, id=each.id) for type_, each in made)
+            receipt=last,
+            records=tuple(Made(type=type_, id=each.id) for type_, each in made),
+            notes=tuple(filled.notes()),
         )
 
     def _moment(self) -> datetime:
@@ -248,6 +260,7 @@ class Forms:
     async def _offers(self, form: Questionnaire, answers: Mapping[str, Any]) -> dict[str, Offer]:
         """What each question offers; of a long value set, what fits the words that were typed."""
         found: dict[str, Offer] = {}
+        is_scored = await asyncio.to_thread(_is_scored, form)
         for item in form.every():
             codes: list[Coding] = []
             is_long = False
@@ -258,10 +271,21 @@ class Forms:
                     codes = []  # said when it was loaded
                 is_long = len(codes) > OPTIONS_MAX
                 if is_long:
-                    typed = _typed(answers, item.link_id)
-                    codes = [c for text in typed for c in await self._fitting(item, text)]
-            found[item.link_id] = Offer(options_of(item.answer_option, codes), is_long)
+                    texts = _typed(answers, item.link_id)
+                    codes = [c for text in texts for c in await self._fitting(item, text)]
+            weights = await self._weights(form, item, codes) if is_scored else {}
+            found[item.link_id] = Offer(options_of(item.answer_option, codes, weights), is_long)
         return found
+
+    async def _weights(
+        self, form: Questionnaire, item: Item, codes: list[Coding]
+    ) -> dict[tuple[str, str], Decimal]:
+        """What a question's codes count for, by its value set or their code systems."""
+        every = [*codes, *(each.value_coding for each in item.answer_option if each.value_coding)]
+        if not every:
+            return {}
+        inside = [bytes(each) for each in form.contained]
+        return await self._node.codes.weights(every, within=item.answer_value_set, beside=inside)
 
     async def _codes(self, form: Questionnaire, name: str) -> list[Coding]:
         """Codes of a value set, of the form's own too; one more than are offered of a long one."""
@@ -289,16 +313,43 @@ def _checked(raw: bytes, file: str) -> Questionnaire:
     try:
         form = read_form(raw, file)
         check_form(form)
+        form = form if form.url else _with_address(form, file)
     except (InvalidTransaction, ConfigError) as error:
         text = str(error) if str(error).startswith(file) else f"{file}: {error}"
         raise ConfigError(text, hint=error.hint) from None
     return form
 
 
+def _with_address(form: Questionnaire, file: str) -> Questionnaire:
+    """A form that has no ``url``, with one that is made of its content: every device gives it the
+    same, and no other form takes its place. Without a title it is called as its file is.
+    """
+    members = typed(bytes(form.source), dict[str, msgspec.Raw], file)
+    digest = sha256(msgspec.json.format(bytes(form.source), indent=-1)).hexdigest()
+    more = {"url": f"urn:p2pmed:form:{digest[:16]}"}
+    if not form.called:
+        more["title"] = form.id or file.rpartition("/")[2].removesuffix(".json")
+    return read_form(msgspec.json.encode({**members, **more}), file)
+
+
 def _expressions(form: Questionnaire) -> Iterator[str]:
-    for owner in (form, *form.every()):
-        for each in owner.extension:
-            yield getattr(each.value, "expression", "")
+    return (each.expression for owner in (form, *form.every()) for each in owner.expressions())
+
+
+def _is_scored(form: Questionnaire) -> bool:
+    """Whether it asks what chosen answers count for."""
+    return any(names_in(each, "function") & {"ordinal", "weight"} for each in _expressions(form))
+
+
+def _unweighed(offers: Mapping[str, Offer]) -> Iterator[str]:
+    """Of a form with a score: questions with answers that have no weight. Those without any weight
+    are taken to be no part of the score, unless no question has one.
+    """
+    has_any = any(each.weight is not None for offer in offers.values() for each in offer.options)
+    for link, offer in offers.items():
+        without = [each.text for each in offer.options if each.weight is None]
+        if without and (len(without) < len(offer.options) or not has_any):
+            yield f"{link}: no score is given if it needs the answer {without[0]}: it has no weight"
 
 
 def _typed(answers: Any, link: str) -> list[str]:

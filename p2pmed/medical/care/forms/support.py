@@ -6,20 +6,21 @@ not work are named, item by item, and the form is taken.
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.conditions import OPERATORS
-from p2pmed.medical.care.forms.expressions import check_expression
-from p2pmed.medical.care.forms.extraction import check_extraction
-from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Questionnaire
+from p2pmed.medical.care.forms.expressions import check_expression, names_in
+from p2pmed.medical.care.forms.extraction import check_extraction, unused_definitions
+from p2pmed.medical.care.forms.filling import ASKED_IF, CALCULATED, INITIAL
+from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Item, Questionnaire
 
 __all__ = ["ITEMS_MAX", "TYPES", "VARIABLES", "check_form", "lacking"]
 
 ITEMS_MAX: Final = 2_000
+EXPRESSIONS_MAX: Final = 200_000
 TYPES: Final = frozenset(
     {
         *("group", "display", "boolean", "decimal", "integer", "date", "dateTime", "time"),
@@ -58,14 +59,16 @@ CALCULATIONS: Final = (
 )
 VARIABLES: Final = frozenset({"resource", "context", "questionnaire", "qitem", "patient", "ucum"})
 """What an expression may name without having defined it."""
-_VARIABLE: Final = re.compile(r"%`?([A-Za-z]\w*)")
 
 
 def check_form(form: Questionnaire) -> None:
     """Raise ``ConfigError`` if answers to the form would not mean what its author meant."""
-    if not form.url:
-        raise ConfigError("the form has no url, by which its answers could name it")
     every = list(form.every())
+    if not every and not form.url:
+        raise ConfigError("the form has no url and no items")
+    size = sum(len(each.expression) for owner in (form, *every) for each in owner.expressions())
+    if size > EXPRESSIONS_MAX:
+        raise ConfigError(f"the form's expressions are longer than {EXPRESSIONS_MAX} characters")
     if len(every) > ITEMS_MAX:
         raise ConfigError(f"the form has {len(every)} items where {ITEMS_MAX} can be")
     links = Counter(item.link_id for item in every if item.type != "display" or item.link_id)
@@ -95,10 +98,11 @@ def lacking(form: Questionnaire) -> Iterator[str]:
     yield from _extensions("the form", form.extension, VARIABLES | _defined(form.extension))
     if form.all("sdc-questionnaire-definitionExtract"):
         yield "the form: records are made of items, not of the whole form"
-    defined = VARIABLES | _defined(form.extension)
-    for item in form.every():
-        defined |= _defined(item.extension)
-    for item in form.every():
+    unknown = set()
+    for item, defined in _scoped(form.items, VARIABLES | _defined(form.extension)):
+        if item.is_hidden or item.read_only:
+            own = (*item.all(CALCULATED), *item.all(INITIAL))
+            unknown |= {item.link_id for each in own if _fault(each, defined)}
         name = item.link_id or "a text"
         if item.type == "attachment":
             yield f"{name}: pictures and files cannot be given as answers"
@@ -113,6 +117,30 @@ def lacking(form: Questionnaire) -> Iterator[str]:
         yield from _extensions(name, extensions, defined)
         if fault := check_extraction(item):
             yield f"{name}: its answers become no record of their own: {fault}"
+    if unused := unused_definitions(form):
+        links = ", ".join(unused[:8]) + (", …" if unused[8:] else "")
+        yield f"{links}: answers stay in the form: a definition alone makes no record"
+    for item in form.every():
+        if needed := unknown & _asked_by(item):
+            name = item.link_id or "a text"
+            yield f"{name}: asked whether it applies or not: {min(needed)} is not calculated"
+
+
+def _scoped(
+    items: tuple[Item, ...], defined: frozenset[str]
+) -> Iterator[tuple[Item, frozenset[str]]]:
+    """All items, each with the variables that it may name."""
+    for item in items:
+        here = defined | _defined(item.extension)
+        yield item, here
+        yield from _scoped(item.item, here)
+
+
+def _asked_by(item: Item) -> frozenset[str]:
+    """The linkIds that the condition of an item names."""
+    if found := item.calculates(ASKED_IF):
+        return names_in(found.expression, "literal")
+    return frozenset(each.question for each in item.enable_when)
 
 
 def _defined(extensions: tuple[Extension, ...]) -> frozenset[str]:
@@ -137,7 +165,7 @@ def _fault(extension: Extension, defined: frozenset[str]) -> str:
     found = extension.value
     if not isinstance(found, Expression) or found.language != "text/fhirpath":
         return "it is not in FHIRPath"
-    unknown = set(_VARIABLE.findall(found.expression)) - defined
+    unknown = names_in(found.expression, "variable") - defined
     if unknown:
         return f"%{min(unknown)} is not known"
     try:

@@ -52,4 +52,5 @@ def shown(answer: Mapping[str, Any]) -> list[str]:
 def filled(answer: Mapping[str, Any]) -> list[str]:
     """What became of the answers."""
     made = [say("  {0} {1}", row["type"], row["id"][:12]) for row in answer["records"]]
-    return [*verdict_lines(answer), *made]
+    notes = [say("  {0}", each) for each in answer.get("notes", ())]
+    return [*verdict_lines(answer), *made, *notes]

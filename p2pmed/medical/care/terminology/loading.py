@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from hashlib import sha256
-from typing import Final, Literal, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 
 from p2pmed.medical.care.terminology.resources import (
     CodeSystem,
@@ -158,7 +158,7 @@ def _put_batch(
                 concept.code,
                 concept.display,
                 *_standing(concept, roles),
-                written(replace(concept, concept=())),
+                written(replace(concept, concept=(), extension=_numbers(concept))),
             )
             for at, concept, _ in batch
         ),
@@ -174,6 +174,11 @@ def _put_batch(
         "INSERT INTO name VALUES (?, ?, ?, ?, ?)",
         (row for at, concept, _ in batch for row in _names(at, concept, language)),
     )
+
+
+def _numbers(concept: Concept) -> tuple[Any, ...]:
+    """The extensions that may be weights."""
+    return tuple(each for each in concept.extension if each.value_decimal is not None)
 
 
 def _standing(concept: Concept, roles: Mapping[str, str]) -> tuple[bool, bool]:

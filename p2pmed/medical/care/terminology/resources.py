@@ -80,6 +80,13 @@ class Property(_Element):
         return str(value).lower() if isinstance(value, bool) else str(value)
 
 
+class _Extension(_Element):
+    """Read for weights only."""
+
+    url: str = ""
+    value_decimal: Decimal | None = None
+
+
 class Concept(_Element):
     """A code with its names, and those below it."""
 
@@ -89,6 +96,7 @@ class Concept(_Element):
     designation: tuple[Designation, ...] = ()
     property: tuple[Property, ...] = ()
     concept: tuple[Concept, ...] = ()
+    extension: tuple[_Extension, ...] = ()
 
 
 class Resource(_Element):
@@ -164,6 +172,7 @@ class Contained(_Element):
     display: str = ""
     abstract: bool = False
     contains: tuple[Contained, ...] = ()
+    extension: tuple[_Extension, ...] = ()
 
 
 class _Expansion(_Element):

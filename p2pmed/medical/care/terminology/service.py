@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from decimal import Decimal
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -25,9 +26,10 @@ from p2pmed.medical.care.terminology.finding import find_codes
 from p2pmed.medical.care.terminology.loading import put, remove, works
 from p2pmed.medical.care.terminology.naming import bare_codings, name_codings
 from p2pmed.medical.care.terminology.packages import FILE_BYTES_MAX, Package, open_package
-from p2pmed.medical.care.terminology.resources import KINDS, Resource, read
+from p2pmed.medical.care.terminology.resources import KINDS, Coding, Resource, read
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work, given_set
+from p2pmed.medical.care.terminology.weights import weights_of
 from p2pmed.medical.desk import Desk, Rows
 from p2pmed.medical.function import Says, act
 from p2pmed.values import Moment
@@ -167,6 +169,12 @@ class Codes:
         return await self._desk.library.read(
             lambda rows: expand(rows, work, count=count, active=True)
         )
+
+    async def weights(
+        self, codes: Sequence[Coding], *, within: str = "", beside: Sequence[bytes] = ()
+    ) -> dict[tuple[str, str], Decimal]:
+        """What codes count for in a score, by system and code; as ``weights_of`` says."""
+        return await self._desk.library.read(lambda rows: weights_of(rows, codes, within, beside))
 
     @act(command="validate", example="E11.9 --system icd-10", words=words.validated, good="result")
     async def validate(
