@@ -24,6 +24,7 @@ __all__ = [
     "kept_as",
     "labelled_category",
     "labels_in",
+    "meta_of",
     "of_whole",
 ]
 
@@ -108,6 +109,11 @@ def kept_as(members: Mapping[str, Any], category: Category) -> dict[str, Any]:
     meta = members.get("meta", {})
     labels = [*meta.get("security", ()), {**OURS, "code": KEPT[category]}]
     return {**members, "meta": {**meta, "security": labels}}
+
+
+def meta_of(category: Category | None) -> dict[str, Any] | None:
+    """The ``meta`` of a resource that belongs in a category of secrets; ``None`` for none."""
+    return {"security": [{"system": OURS["system"], "code": KEPT[category]}]} if category else None
 
 
 def as_written(members: Mapping[str, Any]) -> dict[str, Any]:

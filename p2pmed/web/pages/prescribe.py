@@ -19,6 +19,7 @@ from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
 from p2pmed.medical.care.prescriptions.precautions import Against
 from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.web.pages.site import Site
@@ -130,6 +131,7 @@ def _pharmacies(node: Node) -> dict[str, str]:
 
 async def _sheet(site: Site, request: web.Request, number: str) -> web.StreamResponse:
     paper = site.node.prescriptions.sheet(number)
+    typed = f"{paper.shown.directions}; {paper.shown.medicine}"
     code: Any = segno.make_qr(paper.code, error="m").svg_inline(scale=MODULE)
     return site.show(
         request,
@@ -137,5 +139,6 @@ async def _sheet(site: Site, request: web.Request, number: str) -> web.StreamRes
         person=await site.person(request),
         paper=paper,
         rx=paper.shown,
+        left_open=hints_at(paper.shown.medicine) and not secret_of(typed),
         code=Markup(code),  # noqa: S704
     )

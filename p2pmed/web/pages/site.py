@@ -7,6 +7,7 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
+from contextlib import nullcontext
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
@@ -41,6 +42,8 @@ Page = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 PROGRAMS: Final = "/smart/"
 """Below it, an address has a question of a program's."""
+NAMELESS: Final = frozenset({"appointment", "drugs", "prescription"})
+"""Functions whose entries name no patient; nor do the readings of their pages."""
 LANGUAGE: Final = "language"
 """The cookie that keeps which language somebody chose; it says nothing else."""
 
@@ -195,7 +198,8 @@ class Site:
             try:
                 if of and of not in self._offered():
                     raise not_offered(of)
-                with self.node.sessions.serving(), self.node.sessions.hurrying():
+                unnamed = self.node.reads.unnamed() if of in NAMELESS else nullcontext()
+                with self.node.sessions.serving(), self.node.sessions.hurrying(), unnamed:
                     return await page(request)
             except Locked:
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}") from None

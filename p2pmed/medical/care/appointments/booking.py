@@ -35,9 +35,10 @@ from p2pmed.medical.care.appointments.slip import Slip, print_slip
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.desk import Receipt
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.finding import built
 from p2pmed.medical.function import Says, act
-from p2pmed.medical.record.access.medicine_names import free_name, open_keys
+from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.sealed import Place
 
@@ -118,13 +119,18 @@ class Appointments(AppointmentDesk):
         assert found.row is not None  # ``_refuse`` has seen it
         if found.row.start <= self._desk.now_ms():
             raise ConfigError("this time is over", hint="see `p2pmed appointment free`")
-        visitor = await self._visitor(patient, why)
+        with self._node.reads.unnamed():
+            visitor = await self._visitor(patient, why)
         key = next(open_keys(self._node, patient, Category.GENERAL), None)
         if key is None:
             raise Denied("the patient's record is closed to this device", hint="scan the card")
         name = free_name(self._node, key, patient, names_of)
         check = self._look_at(patient, found, visitor)
-        body = self._sealed(found, visitor, key_of(key, name), name)
+        secret = hints_at(why) or hints_at(found.row.service)
+        closing = sealing_key(self._node, patient, secret, needed=hints_at(why) is not None)
+        if secret and closing is None:
+            check += (words.SENTENCES["open"],)
+        body = self._sealed(found, visitor, key_of(closing or key, name), name)
         receipt = await self._desk.submit(body, patient=name)
         return Booked(
             receipt=receipt,

@@ -10,11 +10,12 @@ from p2pmed.medical.care.appointments.contents import Visitor, key_of, names_of
 from p2pmed.medical.care.appointments.finding import is_cancelled, visitor_of
 from p2pmed.medical.care.appointments.rows import Slot, State, find_slot
 from p2pmed.medical.care.appointments.rules import SlotBook
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
-from p2pmed.medical.record.access.medicine_names import named, open_keys
+from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
@@ -46,13 +47,16 @@ async def booked_notes(node: Clinic, patient: bytes, entries: Sequence[Entry]) -
     island = Islands(node, BOOKED)
     await island.announce(patient, entries, under=node.opener.leave(patient)[0])
     keys = {entry.id: key for key, entry in _entries(node, patient)}
-    notes = (_note(node.desk, entry, keys.get(entry.id)) for entry in entries)
+    notes = (_note(node, patient, entry, keys.get(entry.id)) for entry in entries)
     return [note for note in notes if note is not None]
 
 
-def _note(desk: Desk, entry: Entry, key: bytes | None) -> Result | None:
-    body = desk.body(entry)
-    visitor = visitor_of(desk, entry.id, key)
+def _note(node: Records, patient: bytes, entry: Entry, key: bytes | None) -> Result | None:
+    desk, name = node.desk, entry.envelope.subject
+    body, visitor = desk.body(entry), visitor_of(desk, entry.id, key)
+    if visitor is None:  # it names a secret: by that key, or as this place was told
+        keys = (None, *(key_of(each, name) for each in closed_keys(node, patient)))
+        visitor = next(filter(None, (visitor_of(desk, entry.id, each) for each in keys)), None)
     slot = find_slot(desk.state(), body.slot) if isinstance(body, SlotBook) else None
     if visitor is None or slot is None or slot.row is None:
         return None
@@ -83,6 +87,7 @@ def appointment_json(slot: Slot, booking: bytes, visitor: Visitor) -> bytes:
     status = STATUS.get(slot.state, "booked") if holds else "waitlist"
     return fhir_json(
         resourceType=APPOINTMENT,
+        meta=meta_of(hints_at(visitor.why) or hints_at(row.service)),
         identifier=[{"system": SYSTEM, "value": booking.hex()}],
         status="cancelled" if is_cancelled(slot, booking) else status,
         serviceType=[{"text": row.service}],

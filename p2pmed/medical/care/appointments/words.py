@@ -18,6 +18,7 @@ SENTENCES: Final = {
     "no telephone": "No telephone is known: agree how to reach the patient.",
     "same day": "The patient has another appointment on that day.",
     "same service": "The patient has the same appointment within a month.",
+    "open": "Other places that read this record see this appointment. Tell the patient.",
 }
 """What a person has to know; the pages translate it."""
 

@@ -116,6 +116,10 @@ class Issued(Written, kw_only=True):
     accepted: tuple[str, ...]
     code: str
     """What its sheet shows as a QR code."""
+    closed: bool = False
+    """It names a secret: of other places, only the pharmacy and whom the patient allows read it."""
+    left_open: bool = False
+    """Its medicine tells what it is for, and all who read the patient's medicines see it."""
 
 
 class OnPaper(Discreet, kw_only=True):

@@ -12,11 +12,13 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
+from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.quantities import Unit, exact
 from p2pmed.medical.care.prescriptions.rows import GivenRow, State
 from p2pmed.medical.care.prescriptions.sentences import how_taken
 from p2pmed.medical.care.prescriptions.substitutes import count_in, substitute
 from p2pmed.medical.fhir.instants import instant_of
+from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 
@@ -42,6 +44,7 @@ def request_json(found: Found, patient: bytes, *, day: int, wall: int) -> bytes:
         status = "stopped"
     return fhir_json(
         resourceType=REQUEST,
+        meta=meta_of(secret_in(said)),
         identifier=[_identifier(found.id)],
         status=status,
         intent="order",
@@ -76,6 +79,7 @@ def dispense_json(
     other = {"wasSubstituted": True, "reason": [{"text": handed.reason}]}
     return fhir_json(
         resourceType=DISPENSE,
+        meta=meta_of(secret_in(said)),
         status="entered-in-error" if row.undone else "completed",
         medicationCodeableConcept={"text": ", ".join((handed.medicine or said.medicine, *packs))},
         subject=reference(patient),

@@ -16,15 +16,16 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.contents import key_of, names_of
 from p2pmed.medical.care.prescriptions.fhir import DISPENSE, REQUEST, dispense_json, request_json
 from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened
+from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.care.prescriptions.showing import handed_of
 from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
-from p2pmed.medical.record.access.medicine_names import medicine_keys, named
+from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named
 from p2pmed.medical.record.patients import PATIENTS
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Ledger, Records
+    from p2pmed.medical.ports import Clinic, Records
 
 __all__ = [
     "GAVE",
@@ -52,7 +53,7 @@ def prescriptions_of(node: Records, patient: bytes) -> list[Found]:
     """The patient's prescriptions that the ledger here has, as far as keys here open them."""
     found = []
     for key, entry in _entries(node, patient):
-        if entry.kind == PRESCRIBED and (one := _opened(node, entry.id, key)) is not None:
+        if entry.kind == PRESCRIBED and (one := _opened(node, patient, entry.id, key)) is not None:
             found.append(one)
     return found
 
@@ -63,7 +64,10 @@ async def patient_of(node: Clinic, found: Found) -> bytes | None:
     Nothing in the ledger leads from one to the other: only the patient's key for medicines shows
     whose it is.
     """
+    is_closed = found.prescribed is not None and secret_in(found.prescribed) is not None
     async for patient in _candidates(node, found):
+        if is_closed and any(entry.id == found.id for _, entry in _entries(node, patient)):
+            return patient
         if any(key_of(each, found.name) == found.key for each in medicine_keys(node, patient)):
             return patient
     return None
@@ -84,10 +88,17 @@ async def _candidates(node: Clinic, found: Found) -> AsyncIterator[bytes]:
             await asyncio.sleep(0)
 
 
-def _opened(node: Ledger, prescription: bytes, key: bytes) -> Found | None:
-    """``None`` if it was refused, or is not here yet."""
+def _opened(node: Records, patient: bytes, prescription: bytes, key: bytes) -> Found | None:
+    """``None`` if it was refused, or is not here yet. One that names a secret opens by the key of
+    that, or at a place that was told its own key.
+    """
     try:
-        return opened(node.desk, prescription, key)
+        found = opened(node.desk, prescription, key)
+        if found.prescribed is not None:
+            return found
+        keys = (key_of(each, found.name) for each in closed_keys(node, patient))
+        tried = (opened(node.desk, prescription, each) for each in (None, *keys))
+        return next((each for each in tried if each.prescribed is not None), found)
     except ConfigError:
         return None
 
@@ -106,9 +117,9 @@ async def prescribed_notes(node: Clinic, patient: bytes, entries: Sequence[Entry
     return [note for note in notes if note is not None]
 
 
-def _note(node: Ledger, patient: bytes, entry: Entry, key: bytes) -> Result | None:
+def _note(node: Records, patient: bytes, entry: Entry, key: bytes) -> Result | None:
     body, wall = node.body(entry), entry.envelope.wall
-    found = _opened(node, getattr(body, "prescription", entry.id), key)
+    found = _opened(node, patient, getattr(body, "prescription", entry.id), key)
     if found is None or found.prescribed is None:
         return None
     kind, day = REQUEST, node.desk.days.this_day()

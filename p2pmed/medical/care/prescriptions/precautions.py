@@ -21,12 +21,14 @@ from p2pmed.medical.care.prescriptions.checks import (
     to_ask,
 )
 from p2pmed.medical.care.prescriptions.known import Known, known_of
+from p2pmed.medical.care.prescriptions.privacy import for_sheet, is_for_prescriber
 from p2pmed.medical.care.prescriptions.questions import Against
 from p2pmed.medical.care.prescriptions.tables import Level, substances
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.mesh.qualifications import qualified
@@ -51,10 +53,14 @@ ALLERGY: Final = "AllergyIntolerance"
 PURPOSE: Final = "prescription.accept"
 
 
-async def precautions(node: Clinic, patient: bytes, order: Order) -> Checked:
-    """What speaks against ``order``, as far as keys here open the record."""
-    known = await _known(node, patient)
-    return check(order, known, substances(node.state()), today(node).isoformat())
+async def precautions(node: Clinic, patient: bytes, order: Order) -> tuple[Checked, Checked]:
+    """What speaks against ``order``, as far as keys here open the record: for the prescriber, and
+    for the sheet.
+    """
+    known, of_open = await _known(node, patient)
+    tables, day = substances(node.state()), today(node).isoformat()
+    whole = check(order, known, tables, day)
+    return whole, for_sheet(whole, check(order, of_open, tables, day))
 
 
 async def speaks_against(
@@ -80,7 +86,7 @@ async def allergic_to(node: Clinic, patient: bytes, medicine: str) -> tuple[Find
 
 async def given_despite(node: Clinic, patient: bytes, medicines: Iterable[str]) -> tuple[str, ...]:
     """Which of the ``medicines`` an allergy speaks against or cannot be compared with, and why."""
-    known, tables = await _known(node, patient), substances(node.state())
+    (known, _), tables = await _known(node, patient), substances(node.state())
     told = []
     for medicine in dict.fromkeys(medicines):
         found, uncompared = against_allergies(medicine, known, tables)
@@ -108,18 +114,28 @@ async def _known_allergies(node: Clinic, patient: bytes) -> Known:
     return known_of({}, [("", members) for members in found], today=day, closed=closed)
 
 
-async def _known(node: Clinic, patient: bytes) -> Known:
+async def _known(node: Clinic, patient: bytes) -> tuple[Known, Known]:
+    """By all that opens here, and by those records alone that tell no secret."""
     day = today(node).isoformat()
     items = await node.timelines.of(patient, person=True, bundles=True)
     said = await describe_items(node, items, day)
-    records = [
-        (said[item.id][0].what, said[item.id][1])
+    records = {
+        item.id: (said[item.id][0].what, said[item.id][1])
         for item in items
         if item.id in said and not GONE.intersection(item.marks)
+    }
+    public = [
+        record
+        for name, record in records.items()
+        if node.patients.category_of(node.find(name)) not in SENSITIVE
+        and not is_for_prescriber(*record)
     ]
     closed = sum(each.resource is None and Mark.ERASED not in each.marks for each in items)
     person = parse(await node.people.known(patient) or b"{}", "Patient")
-    return known_of(person, records, today=day, closed=closed)
+    known = known_of(person, list(records.values()), today=day, closed=closed)
+    if len(public) == len(records):
+        return known, known
+    return known, known_of(person, public, today=day, closed=closed)
 
 
 def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[str, ...]:

@@ -32,6 +32,7 @@ from p2pmed.medical.care.prescriptions.finding import Found, find_prescription, 
 from p2pmed.medical.care.prescriptions.in_records import patient_of, prescriptions_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.precautions import accepted, agreed, allergic_to, precautions
+from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
 from p2pmed.medical.care.prescriptions.quantities import Unit, spelled, strength_of, unit_for
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.service import Counter, Prescription
@@ -41,11 +42,18 @@ from p2pmed.medical.care.prescriptions.table_file import example, read_table
 from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
-from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, with_card
+from p2pmed.medical.record.access.medicine_names import (
+    free_name,
+    medicine_keys,
+    sealing_key,
+    with_card,
+)
 from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
@@ -119,9 +127,9 @@ class Prescriptions(Counter):
         )
         units = dose_of(wanted)
         terms = terms_of(wanted, units, self._desk.days.this_day())
-        with with_card(self._node, card):
-            prescribed = await self._checked(patient, wanted, units, because, second)
-            return await self._issue(patient, terms, prescribed)
+        with with_card(self._node, card), self._node.reads.unnamed():
+            prescribed, unchecked = await self._checked(patient, wanted, units, because, second)
+            return replace(await self._issue(patient, terms, prescribed), unchecked=unchecked)
 
     async def _checked(
         self,
@@ -130,8 +138,10 @@ class Prescriptions(Counter):
         dose: Fraction | None,
         because: str,
         second: Sequence[Signer],
-    ) -> Prescribed:
-        """What is prescribed, with what the record has against it."""
+    ) -> tuple[Prescribed, tuple[str, ...]]:
+        """What is prescribed, with what the pharmacy may know of the checks; and all that could not
+        be checked, for the prescriber.
+        """
         if wanted.pharmacy and not self._desk.readers_at(wanted.pharmacy):
             raise ConfigError(
                 f"pharmacy: nobody who hands out medicines is known at {wanted.pharmacy!r}",
@@ -142,16 +152,18 @@ class Prescriptions(Counter):
         one = strength.in_one(wanted.unit) if strength else None
         daily = dose * wanted.times * one if dose and one else None
         order = Order(medicine=wanted.medicine, daily=daily)
-        checked = await precautions(self._node, patient, order)
+        whole, checked = await precautions(self._node, patient, order)
+        accepted(whole, because, second)  # the prescriber answers for closed findings too
         against = accepted(checked, because, second)
         said = (prescribed.patient, prescribed.birth, wanted.medicine, *against)
-        return msgspec.structs.replace(
+        on_sheet = msgspec.structs.replace(
             prescribed,
             checked=checked.checked,
             unchecked=_fitting(checked.unchecked),
             accepted=against[:8],
             agreed=agreed(self._node, second if against else (), said),
         )
+        return on_sheet, _fitting(whole.unchecked)
 
     async def _prescribed(self, patient: bytes, wanted: Wanted, dose: str) -> Prescribed:
         raw = await self._node.people.known(patient)
@@ -192,7 +204,9 @@ class Prescriptions(Counter):
             )
         check_body(prescribed)
         desk, name = self._desk, free_name(self._node, medicines, patient, names_of)
-        key = key_of(medicines, name)
+        needed = secret_of(own_words(prescribed)) is not None
+        closing = sealing_key(self._node, patient, secret_in(prescribed), needed=needed)
+        key = key_of(closing or medicines, name)
         sheet = Sheet(
             version=1,
             network=desk.network,
@@ -222,6 +236,8 @@ class Prescriptions(Counter):
             checked=prescribed.checked,
             unchecked=prescribed.unchecked,
             accepted=prescribed.accepted,
+            closed=closing is not None,
+            left_open=closing is None and hints_at(prescribed.medicine) is not None,
             code=self._code(msgspec.structs.replace(sheet, prescription=receipt.id)),
         )
 

@@ -74,6 +74,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
 def issued(answer: Mapping[str, Any]) -> list[str]:
     """What was written, and what the patient takes along."""
     supplies = say(", {0} supplies in all", answer["supplies"]) if answer["supplies"] > 1 else ""
+    is_open = [say("open to all who read this record: {0}", answer["medicine"])]
     return [
         say(
             "{0}: {1}{2}, until {3}",
@@ -84,6 +85,8 @@ def issued(answer: Mapping[str, Any]) -> list[str]:
         ),
         *(say("CHECK: {0}", say(each)) for each in answer["accepted"]),
         *(say("NOT CHECKED: {0}", say(each)) for each in answer["unchecked"]),
+        *([say("closed to other places: {0}", answer["medicine"])] if answer["closed"] else []),
+        *(is_open if answer["left_open"] else []),
         say("number {0}; print its sheet: `p2pmed prescription sheet`", answer["number"]),
         *verdict_lines(answer),
     ]

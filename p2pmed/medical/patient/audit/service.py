@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
@@ -25,6 +26,7 @@ from p2pmed.medical.asked import DeviceKey
 from p2pmed.medical.function import act
 from p2pmed.medical.patient.audit.answers import ReadRow, ReadsOf
 from p2pmed.medical.patient.audit.words import reads
+from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
 from p2pmed.medical.record.patients import patient_keys
@@ -50,6 +52,9 @@ AT_ONCE: Final = 256
 LOOKED_AT_ONCE: Final = 128
 """Entries looked through before other tasks get their turn: some milliseconds."""
 
+
+_UNNAMED: Final[ContextVar[object]] = ContextVar("unnamed", default=None)
+"""The task whose readings name no patient: those that it starts inherit this, and are not it."""
 
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
@@ -105,10 +110,37 @@ class Reads:
         submission raises, and nothing is open then. Cancelling closes the batch; what was
         announced stays announced.
         """
+        if purpose is Purpose.TREATMENT and not actor and _is_unnamed():
+            async with self.searched(entries):
+                yield
+            return
         with self._batch(entries) as batch:
             told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
             async with self._open(batch, list(self._drafts(told, purpose, actor))):
                 yield
+
+    @contextlib.contextmanager
+    def unnamed(self) -> Iterator[None]:
+        """While the block runs, this task's readings are told as searches are: beside a booking, a
+        claim, a prescription or a pack, a pseudonym would tell every member whose it is.
+        """
+        token = _UNNAMED.set(asyncio.current_task())
+        try:
+            yield
+        finally:
+            _UNNAMED.reset(token)
+
+    def unnamed_drafts(self, patient: bytes, records: Sequence[bytes]) -> list[Draft]:
+        """Within ``unnamed``, what tells of reading ``records`` that open by keys of their own.
+
+        Empty where the reading must name the patient, or no key of the patient could tell it.
+        """
+        if not _is_unnamed() or self._node.opener.glass.row(patient) is not None:
+            return []
+        for category in (Category.GENERAL, Category.MEDICATION):
+            if next(open_keys(self._node, patient, category), None) is not None:
+                return list(self._search_drafts({patient: [(category, r) for r in records]}, {}))
+        return []
 
     def _not_recent(self, batch: Batch) -> Batch:
         """What upkeep tells of: nobody looks, so the entry that this device wrote says enough."""
@@ -379,6 +411,11 @@ class Reads:
             count=body.count,
             records=records,
         )
+
+
+def _is_unnamed() -> bool:
+    task = _UNNAMED.get()
+    return task is not None and task is asyncio.current_task()
 
 
 def _in_order(events: Iterable[ReadEvent]) -> list[ReadEvent]:

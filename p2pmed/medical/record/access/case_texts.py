@@ -148,7 +148,7 @@ class Islands:
         if not rows:
             return
         state = self._node.state()
-        drafts = [
+        drafts = self._node.reads.unnamed_drafts(patient, [name for _, name in rows]) or [
             Draft(
                 body=make_read(
                     rows[at : at + READS_MAX],

@@ -1,7 +1,8 @@
 """What stands in a record under other names than the patient's: packs, prescriptions, appointments.
 
 Rule of this file: such a name is made from one of the patient's keys and a number, counted up from
-0. Whoever has that key finds all of them; nobody else can tell whose they are.
+0. Whoever has that key finds all of them; nobody else can tell whose they are. What
+names a secret has such a name too, and is sealed by the key of the secret's category.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from p2pmed.errors import Denied
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.telling import Use, names_for, secrets_for
 
 if TYPE_CHECKING:
@@ -24,10 +26,12 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Names",
+    "closed_keys",
     "free_name",
     "medicine_keys",
     "named",
     "open_keys",
+    "sealing_key",
     "secrets_used",
     "with_card",
 ]
@@ -60,6 +64,28 @@ def open_keys(node: Records, patient: bytes, category: Category) -> Iterator[Cat
 def medicine_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
     """As ``open_keys``, for medicines."""
     return open_keys(node, patient, Category.MEDICATION)
+
+
+def closed_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+    """As ``open_keys``, for all categories of secrets."""
+    for category in sorted(SENSITIVE):
+        yield from open_keys(node, patient, category)
+
+
+def sealing_key(
+    node: Records, patient: bytes, secret: Category | None, *, needed: bool
+) -> CategoryKey | None:
+    """The current key of a ``secret``; ``None`` without one, or if it is closed here.
+
+    Raises ``Denied`` in that case if the key is ``needed``.
+    """
+    key = next(open_keys(node, patient, secret), None) if secret else None
+    if key is None and needed:
+        raise Denied(
+            "these words name a secret that this device cannot close to other places",
+            hint="leave them out, or ask the patient for a grant",
+        )
+    return key
 
 
 def named(

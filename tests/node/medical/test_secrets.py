@@ -1,0 +1,92 @@
+"""What names a secret is closed to a neighbour who reads the record, whichever act wrote it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from p2pmed.errors import Denied
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.prescriptions.table_file import example
+
+
+async def shared(opened_at: Any, meet: Any) -> tuple[Any, Any, bytes]:
+    """A clinic, a neighbour that was named as reader at the registration, and the patient."""
+    clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(clinic, north)
+    who = Demographics(
+        patient=clinic.patients.new_pseudonym(),
+        names=(PatientName(family="Htun"),),
+        birth_date="1980-01-01",
+        gender="male",
+    )
+    patient, _ = await clinic.patients.register(who, readers=[north.keys.box_public])
+    return clinic, north, patient
+
+
+async def book(node: Any, patient: bytes, service: str, why: str = "") -> Any:
+    day = node.desk.days.this_day() + 7
+    await node.appointments.offer(node.key, service, day, at=(540,), weeks=1)
+    return await node.appointments.book(patient, node.appointments.free().times[0].slot, why=why)
+
+
+async def read(node: Any, patient: bytes) -> str:
+    return b" ".join(each.resource or b"" for each in await node.timelines.of(patient)).decode()
+
+
+async def test_a_neighbour_reads_no_text_that_names_a_secret(
+    opened_at: Any, meet: Any, tmp_path: Path
+) -> None:
+    """The clinic reads all of them; a medicine's mere name stays open, and its writer is told."""
+    clinic, north, patient = await shared(opened_at, meet)
+    visit = await clinic.visits.record(
+        patient, reasons=("Cough",), signs=("HIV sign",), note="HIV note", takes=("Efavirenz",)
+    )
+    assert (visit.closed, visit.left_open) == (("HIV note", "HIV sign"), ("Efavirenz",))
+    issued = await clinic.prescriptions.issue(
+        patient, "Dolutegravir 50 mg", "1", days=30, directions="HIV directions"
+    )
+    assert (issued.closed, issued.left_open) == (True, False)
+    await book(clinic, patient, "HIV service", why="refill")
+    (tmp_path / "scan.txt").write_text("x")
+    await clinic.attachments.attach(patient, tmp_path / "scan.txt", title="HIV title")
+    await meet(clinic, north)
+    here, there = await read(clinic, patient), await read(north, patient)
+    for what in ("sign", "note", "directions", "service", "title"):
+        assert f"HIV {what}" in here
+    assert "HIV" not in there
+    assert "Cough" in there
+    assert "Efavirenz" in there
+    with pytest.raises(Denied, match="cannot close"):
+        await north.prescriptions.issue(patient, "Zinc 20 mg", "1", days=3, directions="for HIV")
+
+
+async def test_a_sheet_names_no_closed_medicine(opened_at: Any, meet: Any) -> None:
+    """The prescriber is told of it; the pharmacy, to ask."""
+    clinic, _, patient = await shared(opened_at, meet)
+    county = await opened_at("county", "county", "shan")
+    await county.prescriptions.publish(example())
+    await meet(clinic, county)
+    await clinic.visits.record(patient, takes=("Xyzavir for HIV",))
+    issued = await clinic.prescriptions.issue(
+        patient, "Amoxicillin 250 mg", "1", times=3, days=3, because="cough"
+    )
+    sheet = clinic.prescriptions.sheet(issued.number).shown
+    assert "Xyzavir" in " ".join(issued.unchecked)
+    assert "Xyzavir" not in " ".join((*sheet.unchecked, *sheet.accepted))
+    assert "Ask about other medicines and illnesses." in sheet.unchecked
+
+
+async def test_booking_and_prescribing_name_no_patient(opened_at: Any, meet: Any) -> None:
+    """The record is read for them, and the patient is told so as of a search."""
+    clinic, north, patient = await shared(opened_at, meet)
+    await clinic.prescriptions.issue(patient, "Zinc 20 mg", "1", days=3)
+    await meet(clinic, north)
+    named, told = len(north.patients.entries(patient)), len(north.reads.of(patient))
+    booked = await book(north, patient, "HIV clinic")
+    await north.prescriptions.issue(patient, "Iron 60 mg", "1", days=3)
+    assert len(north.patients.entries(patient)) == named
+    assert len(north.reads.of(patient)) > told
+    assert any("Other places" in each for each in booked.check)
