@@ -68,7 +68,7 @@ class P2pmedError(Exception):
 
 
 class LocalProtocolError(P2pmedError):
-    """The embedding program or operator asked for something that cannot be; nothing changed."""
+    """The calling program or operator asked for something impossible; nothing changed."""
 
 
 class InvalidTransaction(LocalProtocolError):
@@ -76,11 +76,11 @@ class InvalidTransaction(LocalProtocolError):
 
 
 class ConfigError(LocalProtocolError):
-    """A file, a form or a command line is wrong."""
+    """A setting, an input file, a form or a command line is invalid."""
 
 
 class InUse(ConfigError):
-    """Another process has the file; if it is a node that starts, it answers soon."""
+    """Another process has locked the file, such as a node that is still starting."""
 
 
 class Locked(LocalProtocolError):
@@ -88,7 +88,7 @@ class Locked(LocalProtocolError):
 
 
 class Denied(LocalProtocolError):
-    """No grant in force gives this reader the key."""
+    """The reader has no valid grant, and so no key, for this record."""
 
 
 class RemoteProtocolError(P2pmedError):
@@ -96,19 +96,19 @@ class RemoteProtocolError(P2pmedError):
 
 
 class DecodeError(RemoteProtocolError):
-    """Bytes are not the one canonical spelling of a value of the expected type."""
+    """Bytes are not the canonical encoding of a value of the expected type."""
 
 
 class CredentialError(P2pmedError):
-    """A statement of identity does not hold: signature, chain, scope, network or time."""
+    """A credential is invalid: its signature, chain, scope, network or validity period."""
 
 
 class StorageError(P2pmedError):
-    """The disk refused or lied; nothing that depends on the failed write was sent."""
+    """The disk failed or returned corrupt data; nothing that depends on the write was sent."""
 
 
 class DiskFull(StorageError):
-    """No room; what was acknowledged before is safe, and nothing new was."""
+    """The disk is full. Earlier acknowledged writes are safe; this one was not made."""
 
 
 class RottenRow(StorageError):

@@ -96,7 +96,7 @@ class Row(Sentence):
 
 
 def say(english: str, *values: object) -> str:
-    """A sentence; each value stands in its numbered blank."""
+    """Build a translatable sentence from a template with numbered blanks and their values."""
     return Sentence(english, values)
 
 

@@ -20,7 +20,7 @@ __all__ = ["Discreet", "Moment", "Mutable", "Value", "asdict", "field", "replace
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 class Value(Struct, frozen=True):
-    """Frozen, compared and hashed by its fields; ``kw_only=True`` where places say nothing."""
+    """Base of immutable results, which are compared and hashed by their fields."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))

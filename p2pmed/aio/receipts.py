@@ -23,7 +23,7 @@ __all__ = ["FinalPlace", "Receipt", "Waiters"]
 
 
 class FinalPlace(Value):
-    """Where a transaction became final."""
+    """The ledger and block in which a transaction became final, with its verdict."""
 
     ledger: bytes
     height: int
@@ -113,14 +113,14 @@ class Receipt:
 
     @property
     def authors(self) -> frozenset[str]:
-        """Roles of which its author needs one; empty if any member may write such a type."""
+        """The roles that may write this transaction type; empty if any member may."""
         envelope = self._entry.envelope
         kind = self._node.inner.replica.registry.find(envelope.kind, envelope.kind_version)
         return kind.roles if kind else frozenset()
 
     @property
     def meaning(self) -> str:
-        """What its refusal means, as a sentence for people; empty if it was applied."""
+        """Why the transaction was refused, as a sentence for people; empty if it was applied."""
         return self._node.meaning(self.verdict.code)
 
     @property
@@ -135,7 +135,7 @@ class Receipt:
 
     @property
     def copies(self) -> int:
-        """Other disks that are known to hold it now; connected peers only."""
+        """How many connected peers are known to have stored the transaction."""
         return self._node.inner.replica.gossip.holders(self._entry.lane, self._entry.seq)
 
     @property
@@ -150,21 +150,27 @@ class Receipt:
         return place.verdict if place else self._node.inner.replica.overlay.verdict_of(self._entry)
 
     async def replicated(self, copies: int, *, timeout: float | None = None) -> int:  # noqa: ASYNC109
-        """Wait until ``copies`` other disks hold it; how many do. ``TimeoutError``."""
+        """Wait until ``copies`` other nodes have stored it, and return how many have.
+
+        Raises ``TimeoutError``.
+        """
         await self._wait(
             lambda: self.copies >= copies, timeout, f"on {counted(copies, 'other disk')}"
         )
         return self.copies
 
     async def final(self, *, timeout: float | None = None) -> FinalPlace:  # noqa: ASYNC109
-        """Wait until it is certified in the home ledger. ``TimeoutError``."""
+        """Wait until a quorum of the mesh has certified the transaction.
+
+        Raises ``TimeoutError``.
+        """
         await self._wait(lambda: self.final_place is not None, timeout, "final")
         place = self.final_place
         assert place is not None
         return place
 
     async def anchored(self, *, timeout: float | None = None) -> None:  # noqa: ASYNC109
-        """Wait until a county's ledger, certified, has it. ``TimeoutError``."""
+        """Wait until the county's certified ledger has the transaction. Raises ``TimeoutError``."""
         await self._wait(lambda: self._node.is_anchored(self._entry), timeout, "anchored")
 
     async def _wait(self, answered: Callable[[], bool], seconds: float | None, wanted: str) -> None:

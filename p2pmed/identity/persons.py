@@ -52,14 +52,14 @@ class _Secret(Wire):
 
 
 class Signer(Protocol):
-    """Somebody who signs in person: by keys, or by a vault that keeps them."""
+    """A person who can sign, with keys in memory or in the session's vault."""
 
     @property
     def person(self) -> bytes:
-        """The key that names them (32 bytes)."""
+        """The person's public signing key (32 bytes)."""
 
     def countersign(self, network: bytes, purpose: str, digest: bytes) -> Countersignature:
-        """Their word for ``digest`` (32 bytes), for ``purpose`` in ``network``."""
+        """Sign ``digest`` (32 bytes) as this person, for ``purpose`` in ``network``."""
 
 
 class PersonKeys(Value, eq=False):
@@ -71,7 +71,7 @@ class PersonKeys(Value, eq=False):
 
     @classmethod
     def generate(cls, entropy: Entropy) -> PersonKeys:
-        """New keys."""
+        """Generate new random keys for one person."""
         return cls(entropy.token(SEED_BYTES), entropy.token(SEED_BYTES))
 
     @property
@@ -81,11 +81,11 @@ class PersonKeys(Value, eq=False):
 
     @property
     def box_public(self) -> bytes:
-        """The public box key (32 bytes)."""
+        """The public X25519 encryption key (32 bytes)."""
         return box_public(self.box_secret)
 
     def countersign(self, network: bytes, purpose: str, digest: bytes) -> Countersignature:
-        """This person's word for ``digest`` (32 bytes), for ``purpose`` in ``network``."""
+        """Sign ``digest`` (32 bytes) as this person, for ``purpose`` in ``network``."""
         person = self.person
         message = _message(network, purpose, digest)
         signature = bindings.crypto_sign(message, self.signing_seed + person)[
@@ -94,7 +94,7 @@ class PersonKeys(Value, eq=False):
         return Countersignature(signer=person, signature=signature)
 
     def to_secret_bytes(self) -> bytes:
-        """For a keystore, and nothing else."""
+        """Serialize the secret keys; store the result only in a keystore."""
         return codec.encode(
             _Secret(version=1, signing_seed=self.signing_seed, box_secret=self.box_secret)
         )

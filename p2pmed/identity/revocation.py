@@ -28,7 +28,7 @@ EVERY_SERIAL: Final = bytes(16)
 
 
 class RevocationReason(StrEnum):
-    """Why; the values are part of the protocol."""
+    """Why a credential was revoked; the values are part of the protocol."""
 
     KEY_COMPROMISED = "key_compromised"
     """The device was stolen, copied or broken into."""
@@ -42,7 +42,7 @@ class RevocationReason(StrEnum):
 
 
 class Revocation(Wire):
-    """Body of ``credential.revoke``."""
+    """``credential.revoke``: the transaction that revokes a credential."""
 
     subject: Bytes32
     """The key whose credential ends."""

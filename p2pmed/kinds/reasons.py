@@ -16,7 +16,7 @@ __all__ = ["RefusalReason", "Rejection", "meaning_of"]
 
 
 class RefusalReason(StrEnum):
-    """A family of refusals; each has its name, which verdicts carry, and its sentence."""
+    """Base for enumerations of reasons to refuse a transaction: a code and a sentence each."""
 
     meaning: str
 

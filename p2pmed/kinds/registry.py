@@ -33,7 +33,7 @@ BodyT = TypeVar("BodyT", bound=Wire)
 
 
 class Member(Wire):
-    """What the ledger knows of an author, from the credential in its log's first entry."""
+    """A device's identity in the ledger, from the credential that opens its log."""
 
     name: Text
     roles: tuple[Text, ...]
@@ -46,7 +46,7 @@ class Member(Wire):
 
 
 class Act(Discreet, Generic[BodyT], kw_only=True):
-    """One transaction about to be applied: its body, its author, where and when."""
+    """What a type's ``check`` and ``apply`` get: the transaction, its body, author and block."""
 
     body: BodyT
     entry: Entry
@@ -55,7 +55,7 @@ class Act(Discreet, Generic[BodyT], kw_only=True):
 
 
 class Refusal(Value, kw_only=True):
-    """A rejection that names the transaction it contradicts: a discrepancy for people."""
+    """A rejection that names a conflicting transaction, which opens a discrepancy."""
 
     reason: RefusalReason
     other: bytes
@@ -93,7 +93,7 @@ Checked = RefusalReason | Refusal | None
 
 
 class Kind(Value, Generic[BodyT], kw_only=True):
-    """One registered type."""
+    """Declares one transaction type: its name, body, rules and who may write it."""
 
     name: str
     body: type[BodyT]
@@ -140,7 +140,7 @@ class Kind(Value, Generic[BodyT], kw_only=True):
 
 
 class Registry:
-    """Kinds by name and version, as the newest edition has them."""
+    """The transaction types that a node knows, by name and version."""
 
     def __init__(self, kinds: Iterable[Kind[Any]]) -> None:
         self._all = tuple(kinds)
@@ -156,7 +156,7 @@ class Registry:
         return (self._kinds[key] for key in sorted(self._kinds))
 
     def find(self, name: str, version: int) -> Kind[Any] | None:
-        """The kind, or ``None`` if this node does not know it."""
+        """The transaction type of this name and version, or ``None`` if it is unknown."""
         return self._kinds.get((name, version))
 
     def of(self, body: Wire) -> Kind[Any]:
@@ -221,16 +221,16 @@ class Registry:
 
     @cached_property
     def opening(self) -> frozenset[str]:
-        """Types that open a patient's record to others."""
+        """Transaction types that give others access to a patient's record."""
         return frozenset(kind.name for kind in self if kind.opens)
 
     @cached_property
     def ending(self) -> frozenset[str]:
-        """Types that end what was opened."""
+        """Transaction types that end somebody's access to a patient's record."""
         return frozenset(kind.name for kind in self if kind.ends)
 
     def openings(self, state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
-        """To whom the records of patients that begin with ``first`` were ever opened."""
+        """Who was ever given access to patients whose pseudonym starts with ``first``."""
         for opens in dict.fromkeys(kind.opens for kind in self):
             if opens is not None:
                 yield from opens(state, first, at_ms)
@@ -241,13 +241,13 @@ class Registry:
         return frozenset(kind.name for kind in self if kind.prunable)
 
     def called(self, entry: Entry) -> str:
-        """The place that ``entry`` is addressed to, or empty."""
+        """The facility that ``entry`` is addressed to, or empty."""
         kind = self.find(entry.envelope.kind, entry.envelope.kind_version)
         body = self.body(entry) if kind is not None and kind.calls is not None else None
         return kind.calls(body) if kind and kind.calls and body is not None else ""
 
     def is_urgent(self, entry: Entry) -> bool:
-        """Whether ``entry`` may not wait behind a backlog."""
+        """Whether ``entry`` is sent ahead of any backlog."""
         kind = self.find(entry.envelope.kind, entry.envelope.kind_version)
         if kind is None or kind.urgent is None:
             return False

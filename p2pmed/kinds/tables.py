@@ -56,7 +56,7 @@ def _declared(name: str) -> bytes:
 
 
 class Table(Generic[RowT]):
-    """Rows of one type under one prefix."""
+    """A typed table in the ledger's state: rows of one type under one key prefix."""
 
     __slots__ = ("_recent", "prefix", "row")
 
@@ -72,16 +72,16 @@ class Table(Generic[RowT]):
         return b"".join((self.prefix, *parts))
 
     def get(self, view: Readable, *parts: bytes) -> RowT | None:
-        """The row, or ``None``. Raises ``StorageError`` if it is rotten."""
+        """The row under a key, or ``None``. Raises ``StorageError`` if it is corrupt."""
         raw = view.get(self.key(*parts))
         return None if raw is None else self.read(raw)
 
     def put(self, view: View, row: RowT, *parts: bytes) -> None:
-        """Write the row."""
+        """Insert or replace a row."""
         view.put(self.key(*parts), codec.encode(row))
 
     def add(self, view: View, row: RowT, *parts: bytes) -> None:
-        """Write a row that cannot be there: ``parts`` name the transaction that is applied."""
+        """Insert a row that is certainly new, because ``parts`` include the transaction's id."""
         view.add(self.key(*parts), codec.encode(row))
 
     def delete(self, view: View, *parts: bytes) -> None:
@@ -89,13 +89,13 @@ class Table(Generic[RowT]):
         view.delete(self.key(*parts))
 
     def scan(self, view: Readable, *parts: bytes) -> Iterator[tuple[bytes, RowT]]:
-        """What follows ``parts`` in the key, and the row, in key order."""
+        """Iterate over rows whose key starts with ``parts``: the rest of each key, and the row."""
         prefix = self.key(*parts)
         for key, raw in view.scan(prefix):
             yield key[len(prefix) :], self.read(raw)
 
     def read(self, raw: bytes) -> RowT:
-        """A row from its bytes. Raises ``StorageError`` if it is rotten."""
+        """Decode a row from its stored bytes. Raises ``StorageError`` if it is corrupt."""
         row = self._recent.get(raw)
         if row is not None:
             return row

@@ -15,7 +15,7 @@ __all__ = ["Draft", "LocalRows"]
 
 
 class Draft(Discreet, kw_only=True):
-    """A transaction before it has a place in the own log."""
+    """A transaction that is not yet signed or added to this device's log."""
 
     body: Wire | Callable[[Sequence[bytes]], Wire]
     """The body, or what makes it from the ids of the drafts submitted before it."""

@@ -65,13 +65,13 @@ class Readable(Protocol):
 
 
 class View(Readable, Protocol):
-    """The state a machine may read and write while it applies one entry."""
+    """The ledger's key-value state, as a type's rules read and write it."""
 
     def put(self, key: bytes, value: bytes) -> None:
         """Set a row."""
 
     def add(self, key: bytes, value: bytes) -> None:
-        """Set a row that cannot be there: its key names the transaction that is applied."""
+        """Insert a row that is certainly new, because its key includes the transaction's id."""
 
     def delete(self, key: bytes) -> None:
         """Remove a row; nothing happens if there is none."""

@@ -23,7 +23,7 @@ Json: TypeAlias = dict[str, Any]
 
 
 class Written(Value, kw_only=True):
-    """What an act wrote; ``receipt`` follows it. Fields of a subclass are told beside it."""
+    """The result of an operation that wrote a transaction; subclass it to add fields."""
 
     named: ClassVar[str] = ""
     """Under which further name the answer gives the transaction's id, such as ``claim``."""

@@ -126,7 +126,7 @@ class Library(Protocol):
 
 
 class Desk(Protocol):
-    """A node, as a medical function sees it."""
+    """What a function's service may use of its node: the state, look-ups, and ``submit``."""
 
     @property
     def key(self) -> bytes:
@@ -134,7 +134,7 @@ class Desk(Protocol):
 
     @property
     def days(self) -> Days:
-        """What day it is where the device stands."""
+        """The calendar and time zone of the place where the device stands."""
 
     def state(self) -> Readable:
         """The state, with what is provisional applied on top."""
@@ -143,13 +143,13 @@ class Desk(Protocol):
         """Work out the provisional state without holding up other tasks."""
 
     def now_ms(self) -> int:
-        """The time by which things expire for whoever asks now."""
+        """The current time against which expiry is judged, in milliseconds since 1970."""
 
     def news_ms(self) -> int | None:
-        """How far the ledger here has come, in milliseconds since 1970; ``None`` without one."""
+        """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
 
     def is_judged_elsewhere(self, device: bytes) -> bool:
-        """Whether a device writes for another mesh than this one: what it spends counts there."""
+        """Whether a device belongs to another mesh, whose ledger decides its transactions."""
 
     def find(self, entry_id: bytes) -> Entry | None:
         """A transaction by its id, or ``None`` if it is not here."""
@@ -181,28 +181,29 @@ class Desk(Protocol):
         """Write a transaction; durable on return. Raises ``InvalidTransaction``."""
 
     async def patient(self, text: str) -> bytes:
-        """The patient whom somebody names. Raises ``ConfigError`` unless it is one."""
+        """Resolve typed text to one patient's pseudonym.
+
+        Raises ``ConfigError`` unless exactly one fits.
+        """
 
     @property
     def entropy(self) -> Entropy:
-        """Randomness for what is sealed here."""
+        """The source of randomness for keys and encryption."""
 
     def readers_at(self, place: str) -> list[bytes]:
         """X25519 keys of a facility, or of its devices; none if nobody of it is known here."""
 
     def reader(self, text: str) -> bytes:
-        """The key to which a record is opened: a device's, or a facility's (``place:shan/mu``)."""
+        """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
 
     def facility(self, text: str) -> str:
-        """The place of a facility, as it is written or by the name of a device there."""
+        """Resolve a facility's place, or the name of a device there, to the place."""
 
     def record(self, text: str, patient: bytes = b"") -> bytes:
-        """The transaction here that somebody names by its first digits; of one patient's records,
-        if that is said.
-        """
+        """Resolve the first digits of an id to a transaction; of ``patient``, if given."""
 
     async def hand(self, card: str, pin: str) -> Any:
-        """The patient's own keys, by the card on the table. Raises ``Locked``, ``ConfigError``."""
+        """Unlock a patient's own keys by card and PIN. Raises ``Locked``, ``ConfigError``."""
 
     async def person(self, file: str, passphrase: str) -> PersonKeys:
         """A person's keys from a file on the node's machine. Raises ``Locked``, ``ConfigError``."""
@@ -211,7 +212,7 @@ class Desk(Protocol):
         """Contradictions that nobody has resolved: of the home ledger, and told by a county."""
 
     def told_by_county(self) -> Iterable[tuple[bytes, bytes, str]]:
-        """Contradictions that a county has told of: both sides, and the reason."""
+        """Discrepancies that a county has reported: both transactions' ids, and the reason."""
 
     def meaning(self, verdict: str) -> str:
         """What a refusal means, as a sentence."""
@@ -220,10 +221,13 @@ class Desk(Protocol):
         """Names of this device's staff, by the person's key."""
 
     def device(self, text: str) -> bytes:
-        """The device that somebody names. Raises ``ConfigError`` unless it is one."""
+        """Resolve typed text to one device's key.
+
+        Raises ``ConfigError`` unless exactly one fits.
+        """
 
     def describe(self, device: bytes) -> Device:
-        """A device for people."""
+        """The name and place of the device with this key."""
 
     @property
     def library(self) -> Library:

@@ -101,7 +101,10 @@ class _Said(Value, kw_only=True):
 
 
 class act(_Said, kw_only=True):  # noqa: N801 (a decorator)
-    """Offer a method of a service on every face; the first line of its docstring is the help."""
+    """Mark a service's method as an operation: it gets a command, an HTTP route and a form.
+
+    The first line of its docstring is the help.
+    """
 
     def __call__(self, method: MethodT) -> MethodT:
         """Mark the method."""
@@ -233,7 +236,7 @@ class Function(Value, kw_only=True):
     """A function that is given an ``Erased``, and deletes what was kept outside the ledger."""
 
     def is_offered(self, roles: Collection[str], chosen: Collection[str]) -> bool:
-        """Whether a place with these roles offers it, whose settings name the ``chosen``."""
+        """Whether a facility with ``roles`` offers it, whose settings name ``chosen``."""
         named = self.name in chosen or "all" in chosen
         return named or not roles or not self.places or not set(roles).isdisjoint(self.places)
 
@@ -247,7 +250,7 @@ class Function(Value, kw_only=True):
         return [kind for name in self.kinds for kind in import_module(name).KINDS]
 
     def acts(self) -> Sequence[Act]:
-        """All acts, in the order in which they are declared; those of base classes first."""
+        """The function's operations in the order of their declaration, base classes first."""
         return _acts(self)
 
 

@@ -24,7 +24,7 @@ Form: TypeAlias = Literal[
 
 
 class Says(Value, kw_only=True):
-    """What an argument means to people, and how its value comes from what they type."""
+    """Annotates an operation's argument: its help text, and how typed text becomes its value."""
 
     help: str = ""
     name: str = ""

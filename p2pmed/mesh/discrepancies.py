@@ -51,7 +51,7 @@ __all__ = [
 
 
 class Ruling(StrEnum):
-    """What a person decided."""
+    """A person's decision about a discrepancy."""
 
     FIRST_STANDS = "first_stands"
     SECOND_STANDS = "second_stands"

@@ -58,7 +58,7 @@ Exclude = Callable[[View, bytes], bool]
 
 
 class Judgement(StrEnum):
-    """What people decided; the values are part of the protocol."""
+    """The decision about evidence of misbehaviour; the values are part of the protocol."""
 
     RESTORED = "restored"
     CONFIRMED = "confirmed"

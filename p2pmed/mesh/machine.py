@@ -65,7 +65,7 @@ _FAULTS_OF_A_CHECK = (ArithmeticError, LookupError, TypeError, ValueError)
 
 
 class MedicalMachine:
-    """The ``StateMachine`` of the kinds in ``registry``."""
+    """The ledger's state machine: it checks and applies the types in ``registry``."""
 
     def __init__(self, registry: Registry, open_credential: OpenCredential) -> None:
         self.registry = registry
@@ -75,7 +75,7 @@ class MedicalMachine:
 
     @property
     def rules_hash(self) -> bytes:
-        """Names these kinds and this version of their meaning (32 bytes)."""
+        """The hash (32 bytes) that identifies these transaction types and their rules."""
         return self._rules_hash
 
     @cached_property
@@ -90,15 +90,18 @@ class MedicalMachine:
 
     @property
     def rules_known(self) -> tuple[bytes, ...]:
-        """All rules that this program can judge by, newest first."""
+        """The hashes of all editions of the rules that this program can execute, newest first."""
         return tuple(self._editions)
 
     def under(self, rules: bytes) -> MedicalMachine | None:
-        """The machine that judges by ``rules``; ``None`` if this program does not know them."""
+        """The state machine for the edition ``rules``; ``None`` if it is unknown here."""
         return self._editions.get(rules)
 
     def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
-        """Give ``entry`` its verdict. Raises only ``StorageError``, for a rotten row."""
+        """Execute ``entry`` and return its verdict.
+
+        Raises only ``StorageError``, for a corrupt row.
+        """
         envelope = entry.envelope
         kind = self.registry.find(envelope.kind, envelope.kind_version)
         if kind is None:

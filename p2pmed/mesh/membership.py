@@ -121,7 +121,7 @@ _INCARNATIONS: Final = Table("incarnation", Incarnation, b"in")
 
 
 class CredentialOpener:
-    """What ``MedicalMachine`` asks of a chain: the member it makes of this device, or ``None``.
+    """Verifies a device's credential chain: the ``Member`` that it proves, or ``None``.
 
     Pure but for a bounded memory of chains already verified. Expiry is not judged here.
     """

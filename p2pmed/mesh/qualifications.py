@@ -75,7 +75,7 @@ class QualificationSuspend(Wire):
 
 
 class QualificationRevoke(Wire):
-    """``qual.revoke``: never valid again."""
+    """``qual.revoke``: ends a person's qualification permanently."""
 
     qualification: Bytes32
     reason: Code

@@ -97,7 +97,7 @@ Digits: TypeAlias = Annotated[str, Says(help="the first digits of the case's num
 
 
 class Evidence:
-    """``node.evidence``."""
+    """``node.evidence``: proofs that a device broke the protocol, and decisions about them."""
 
     def __init__(self, desk: Desk, kept: Callable[[], Iterable[tuple[bytes, Shown]]]) -> None:
         self._desk = desk

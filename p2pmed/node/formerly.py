@@ -41,17 +41,17 @@ class Formerly:
         return self.inner.news.alarms
 
     def on_notice(self, notice: node_events.Notice) -> None:
-        """Tell the services of something that happened; a shell calls this."""
+        """Internal: the I/O driver reports an event of the core to the services."""
         self.inner.news.on_notice(notice)
 
     def on_reply(self, reply: node_events.Reply) -> None:
-        """Hand a command's answer to whoever waits for it; a shell calls this."""
+        """Internal: the I/O driver delivers the reply to a command."""
         self.inner.on_reply(reply)
 
     def on_renewed(self, replica: Replica, waiting: Collection[int]) -> None:
-        """Go on with a ``replica`` that began again from the disk; a shell calls this."""
+        """Internal: the I/O driver reports that the core was restarted from the disk."""
         self.inner.on_renewed(replica, waiting)
 
     def on_stopped(self, error: BaseException) -> None:
-        """Tell all that wait for the node that it cannot go on."""
+        """Internal: fail everything that waits for the node, which has stopped."""
         self.inner.on_stopped(error)

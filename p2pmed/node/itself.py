@@ -74,7 +74,7 @@ Wait: TypeAlias = Annotated[int, Says(option="wait", metavar="S", limit=3_600)]
 
 
 class Itself:
-    """``node.service("itself")``."""
+    """``node.service("itself")``: the node's status, and any transaction by its id."""
 
     def __init__(self, node: Machine) -> None:
         self._node = node

@@ -23,7 +23,7 @@ __all__ = [
 
 
 class MeshEngine(StrEnum):
-    """How a mesh agrees."""
+    """The consensus algorithm of a mesh: BFT or Raft."""
 
     BFT = "bft"
     """Some of its seats may lie."""

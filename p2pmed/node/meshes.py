@@ -76,7 +76,7 @@ LedgerDigits: TypeAlias = Annotated[str, Says(help="first digits of the ledger's
 
 
 class Meshes:
-    """``node.mesh``."""
+    """``node.mesh``: found or follow a ledger, see its status, and change who votes."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node

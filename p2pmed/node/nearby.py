@@ -68,7 +68,7 @@ Address: TypeAlias = Annotated[
 
 
 class Nearby:
-    """``node.service("nearby")``."""
+    """``node.service("nearby")``: commands about other nodes."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node

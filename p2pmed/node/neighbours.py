@@ -110,7 +110,7 @@ class _Told(Mutable):
 
 
 class Neighbours:
-    """``node.neighbours``."""
+    """``node.neighbours``: the connected peers, and events when they come and go."""
 
     def __init__(self, node: Machine) -> None:
         self._node = node
@@ -153,7 +153,7 @@ class Neighbours:
         return found
 
     def hear(self, alarm: Alarm) -> None:
-        """The node says that people must look at something."""
+        """Internal: pass an alarm on to the subscribers of ``events``."""
         self.alarms[alarm.kind] += 1
         self._last.pop(alarm, None)
         self._last[alarm] = self._node.inner.world.clock.now()
@@ -163,7 +163,7 @@ class Neighbours:
             queue.append(alarm)
 
     def lately(self, within_ms: int) -> list[tuple[Alarm, int]]:
-        """Each alarm of that time once, with how many milliseconds ago it was last told."""
+        """The recent alarms, each once, with the milliseconds since it was last raised."""
         now = self._node.inner.world.clock.now()
         return [(alarm, now - at) for alarm, at in self._last.items() if now - at < within_ms]
 

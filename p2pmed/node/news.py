@@ -28,7 +28,7 @@ QUEUE_MAX: Final = 10_000
 
 
 class Happening(Value, kw_only=True):
-    """Something ``Node.events`` tells: a transaction arrived, became final, or an alarm."""
+    """An event from ``Node.events``: a transaction arrived or became final, or an alarm."""
 
     what: Literal["stored", "final", "alarm", "founded", "urgent", "progress"]
     """*Urgent*: a transaction came before its log, and is not connected yet; it is told of as

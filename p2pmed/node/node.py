@@ -297,7 +297,7 @@ class Node(Formerly):
 
     @property
     def keys(self) -> DeviceKeys:
-        """The device's keys; never leave the process."""
+        """The device's secret keys, which must never leave the process."""
         return self.inner.replica.identity.keys
 
     @property
@@ -375,7 +375,7 @@ class Node(Formerly):
         return draft if draft.actor == actor else replace(draft, actor=actor)
 
     async def ask_files(self, make: Callable[[int], AttachmentEvent]) -> None:
-        """Ask something of the attachments' files, and wait until it is done."""
+        """Internal: send a command to the attachment store, and wait until it is done."""
         await self.inner.ask(lambda request: node_events.AboutFiles(make(request)))
 
     @cached_property
@@ -423,7 +423,7 @@ class Node(Formerly):
         patience_s: int = 10,
         successor: bool = False,
     ) -> bytes:
-        """Found a ledger with ``members`` (device keys in sight); alone with none. Its id.
+        """Create a ledger with the connected devices ``members``, or alone; returns its id.
 
         The others sign by their policy (``mesh.auto``) or their operator's word
         (``accept_mesh``), for which ``patience_s`` leaves time.
@@ -443,7 +443,7 @@ class Node(Formerly):
         return founded.ledger
 
     def mesh_offers(self) -> list[tuple[bytes, Genesis]]:
-        """Foundings that others offered and nobody here has answered: proposer, genesis."""
+        """Unanswered invitations to found a ledger: the proposer's key and the genesis of each."""
         return self.inner.replica.formation.offers()
 
     async def accept_mesh(self, proposer: bytes) -> bytes:
@@ -455,7 +455,7 @@ class Node(Formerly):
         return founded.ledger
 
     async def follow(self, ledger: bytes) -> None:
-        """Take a known ledger as the home ledger, without a seat."""
+        """Make a known ledger this node's own, as an observer that does not vote."""
         await self.inner.ask(lambda request: node_events.FollowLedger(request, ledger))
 
     async def import_entries(self, entries: Sequence[bytes]) -> int:
@@ -493,7 +493,7 @@ class Node(Formerly):
         return reply.count
 
     async def resume_voting(self) -> None:
-        """Let a home that was restored from a backup vote again, on the operator's word.
+        """Let a node that was restored from a backup vote again.
 
         A restored home has forgotten what it signed after the backup was made; voting again too
         early can fork a ledger. Say it only when no other copy of this home runs and the ledger
@@ -555,7 +555,7 @@ class Node(Formerly):
         return self.inner.replica.overlay.state()
 
     async def catch_up(self) -> None:
-        """Work out the provisional state in slices, so that ``state`` does not hold the loop.
+        """Bring the provisional state up to date in small steps, so that ``state`` does not block.
 
         Worth calling after many transactions came at once. May be cancelled at any time.
         """
@@ -580,7 +580,8 @@ class Node(Formerly):
         return self.inner.replica.logs.find(entry_id)
 
     def urgent(self) -> list[Entry]:
-        """Urgent transactions whose logs are not here so far: to be shown as *not connected yet*.
+        """Urgent transactions that arrived ahead of their author's log, and are not verified
+        against it yet.
 
         They have no receipt and no verdict; each moves to ``find`` when its log arrives.
         """
@@ -644,7 +645,7 @@ class Node(Formerly):
         return [found[key] for key in sorted(found)]
 
     def status(self) -> dict[str, Any]:
-        """The node's status as plain values; once closed, as it was then."""
+        """The node's status as a JSON-like dictionary; after closing, its last status."""
         if self.last_status is not None:
             return dict(self.last_status)
         home = self.inner.replica.home
@@ -707,7 +708,7 @@ class Node(Formerly):
     def events(
         self, *, kinds: Iterable[type[Wire]] | None = None, cursor: bytes | None = None
     ) -> AsyncGenerator[Happening, None]:
-        """What happens, from now on or after ``cursor``; ends when the node closes.
+        """Iterate over events from now on, or after ``cursor``; ends when the node closes.
 
         ``kinds`` keeps transactions of those bodies (alarms always come). *Stored* is told of each
         transaction once, however slow the reader, and after a restart from its cursor; *final* and
@@ -718,7 +719,7 @@ class Node(Formerly):
 
     @property
     def heard(self) -> asyncio.Event:
-        """Set when something happens next: take it before looking, wait by ``news`` after."""
+        """An event set at the next change: take it before you check, then await ``news``."""
         return self.inner.news.heard
 
     async def news(self, heard: asyncio.Event) -> bool:

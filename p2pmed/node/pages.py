@@ -93,7 +93,7 @@ Serve: TypeAlias = Callable[[Shared | None], Awaitable[None]]
 
 
 class Pages:
-    """``node.pages``."""
+    """``node.pages``: share the clinic's web pages with phones and tablets over TLS."""
 
     def __init__(self, node: Records) -> None:
         self._node = node

@@ -40,7 +40,7 @@ class ProofFile(Value, kw_only=True):
 
 
 class Proofs:
-    """``node.service("proofs")``."""
+    """``node.service("proofs")``: make proofs that single transactions are in a ledger."""
 
     def __init__(self, node: Records) -> None:
         self._node = node

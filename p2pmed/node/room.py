@@ -55,7 +55,7 @@ def _disk(node: Machine) -> SqliteDisk:
 
 
 class Storage:
-    """``node.service("storage")``."""
+    """``node.service("storage")``: see and free the disk space that the node uses."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node
@@ -127,7 +127,7 @@ def _by_kind(raws: list[bytes], network: bytes) -> dict[str, int]:
 
 
 class Backups:
-    """``node.service("backups")``."""
+    """``node.service("backups")``: back up the node's data folder."""
 
     def __init__(self, node: Machine) -> None:
         self._node = node

@@ -72,7 +72,7 @@ Signed: TypeAlias = Annotated[
 
 
 class Roots:
-    """``node.service("roots")``."""
+    """``node.service("roots")``: manage the network authority's root keys."""
 
     def __init__(self, node: Writing) -> None:
         self._node = node

@@ -37,7 +37,7 @@ class Tasks:
 
     @property
     def actor(self) -> bytes:
-        """Who signs for what is written now: the person's key; empty for nobody in person.
+        """The key of the person to whom new transactions are attributed; empty for nobody.
 
         Raises ``Locked`` if the task was ``serving`` somebody else.
         """
@@ -51,17 +51,17 @@ class Tasks:
 
     @property
     def person(self) -> bytes:
-        """The key of whoever is at the device, the keeper's too; empty while it is locked."""
+        """The key of the person who is signed in, ``keeper`` included; empty while locked."""
         return self._begun.person if self._begun else b""
 
     @property
     def is_attended(self) -> bool:
-        """Whether this task does what somebody asked for, not the node's own upkeep."""
+        """Whether this task serves a person's request, rather than background work."""
         return not _unattended.get()
 
     @contextlib.contextmanager
     def unattended(self) -> Iterator[None]:
-        """What this task writes in the block is the node's own doing, and names no person."""
+        """Attribute what this task writes in the block to the device, and to no person."""
         token = _unattended.set(True)
         try:
             yield
@@ -70,8 +70,7 @@ class Tasks:
 
     @contextlib.contextmanager
     def acting(self, person: bytes) -> Iterator[None]:
-        """What this task does in the block is in the name of ``person`` (a key; empty: of nobody,
-        but the device).
+        """Attribute what this task does in the block to ``person`` (a key; empty for the device).
 
         Raises ``Locked`` unless that person, or the home's own keeper, has the node unlocked: what
         it reads is open by their keys.
@@ -88,8 +87,10 @@ class Tasks:
 
     @contextlib.contextmanager
     def serving(self) -> Iterator[None]:
-        """What this task does in the block is asked by whoever is at the device now. Once somebody
-        else is, it opens nothing more, and writes nothing in that person's name (``Locked``).
+        """Bind this task to the person who is signed in.
+
+        Once somebody else signs in, it can no longer read or write in that person's name
+        (``Locked``).
         """
         token = _served.set(self._begun.person if self._begun else b"")
         try:
@@ -99,7 +100,7 @@ class Tasks:
 
     @contextlib.contextmanager
     def hurrying(self) -> Iterator[None]:
-        """Somebody looks at the screen until the block ends: long work gives way."""
+        """Give this block priority over background work, because somebody waits at a screen."""
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         ended: asyncio.Future[None] = loop.create_future()
         self._hurrying[task] = ended, loop.time() + HURRY_S
@@ -114,7 +115,7 @@ class Tasks:
         return 0 if asyncio.current_task() in self._hurrying else seconds
 
     async def give_way(self) -> None:
-        """Between two steps of long work: other tasks get their turn, and pages are made first."""
+        """Yield between two steps of long work, so that pages and other tasks come first."""
         await asyncio.sleep(0)
         if asyncio.current_task() in self._hurrying:
             return
@@ -123,7 +124,7 @@ class Tasks:
                 await asyncio.wait([ended], timeout=left)
 
     def refuse_another(self) -> None:
-        """Raises ``Locked`` if this task was ``serving`` another than who is at the device now."""
+        """Raise ``Locked`` if this task began for another person than is signed in now."""
         begun, served = self._begun, _served.get()
         if begun and served and served != begun.person and self.is_attended:
             raise Locked("another person has taken over this device", hint="unlock it again")

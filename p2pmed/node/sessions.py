@@ -47,7 +47,7 @@ SLEPT_S: Final = 2.0
 
 
 class Sessions(Tasks):
-    """``node.sessions``: one person at a time."""
+    """``node.sessions``: lock and unlock records; one staff member is signed in at a time."""
 
     def __init__(
         self,
@@ -89,7 +89,7 @@ class Sessions(Tasks):
 
     @property
     def vault(self) -> Vault:
-        """The open session's vault. Raises ``Locked``."""
+        """The store of the open session's secret keys. Raises ``Locked``."""
         self._refuse_if_closed()
         if self._vault is None:
             why = f": {self._why}" if self._why else ""
@@ -106,7 +106,7 @@ class Sessions(Tasks):
         assert self.vault
 
     def boxes(self) -> dict[bytes, KeptBox]:
-        """The device's box secrets by ``box_id``. Raises ``Locked``."""
+        """The device's secret X25519 keys by ``box_id``. Raises ``Locked``."""
         vault, begun = self.vault, self._begun
         assert begun is not None  # set and cleared with the vault
         return vault.kept(begun.boxes)
@@ -119,7 +119,7 @@ class Sessions(Tasks):
         return self._begun.person_box
 
     def countersign(self, purpose: str, digest: bytes) -> Countersignature:
-        """The word of whoever is at the device, for ``digest`` (32 bytes). Raises ``Locked``."""
+        """Sign ``digest`` (32 bytes) as the person who is signed in. Raises ``Locked``."""
         return self.vault.countersign(self._node.network, purpose, digest)
 
     def status(self) -> dict[str, Any]:
@@ -136,7 +136,7 @@ class Sessions(Tasks):
         }
 
     def touch(self) -> None:
-        """Somebody asked for something: the session goes on."""
+        """Note activity, which postpones the automatic lock."""
         self._touched = time.monotonic()
 
     @property
@@ -247,7 +247,7 @@ class Sessions(Tasks):
         _trim()
 
     async def watch(self, *, look_s: float = LOOK_S) -> None:
-        """Lock when nobody asks, or after sleep; runs until it is cancelled."""
+        """Background task: lock after inactivity or sleep; runs until it is cancelled."""
         slept = slept_s()
         while True:
             await asyncio.sleep(look_s)
@@ -325,7 +325,10 @@ class Sessions(Tasks):
         return file.person
 
     async def new_words(self, words: str) -> None:
-        """Another passphrase for whoever is unlocked. Raises ``Locked`` or ``ConfigError``."""
+        """Change the passphrase of the person who is signed in.
+
+        Raises ``Locked``, ``ConfigError``.
+        """
         home, vault = self.folder, self.vault
         raw = await asyncio.to_thread(
             vault.new_words, words, pepper=files.pepper_of(home), cost=self._cost
@@ -333,7 +336,10 @@ class Sessions(Tasks):
         files.keep_staff(home, raw)
 
     async def new_pin(self, pin: str) -> None:
-        """Another PIN for whoever is unlocked; empty: none. Raises ``Locked``, ``ConfigError``."""
+        """Set the PIN of the person who is signed in; empty removes it.
+
+        Raises ``Locked``, ``ConfigError``.
+        """
         home, vault = self.folder, self.vault
         raw = await asyncio.to_thread(vault.new_pin, pin, cost=self._cost)
         file = files.keep_staff(home, raw)
@@ -341,7 +347,7 @@ class Sessions(Tasks):
 
     @property
     def folder(self) -> Path:
-        """The home. Raises ``ConfigError`` if this node has none."""
+        """The node's data folder. Raises ``ConfigError`` if this node has none."""
         if self._home is None or self._vault_of is None:
             raise ConfigError("this node has no home in which staff could be")
         return self._home

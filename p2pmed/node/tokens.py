@@ -132,7 +132,7 @@ May: TypeAlias = Annotated[
 
 
 class Tokens:
-    """``node.tokens``."""
+    """``node.tokens``: access tokens for programs that use the node over HTTP."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

@@ -44,7 +44,7 @@ class Restarts(Value):
 
 
 class Updating:
-    """``node.service("updating")``."""
+    """``node.service("updating")``: the steps by which a node changes to a new version."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node

@@ -39,7 +39,7 @@ CONSENSUS_HEAD: Final = b"\x84\x18\x28"
 
 
 class LinkFaults(Mutable, kw_only=True):
-    """What the network does to messages; shares are per cent."""
+    """How the simulated network loses, duplicates and delays messages; rates are in per cent."""
 
     loss: int = 0
     duplicates: int = 0

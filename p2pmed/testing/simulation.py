@@ -145,7 +145,7 @@ class SimNode(Mutable, eq=False):
 
     @property
     def height(self) -> int:
-        """Of its home ledger; 0 without one."""
+        """The height of the node's ledger; 0 without one."""
         return self.home.chain.height if self.home else 0
 
     def __repr__(self) -> str:
@@ -153,7 +153,7 @@ class SimNode(Mutable, eq=False):
 
 
 class Simulation:
-    """Nodes of one network, driven from one agenda.
+    """Runs the nodes of one network in virtual time, deterministically from a seed.
 
     ``extra_kinds`` are transaction types of the embedder. ``planted`` names a defect of
     ``planted.py`` to be found. A node that lacks ``blocks_behind`` blocks begins with a snapshot.
@@ -286,7 +286,7 @@ class Simulation:
     # --- devices that are not what they were --------------------------------------------------
 
     def liar_of(self, node: SimNode) -> Liar:
-        """What changes the messages of ``node`` on their way; it is a suspect from now on."""
+        """Make ``node`` Byzantine: returns the object that alters its outgoing messages."""
         self.suspects.add(node.key)
         return self._liars.setdefault(node.number, Liar(node))
 
@@ -295,7 +295,7 @@ class Simulation:
         return next((each for each in self._by_key[node.key] if each is not node), None)
 
     def clone(self, node: SimNode, side: Sequence[SimNode]) -> SimNode:
-        """A second device with the keys and the disk of ``node``, in touch with ``side`` alone."""
+        """Start a copy of ``node``, with its keys and disk, that is connected only to ``side``."""
         self.suspects.add(node.key)
         name = f"{node.name}-twin-{len(self._devices)}"
         twin = replace(
@@ -322,7 +322,7 @@ class Simulation:
         return twin
 
     def take_sides(self, node: SimNode, twin: SimNode, side: Sequence[SimNode]) -> None:
-        """Those of ``side`` reach the twin, all others the original; nobody both."""
+        """Connect ``side`` to a node's clone, and all other nodes to the original."""
         for other in self.nodes:
             if other is not node and other is not twin:
                 near = other in side
@@ -331,7 +331,7 @@ class Simulation:
         self.network.keep_apart(node.number, twin.number, apart=True)
 
     def retire(self, node: SimNode, twin: SimNode) -> None:
-        """The twin is found and switched off for good."""
+        """Switch a node's clone off permanently."""
         if twin in self._by_key[node.key]:
             self._by_key[node.key].remove(twin)
             if twin.replica is not None:
@@ -340,7 +340,7 @@ class Simulation:
             self.nodes.remove(twin)
 
     def inject(self, node: SimNode, event: NodeEvent) -> None:
-        """Let something happen to a node that no device of the simulation did."""
+        """Deliver an event to a node from outside the simulation."""
         self._step(node, event)
 
     def _peer(self, node: SimNode, key: bytes) -> SimNode | None:
@@ -383,7 +383,7 @@ class Simulation:
         self.network.dial_all(node.number)
 
     def verify(self, key: bytes, signature: bytes, message: bytes) -> bool:
-        """The real check, once per signature for all nodes together."""
+        """Verify a signature, caching the result for all simulated nodes."""
         question = (key, signature, message)
         if question not in self._checked:
             self._checked[question] = cose.verify(*question)
@@ -418,7 +418,7 @@ class Simulation:
         self.agenda.at(ms, lambda: self.resume(node) if self.now >= node.paused_until else None)
 
     def resume(self, node: SimNode) -> None:
-        """It goes on: what waited happens now, in order."""
+        """Resume a paused node; the events that waited for it happen now, in order."""
         node.paused_until = 0
         held, node.held = node.held, []
         life = node.life
@@ -429,12 +429,12 @@ class Simulation:
         self._arm(node)
 
     def cut(self, *groups: Sequence[SimNode]) -> None:
-        """Only nodes of one group reach each other; unnamed nodes are a group of their own."""
+        """Partition the network into groups; nodes that are not named form one more group."""
         self.struck("partition")
         self.network.cut(self._numbered(groups))
 
     def separate(self, *regions: Sequence[SimNode]) -> None:
-        """Lay cables within each region only: days of travel apart, and no fault.
+        """Connect nodes only within their regions, without counting it as a fault.
 
         Unnamed nodes are a region of their own; without any region all are together. It is
         independent of ``cut``, and ``heal`` leaves it.
@@ -449,11 +449,11 @@ class Simulation:
         return numbers
 
     def mend(self) -> None:
-        """The groups of ``cut`` reach each other again."""
+        """End the partition that ``cut`` made."""
         self.network.cut([0] * len(self._devices))
 
     def heal(self) -> None:
-        """All cables are in again, both ways, and every queue runs."""
+        """Restore every link in both directions, and let all held messages flow."""
         self.network.heal()
 
     def jump_clock(self, node: SimNode, by_ms: int) -> None:
@@ -462,7 +462,7 @@ class Simulation:
         node.clock.offset_ms += by_ms
 
     def struck(self, kind: str) -> None:
-        """Count a fault."""
+        """Count an injected fault in the run's statistics."""
         self.injected[kind] = self.injected.get(kind, 0) + 1
 
     # --- commands ---------------------------------------------------------------------------
@@ -475,13 +475,13 @@ class Simulation:
     def found(
         self, node: SimNode, members: Sequence[SimNode], *, engine: Any = "bft", name: str = "mesh"
     ) -> int:
-        """The operator's word at ``node``; the request's number."""
+        """Tell ``node`` to found a ledger; returns the request's number."""
         keys = tuple(member.key for member in members)
         propose = Propose(members=keys, engine=engine, liars=None, name=name)
         return self.command(node, lambda request: events.FoundMesh(request, propose))
 
     def command(self, node: SimNode, make: Callable[[int], events.Command]) -> int:
-        """Any other command; ``make`` is given the request's number."""
+        """Send any command to a node; ``make`` builds it from the request's number."""
         self._requests += 1
         request = self._requests
         self._step(node, make(request))
@@ -510,7 +510,7 @@ class Simulation:
         return True
 
     def at(self, delay_ms: int, action: Callable[[], None]) -> None:
-        """Do something later."""
+        """Schedule an action for a later virtual time."""
         self.agenda.at(delay_ms, action)
 
     def _step(self, node: SimNode, event: NodeEvent) -> None:

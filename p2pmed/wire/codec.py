@@ -55,7 +55,7 @@ Text = Annotated[str, msgspec.Meta(max_length=TEXT_CHARS_MAX)]
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
 class Wire(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """Base of everything that travels or is signed: an array with one spelling.
+    """Base of transaction bodies and messages: a struct with one canonical CBOR encoding.
 
     ``repr`` shows the type only: contents may be a patient's.
     """
@@ -65,7 +65,7 @@ class Wire(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
 
     @property
     def fault(self) -> str:
-        """The field that cannot be beside the others, and why; empty if all is well.
+        """Validate fields against each other: the invalid one and why, or empty if all are valid.
 
         Asked when a body is written, and by the rules that refuse it. It is not asked by whoever
         decodes one: a verdict must not depend on the version of the program that reads.

@@ -35,7 +35,7 @@ __all__ = [
 
 
 class Category(StrEnum):
-    """What a patient can share apart; the value is part of the protocol."""
+    """A part of a record that a patient can share separately; the values are in the protocol."""
 
     DEMOGRAPHICS = "demographics"
     GENERAL = "general"

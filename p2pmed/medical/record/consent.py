@@ -96,7 +96,7 @@ PurposeCode = Annotated[str, msgspec.Meta(pattern=r"\A[A-Z]{2,16}\Z")]
 
 
 class AccessGrant(Wire):
-    """``access.grant``: the subject's keys of some categories, wrapped to one reader."""
+    """``access.grant``: gives one reader the patient's keys of some categories."""
 
     grantee_key: Bytes32
     """X25519 public key of the reader, whose ``box_id`` is the grantee."""
@@ -116,7 +116,7 @@ class AccessGrant(Wire):
 
     @property
     def words(self) -> list[Any]:
-        """What is signed: all but the signature."""
+        """The bytes that the patient signs: every field but the signature."""
         return [
             self.grantee_key,
             self.purpose,
@@ -130,12 +130,12 @@ class AccessGrant(Wire):
 
     @property
     def fault(self) -> str:
-        """See ``Wire.fault``."""
+        """The field that is invalid beside the others, and why; empty if all are valid."""
         return period_fault(self.since, self.until)
 
 
 class AccessRevoke(Wire):
-    """``access.revoke``: a grant ends, and a new epoch begins for the survivors."""
+    """``access.revoke``: ends a grant, and gives new keys to the remaining readers."""
 
     grant: Bytes32
     """Transaction id of the grant, or ``patients.registration_grant``."""
@@ -146,12 +146,12 @@ class AccessRevoke(Wire):
 
     @property
     def words(self) -> list[Any]:
-        """What is signed: all but the signature."""
+        """The bytes that the patient signs: every field but the signature."""
         return [self.grant, self.epoch, _hash_wraps(self.wraps)]
 
     @property
     def fault(self) -> str:
-        """See ``Wire.fault``."""
+        """The field that is invalid beside the others, and why; empty if all are valid."""
         return readers_fault(self.wraps)
 
 
@@ -168,12 +168,12 @@ class AccessRotate(Wire):
 
     @property
     def words(self) -> list[Any]:
-        """What is signed: all but the signature."""
+        """The bytes that the patient signs: every field but the signature."""
         return [self.reason, self.epoch, _hash_wraps(self.wraps)]
 
     @property
     def fault(self) -> str:
-        """See ``Wire.fault``."""
+        """The field that is invalid beside the others, and why; empty if all are valid."""
         return readers_fault(self.wraps)
 
 

@@ -58,7 +58,7 @@ class RecordDispute(Wire):
 
 
 class DisputeAnswer(Wire):
-    """``dispute.answer``: what whoever wrote the record says to it."""
+    """``dispute.answer``: the answer of a record's author to the patient's objection."""
 
     dispute: Bytes32
     sealed: Sealed

@@ -71,7 +71,7 @@ EPOCHS_MAX: Final = 10_000
 
 
 class Reason(StrEnum):
-    """Why the glass was broken."""
+    """Why a record was opened in an emergency."""
 
     UNCONSCIOUS = "unconscious"
     LIFE_THREAT = "life-threat"

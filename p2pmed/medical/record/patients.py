@@ -75,7 +75,7 @@ class PatientRegister(Wire):
 
     @property
     def fault(self) -> str:
-        """See ``Wire.fault``."""
+        """The field that is invalid beside the others, and why; empty if all are valid."""
         if not self.sealed.whole:
             return "sealed: neither inline nor in parts"
         if self.holding.generation or not self.holding.sound:

@@ -136,7 +136,7 @@ class Correction(Discreet, kw_only=True):
             )
 
     def applied(self, raw: bytes) -> bytes:
-        """The FHIR Patient ``raw`` with the change; all else stays as it is.
+        """Return the FHIR Patient ``raw`` with this correction made and all else unchanged.
 
         Raises ``InvalidTransaction`` if no name would be left.
         """

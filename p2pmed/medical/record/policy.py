@@ -19,7 +19,7 @@ __all__ = ["DEFAULT_POLICY", "SENSITIVE", "Audience", "Policy", "read_policy"]
 
 
 class Audience(StrEnum):
-    """To whom a registration may wrap a category, beside the patient."""
+    """Who beside the patient gets the key of a category at registration."""
 
     DEVICE = "device"
     """The device that registers."""

@@ -84,7 +84,7 @@ class Clinical(Protocol):
 
 
 class Demographics(Discreet, kw_only=True):
-    """A FHIR Patient: what a registration seals."""
+    """A patient's name, birth date and other details, stored as a FHIR Patient."""
 
     GENDERS: ClassVar = ("male", "female", "other", "unknown")
 
@@ -121,7 +121,7 @@ class Demographics(Discreet, kw_only=True):
         check_died(self.died, self.birth_date, "Demographics.died")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 Patient in JSON."""
         names = [
             filled(family=name.family, given=list(name.given), text=name.text)
             for name in self.names
@@ -157,7 +157,7 @@ class Encounter(Resource, kw_only=True):
         check_period(self.spelled("period_start"), self.spelled("period_end"), "Encounter")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 Encounter in JSON."""
         return fhir_json(
             resourceType="Encounter",
             status=self.status,
@@ -187,7 +187,7 @@ class Observation(Resource, kw_only=True):
             check_text(self.value, "Observation.value")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 Observation in JSON."""
         return fhir_json(
             resourceType="Observation",
             status="final",
@@ -211,7 +211,7 @@ class Condition(Resource, kw_only=True):
     certainty: Annotated[str, CERTAINTY] = "confirmed"
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 Condition in JSON."""
         clinical = Coding(self.clinical_status, TERMINOLOGY + "condition-clinical")
         certainty = Coding(self.certainty, TERMINOLOGY + "condition-ver-status")
         return fhir_json(
@@ -241,7 +241,7 @@ class MedicationRequest(Resource, kw_only=True):
                 refuse("MedicationRequest.quantity", "expected more than nothing")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 MedicationRequest in JSON."""
         amount = measured(self.quantity) if self.quantity is not None else None
         return fhir_json(
             resourceType="MedicationRequest",
@@ -284,7 +284,7 @@ class Immunization(Resource, kw_only=True):
             refuse("Immunization.dose", "expected an integer from 1 to 99")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 Immunization in JSON."""
         applied = filled(series=self.series, doseNumberPositiveInt=self.dose)
         return fhir_json(
             resourceType="Immunization",
@@ -313,7 +313,7 @@ class Procedure(Resource, kw_only=True):
     reason: Annotated[Code | None, ICD_10] = None
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 Procedure in JSON."""
         return fhir_json(
             resourceType="Procedure",
             status="completed",

@@ -56,7 +56,7 @@ class AllergyIntolerance(Resource, kw_only=True):
     recorded: When | None = None
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 AllergyIntolerance in JSON."""
         status = Coding(self.clinical_status, TERMINOLOGY + "allergyintolerance-clinical")
         return fhir_json(
             resourceType="AllergyIntolerance",
@@ -80,7 +80,7 @@ class MedicationStatement(Resource, kw_only=True):
     dosage: str = ""
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 MedicationStatement in JSON."""
         return fhir_json(
             resourceType="MedicationStatement",
             status=self.status,
@@ -117,7 +117,7 @@ class DiagnosticReport(Resource, kw_only=True):
         ]
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 DiagnosticReport in JSON."""
         return fhir_json(
             resourceType="DiagnosticReport",
             status=self.status,
@@ -147,7 +147,7 @@ class DocumentReference(Resource, kw_only=True):
         check_code(self.media_type, "DocumentReference.media_type")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 DocumentReference in JSON."""
         made = self.spelled("made") or ""
         attachment = filled(
             contentType=self.media_type,
@@ -185,7 +185,7 @@ class CarePlan(Resource, kw_only=True):
         check_period(self.spelled("period_start"), self.spelled("period_end"), "CarePlan")
 
     def to_fhir(self) -> bytes:
-        """See ``Clinical.to_fhir``."""
+        """Encode it as a FHIR R4 CarePlan in JSON."""
         return fhir_json(
             resourceType="CarePlan",
             status=self.status,

@@ -295,7 +295,7 @@ class AnchorsMoved(Value):
 
 
 class Alarm(Value):
-    """Something people must look at; ids only."""
+    """A problem that the node reports for people to look at; it holds ids, never content."""
 
     kind: str
     """``discrepancy``, ``fork``, ``equivocation``, ``halted``, ``clock``, ``recall``, ``twin`` (one

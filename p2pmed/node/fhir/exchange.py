@@ -88,7 +88,7 @@ def _server(desk: Desk, text: str) -> str:
 
 
 class Imports:
-    """``node.imports``."""
+    """``node.imports``: take in FHIR files from other systems."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -171,7 +171,7 @@ class Imports:
 
 
 class Exports:
-    """``node.exports``."""
+    """``node.exports``: write patients' records to FHIR files."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

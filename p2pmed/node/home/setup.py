@@ -88,7 +88,7 @@ def create_network(
     cheap: bool = False,
     spares: int = 0,
 ) -> bytes:
-    """Make an authority's folder with its sealed keys and the manifest; the network id.
+    """Create a network's authority, with its encrypted keys, in a folder; returns the network id.
 
     ``spares`` (0 to 2) more root keys are folders beside it, ``...-spare-1`` and ``-2``, each an
     authority of its own under the same passphrase: to be taken elsewhere, against loss.
@@ -130,7 +130,7 @@ def init_home(
     config: Config | None = None,
     cheap: bool = False,
 ) -> str:
-    """Make a node's home with new device keys; the request to carry to the authority, as text.
+    """Create a node's data folder with new keys; returns its request for the authority, as text.
 
     Raises ``ConfigError`` if the folder is there already, or a wish cannot be spelled.
     """
@@ -175,7 +175,7 @@ def answer_request(
     days: int = 1_095,
     retired: Iterable[Path] = (),
 ) -> str:
-    """The authority's answer to a request, as text for a file or a QR code.
+    """Issue a credential for a home's request; returns it as text for a file or a QR code.
 
     ``authority`` is an authority's folder, or the home of a device that may delegate. It keeps the
     roots' statements in the files ``retired``, and each answer carries those it has. Raises
@@ -295,7 +295,7 @@ def load_keys(folder: Path, passphrase: str) -> DeviceKeys:
 
 
 def enrol(folder: Path | str, answer: str, passphrase: str) -> Credential:
-    """Take in an answer: from here on the home can run.
+    """Install the authority's answer to a home's request; the node can run afterwards.
 
     Raises ``CredentialError`` if it is for another device, or does not hold.
     """

@@ -21,7 +21,7 @@ __all__ = ["Bundles"]
 
 
 class Bundles:
-    """Bundles: a file of all that a node holds, or of what another one lacks."""
+    """``node.service("bundles")``: carry records between nodes as a file on a USB drive."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node

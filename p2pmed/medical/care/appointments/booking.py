@@ -51,7 +51,7 @@ SOON_MS: Final = 30 * DAY_MS
 
 
 class Appointments(AppointmentDesk):
-    """``node.appointments``."""
+    """``node.appointments``: offer and book appointment times and beds at a hospital."""
 
     def __init__(self, node: Records) -> None:
         super().__init__(node.desk)

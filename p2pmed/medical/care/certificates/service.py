@@ -53,7 +53,7 @@ __all__ = ["Certificates"]
 
 
 class Certificates:
-    """``node.certificates``."""
+    """``node.certificates``: issue and verify signed sick notes and other certificates."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

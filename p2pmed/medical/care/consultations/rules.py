@@ -61,7 +61,7 @@ Words = Annotated[str, msgspec.Meta(min_length=1, max_length=WORDS_MAX)]
 
 
 class Attachment(Wire):
-    """A picture, a tracing, a copy of a record."""
+    """A file sent with a consultation, such as a picture or a copy of a record."""
 
     name: Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
     type: Annotated[str, msgspec.Meta(min_length=1, max_length=128)]

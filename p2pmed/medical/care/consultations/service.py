@@ -108,7 +108,7 @@ ConsultationId: TypeAlias = Annotated[
 
 
 class Consultations:
-    """``node.consultations``."""
+    """``node.consultations``: ask a specialist at another facility, and reply."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -293,7 +293,7 @@ class Consultations:
         }
 
     def all(self, *, patient: bytes = b"", mine: bool = False) -> list[Consultation]:
-        """Consultations known here; ``mine``: those that this device is asked."""
+        """List the consultations known here; with ``mine``, only those addressed to this device."""
         own = self._node.opener.secrets()
         found = []
         for key, row in CONSULTS.scan(self._node.state(), patient):
@@ -315,7 +315,10 @@ class Consultations:
         )
 
     async def question(self, consult: bytes) -> Question:
-        """What is asked, with its attachments. Raises ``Denied`` if this device is no party."""
+        """Decrypt a consultation's question and attachments.
+
+        Raises ``Denied`` for a device that is no party to it.
+        """
         entry, body = self._asked(consult)
         patient = entry.envelope.subject
         case = self._island.keys(patient, body.wraps)
@@ -325,7 +328,7 @@ class Consultations:
         return codec.decode(opened.resource, Question, limit=RECORD_BYTES_MAX)
 
     async def answers(self, consult: bytes) -> list[Answered]:
-        """The replies; one that does not open under the case's key is left out.
+        """Decrypt a consultation's replies; one that cannot be decrypted is left out.
 
         Once it is closed, who was asked reads only what this place answered.
         """
@@ -369,7 +372,7 @@ class Consultations:
     # --- teaching -----------------------------------------------------------------------------
 
     async def teaching_copy(self, consult: bytes) -> bytes:
-        """The case without identifiers, as a FHIR Bundle in JSON: words and pictures stay behind.
+        """Export a case as a de-identified FHIR Bundle in JSON, without free text or pictures.
 
         The pseudonym is new at each call, and so is the shift of all dates. Raises ``Denied``
         unless the patient's leave stands now.

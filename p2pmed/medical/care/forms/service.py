@@ -82,7 +82,7 @@ def _own() -> dict[str, Questionnaire]:
 
 
 class Forms:
-    """``node.forms``."""
+    """``node.forms``: load FHIR Questionnaires, and fill them in for patients."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

@@ -58,7 +58,7 @@ PathwayName: TypeAlias = Annotated[str, Says(help="the pathway: its address or t
 
 
 class Pathways:
-    """``node.pathways``."""
+    """``node.pathways``: load care pathways, and compare a patient's care with them."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

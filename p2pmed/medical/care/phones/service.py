@@ -65,7 +65,7 @@ VisitId: TypeAlias = Annotated[str, Says(help="first digits of the visit", limit
 
 
 class Phones:
-    """``node.phones``."""
+    """``node.phones``: lend a day's list to a phone, and save the visits it brings back."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -212,7 +212,7 @@ class Phones:
         )
 
     async def bring_in(self) -> list[Saved]:
-        """The same: patient, name and visit of each that is saved now."""
+        """Save the visits that phones brought back; the patient, name and visit of each."""
         async with self._saving:
             saved = []
             for carried in self._came():
@@ -247,7 +247,7 @@ class Phones:
         )
 
     def count(self) -> int:
-        """How many visits wait."""
+        """How many visits from phones are not saved yet."""
         return len(self._came())
 
     def _came(self) -> list[Carried]:

@@ -65,7 +65,7 @@ LINES_MAX: Final = 8
 
 
 class Prescriptions(Counter):
-    """``node.prescriptions``."""
+    """``node.prescriptions``: write, check, print, fill and cancel prescriptions."""
 
     def __init__(self, node: Clinic) -> None:
         super().__init__(node.desk)

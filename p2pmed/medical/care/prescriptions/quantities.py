@@ -47,7 +47,7 @@ PARTS: Final = {True: 10, False: 4}
 
 
 class Unit(StrEnum):
-    """The smallest thing that is handed out."""
+    """The unit in which a medicine is counted when it is handed out, such as a tablet."""
 
     TABLET = "tablet"
     CAPSULE = "capsule"

@@ -55,7 +55,7 @@ FacilityPlace = Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
 
 
 class Urgency(IntEnum):
-    """How soon; the receiver's list is sorted by it."""
+    """How urgent a referral is; the receiving facility's list is sorted by it."""
 
     ROUTINE = 0
     URGENT = 1

@@ -101,7 +101,7 @@ Window: TypeAlias = Annotated[tuple[str, int], Says(find=_window)]
 
 
 class Referrals(Referred):
-    """``node.referrals``."""
+    """``node.referrals``: send patients to another facility, and get results back."""
 
     # --- sending ----------------------------------------------------------------------------
 
@@ -180,14 +180,14 @@ class Referrals(Referred):
         return CaseKeys(key=key, records=tuple(records.values()))
 
     def windows(self) -> tuple[Mapping[str, int], int]:
-        """Days in which an examination (LOINC) needs no other one here, and those of other codes.
+        """For how many days a result makes a repeat needless: by LOINC code, and for other codes.
 
         By the nearest ``exam.windows`` of this device's place or one around it.
         """
         return windows_here(self._node.desk)
 
     async def set_windows(self, days: Mapping[str, int], others: int) -> Receipt:
-        """Publish the whole table for this device's place and all that lies in it."""
+        """Publish how long each examination's result stays valid, here and in places below."""
         body = ExamWindows(rows=tuple(sorted(days.items())), others=others)
         return await self._node.submit(body)
 
@@ -221,7 +221,7 @@ class Referrals(Referred):
     async def duplicates(
         self, patient: bytes, orders: Iterable[str], *, within: int | None = None
     ) -> list[Warned]:
-        """Of the examinations ``orders`` (LOINC), those with a result that this device may open.
+        """Which of the ordered examinations (LOINC) already have a result that is readable here.
 
         ``within`` days instead of the agreed windows. Records that came with a referral and
         results that came back by one count like others. Reading is announced as any. None found

@@ -17,7 +17,7 @@ __all__ = ["ITEMS", "QUESTIONS", "ROLES", "SCOPE_OF_ROLE", "STEPS", "Answer", "P
 
 
 class Phase(IntEnum):
-    """In the order in which they are done."""
+    """A phase of the WHO surgical safety checklist, in the order in which they are done."""
 
     SIGN_IN = 1
     TIME_OUT = 2
@@ -33,7 +33,7 @@ class Answer(IntEnum):
 
 
 class TeamRole(IntEnum):
-    """For what somebody signs."""
+    """The role in which a member of the surgical team signs."""
 
     SURGEON = 1
     ANAESTHETIST = 2

@@ -75,7 +75,7 @@ class Operations:
         self._island = Islands(node, "surgery")
 
     def all(self, patient: bytes | None = None) -> list[bytes]:
-        """Operations known here, of one patient or of all, by id."""
+        """List the surgical operations known here, of one patient or of all, ordered by id."""
         found = SURGERIES.scan(self._node.state())
         return [name for name, row in found if patient in (None, row.patient)]
 
@@ -87,7 +87,7 @@ class Operations:
         return [entry.id for entry in plans]
 
     def entries(self, surgery: bytes) -> list[tuple[Entry, Wire]]:
-        """Everything written about an operation that is here, by hybrid clock."""
+        """All transactions about one operation, in the order of their logical clocks."""
         found: list[tuple[Entry, Wire]] = []
         for entry in self._node.patients.entries(self._patient(surgery)):
             body = self._node.body(entry)
@@ -97,7 +97,7 @@ class Operations:
         return found
 
     async def view(self, surgery: bytes) -> Operation:
-        """The operation: its entries, what is missing, what came late."""
+        """An operation's status: its entries, missing steps, and steps entered late."""
         await self._node.catch_up()
         written = []
         for entry, body in self.entries(surgery):
@@ -160,7 +160,7 @@ class Operations:
         )
 
     async def read(self, entry: Entry) -> OpenedBody | None:
-        """A plan or a note, opened; ``None`` of an entry that seals nothing.
+        """Decrypt an operation's plan or note; ``None`` if the transaction seals nothing.
 
         Announced as any reading. Raises ``Denied`` or ``DecodeError``.
         """
@@ -190,7 +190,7 @@ class Operations:
         }
 
     async def words(self, surgery: bytes) -> dict[bytes, OpenedBody]:
-        """The plan and all notes of an operation, opened; none where they are closed here."""
+        """Decrypt an operation's plan and notes; none if this device has no key."""
         entries = [entry for entry, _ in self.entries(surgery)]
         try:
             return await self._opened(self._patient(surgery), entries)
@@ -198,7 +198,7 @@ class Operations:
             return {}
 
     async def reports(self, patient: bytes, plans: Iterable[Entry]) -> list[Result]:
-        """Each planned operation as the record shows it: ``operation_report``."""
+        """A FHIR resource for each planned operation, as the patient's timeline shows it."""
         found = []
         for plan in plans:
             if surgery_row(self._node.state(), plan.id) is None:

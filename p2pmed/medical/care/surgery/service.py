@@ -71,7 +71,7 @@ class Closing(Discreet, kw_only=True):
 
 
 class Surgery(Operations):
-    """``node.surgery``."""
+    """``node.surgery``: record an operation and its signed safety checklist."""
 
     def __init__(self, node: Clinic) -> None:
         super().__init__(node)
@@ -123,7 +123,7 @@ class Surgery(Operations):
         answers: Sequence[Answer],
         occurred_ms: int,
     ) -> Signed:
-        """One person's word under a phase, for ``role``: to be given to ``checklist``."""
+        """Sign a checklist phase as one person in ``role``, to pass to ``checklist``."""
         said = checklist_digest(surgery, phase, answers, occurred_ms, role)
         word = person.countersign(self._node.network, CHECKLIST_PURPOSE, said)
         return Signed(role=role, word=word)
@@ -138,7 +138,7 @@ class Surgery(Operations):
         occurred_ms: int,
         actor: bytes = b"",
     ) -> Receipt:
-        """One phase of the WHO checklist, answered whole and signed by those who did it.
+        """Record one phase of the WHO checklist, with all answers and the team's signatures.
 
         Whether all who must have signed, and are qualified, is the ledger's verdict.
         Raises ``InvalidTransaction`` for too few answers or the wrong role.
@@ -257,14 +257,14 @@ class Surgery(Operations):
     async def closing(
         self, surgery: bytes, outcome: str, *, occurred_ms: int | None = None
     ) -> Closing:
-        """What shall be signed now, with the number of entries that each device wrote."""
+        """The statement to sign for closing an operation, with each device's number of entries."""
         await self._node.catch_up()
         counts = self._counts(surgery)
         at = self._at(occurred_ms)
         return Closing(surgery=surgery, occurred_ms=at, outcome=outcome, counts=counts)
 
     def sign_close(self, person: Signer, role: TeamRole, closing: Closing) -> Signed:
-        """One person's word under the close."""
+        """Make one person's signature for closing an operation's record."""
         said = close_digest(
             closing.surgery, closing.occurred_ms, closing.outcome, closing.counts, role
         )
@@ -274,7 +274,7 @@ class Surgery(Operations):
     async def close(
         self, closing: Closing, signers: Iterable[Signed], *, actor: bytes = b""
     ) -> Receipt:
-        """The record is complete, say its signers, of whom one is a surgeon."""
+        """Close an operation's record as complete; one of the signers must be a surgeon."""
         signed = tuple(signers)
         return await self._write(
             closing.surgery,

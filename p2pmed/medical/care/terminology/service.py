@@ -47,7 +47,7 @@ Set: TypeAlias = Annotated[str, Says(help="a value set or code system: its addre
 
 
 class Codes:
-    """``node.codes``."""
+    """``node.codes``: load code systems, and search, look up and translate codes."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -49,7 +49,7 @@ class NotVaccinated(StrEnum):
 
 
 class VaccineSite(StrEnum):
-    """Where a dose is given."""
+    """The site on the body where a dose is given."""
 
     LEFT_THIGH = "left-thigh"
     RIGHT_THIGH = "right-thigh"

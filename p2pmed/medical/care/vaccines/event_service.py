@@ -76,7 +76,7 @@ class EventDesk(VaccineStore):
         return await self._desk.submit(built(lambda: body))
 
     async def report(self, reaction: Reaction, vaccine: str, day: int, serious: str) -> Receipt:
-        """Tell this place and its county; a serious event holds the lot here."""
+        """Report an adverse event to this facility and its county; a serious one holds the lot."""
         desk = self._desk
         place, county = own_place(desk), self._county()
         key, name = desk.entropy.token(32), desk.entropy.token(16)
@@ -114,7 +114,7 @@ class EventDesk(VaccineStore):
             await self._desk.submit(built(lambda: ColdHold(items=items, reason="adverse-event")))
 
     def overseer(self) -> str:
-        """The place of the office that is told; empty if none is known."""
+        """The office to which adverse events are reported; empty if none is known."""
         return next((place for _, place, _ in self._county()), "")
 
     def _county(self) -> dict[tuple[int, str, bytes], bytes]:

@@ -41,7 +41,7 @@ Short = Annotated[str, msgspec.Meta(max_length=80)]
 
 
 class SeriousReaction(StrEnum):
-    """What makes an event serious. A strong fever alone does not."""
+    """Why an adverse event after a vaccination is serious. A high fever alone is not."""
 
     DEATH = "death"
     DANGER = "danger-to-life"

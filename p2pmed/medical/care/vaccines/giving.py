@@ -45,7 +45,7 @@ Because: TypeAlias = Annotated[
 
 
 class Vaccines(VaccineRecords):
-    """``node.vaccines``."""
+    """``node.vaccines``: record doses, list who is due, and keep track of vials."""
 
     @act(example="3f2a penta --lot L42 --site left-thigh", words=words.gave)
     async def give(

@@ -141,7 +141,9 @@ class VaccineLists(VaccineSums):
         )
 
     async def late(self) -> int | None:
-        """How many are late; ``None`` without a schedule, or while records are still being read."""
+        """How many people are overdue for a vaccine; ``None`` without a schedule, or while records
+        are still being read.
+        """
         if not self.schedule or not self.is_read():
             return None
         found = await self._due(today(self._node), "", True, CHILD_YEARS, 1)

@@ -72,7 +72,7 @@ class VialDesk(EventDesk):
         return {}
 
     def vaccine_in(self, item: str) -> Vaccine | None:
-        """What an item of stock is: ``mr`` and ``mr-5`` are measles-rubella."""
+        """The vaccine that a stock item contains: ``mr`` and ``mr-5`` are measles-rubella."""
         found = (each for each in self.schedule if _is_of(item, each))
         return max(found, key=lambda each: len(each.code), default=None)  # hepb-birth is no hepb
 
@@ -278,14 +278,14 @@ class VialDesk(EventDesk):
             raise ConfigError(receipt.meaning)
 
     async def recount(self, number: str, change: int) -> None:
-        """A dose of a vial was put right after the vial had been counted: the stock follows."""
+        """Correct the stock after a dose was corrected whose vial had already been counted."""
         for vial, row in self.all_vials():
             if vial_number(vial) == number and row.count:
                 given = max(0, row.given + change)
                 await self._count(vial, row, given, ended=row.ended, holder=row.holder)
 
     async def rebook(self, vaccine: str, lot: str, day: int, change: int) -> None:
-        """A dose out of no open vial was put right after its evening: the stock follows."""
+        """Correct the stock after a dose without an open vial was corrected on a later day."""
         state, place = self._desk.state(), own_place(self._desk)
         booked = booked_singles(state, place, day)
         lots = [key for key, count in booked.items() if count > 0 and key[1] == lot]

@@ -18,7 +18,7 @@ _DAYS: Final = {"d": 1, "w": 7, "m": 28}
 
 
 class CallResult(StrEnum):
-    """What came of a call."""
+    """The outcome of a telephone call to a patient."""
 
     COMES = "comes"
     AGAIN = "again"
@@ -55,7 +55,7 @@ _ENDED: Final = {
 
 
 class Then(StrEnum):
-    """What follows from a result."""
+    """What is to be done after a test result has been read."""
 
     NOTHING = "nothing"
     CALL = "call"

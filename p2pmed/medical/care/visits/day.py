@@ -58,7 +58,7 @@ class DayLists:
         node.erasure.at_erasure.append(self.agenda.forget_rows)
 
     def forget(self) -> None:
-        """The session is over."""
+        """Drop the decrypted data of the day's lists, when the session ends."""
         self._people.clear()
         self.agenda.forget()
 

@@ -72,7 +72,7 @@ class Numbers(TypedDict, total=False):
 
 
 class Visits(WithheldEntries):
-    """``node.visits``."""
+    """``node.visits``: record visits, and list who waits, missed a visit or has a result."""
 
     # --- the waiting list -------------------------------------------------------------------
 

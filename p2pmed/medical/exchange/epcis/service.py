@@ -57,7 +57,7 @@ class Doubled(Fault):
 
 
 class Epcis:
-    """``node.epcis``."""
+    """``node.epcis``: capture and query supply chain events (GS1 EPCIS 2.0)."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -66,7 +66,7 @@ class Epcis:
 
     @cached_property
     def index(self) -> Index:
-        """Events by what they are found by; ``catch_up`` before you ask it."""
+        """The search index of events; call its ``catch_up`` before a query."""
         return Index(self._node)
 
     @act(example="shipment.json", words=words.captured, does="Save")

@@ -143,7 +143,7 @@ class ClaimSubmit(Wire):
 
 
 class LineResult(Wire):
-    """What became of a line; ``reason`` is empty where it was paid in full."""
+    """What was paid of one line of a claim; ``reason`` is empty if it was paid in full."""
 
     passed: bool
     reason: Annotated[str, msgspec.Meta(max_length=64)]

@@ -185,7 +185,7 @@ Member: TypeAlias = Annotated[
 
 
 class Claims:
-    """``node.claims``."""
+    """``node.claims``: insurance products, policies and claims."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -73,7 +73,7 @@ def _reviewer(desk: Desk, text: str) -> bytes:
 
 
 class Cases:
-    """``node.cases``."""
+    """``node.cases``: hand a patient's case to reviewers as one encrypted file."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

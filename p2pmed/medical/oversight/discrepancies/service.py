@@ -80,7 +80,7 @@ def _place(fact: Fact) -> str:
 
 
 class Contradictions:
-    """``node.contradictions``."""
+    """``node.contradictions``: list and resolve discrepancies between transactions."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

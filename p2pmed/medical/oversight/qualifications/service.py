@@ -95,7 +95,7 @@ ReasonGiven: TypeAlias = Annotated[str, Says(help="a code, such as inquiry", lim
 
 
 class Qualifications:
-    """``node.qualifications``."""
+    """``node.qualifications``: issue, suspend and check what staff are qualified to do."""
 
     def __init__(self, node: Records) -> None:
         self._node = node

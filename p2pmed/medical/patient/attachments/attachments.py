@@ -223,7 +223,7 @@ class Attachments:
         return bool(rows) and all(row.dropped for row in rows)
 
     async def mend(self, link: Link) -> int:
-        """Make those fragments of an attachment again that nobody holds any more; how many.
+        """Rebuild the fragments of an attachment that no node has any longer; returns how many.
 
         A node that was away for longer than ``patience_h`` counts as gone. Copies of an attachment
         that is held whole need no mending. Raises as ``fetch``, and ``ConfigError``: no ``zfec``.
@@ -311,13 +311,13 @@ class Attachments:
     # --- for readers ------------------------------------------------------------------------
 
     def on_grown(self) -> None:
-        """More of some file is here."""
+        """Wake the readers that wait for more of a file."""
         self._grown.set()
         self._grown = asyncio.Event()
 
     @property
     def grown(self) -> asyncio.Event:
-        """Set when more of some file is here: take it before looking."""
+        """An event that is set when more of any file arrives; take it before you check."""
         return self._grown
 
     def sealed(self, link: Link, index: int) -> bytes:
@@ -328,25 +328,25 @@ class Attachments:
         return read_chunk(self._shelf, link.layout, index)[:length]
 
     def prefer(self, link: Link, index: int) -> None:
-        """A reader is at chunk ``index``."""
+        """Fetch from chunk ``index`` on first, because a reader waits there."""
         row = link.layout.place(index)[1]
         for file in link.layout.files:
             self._node.desk.tell_files(events.Prefer(file, row))
 
     def here(self, link: Link) -> tuple[int, int]:
-        """Chunks of a file that are here, and all."""
+        """How many chunks of a file are on this disk, and how many it has in all."""
         return progress_of(link.layout, self._engine, plain_count(link.size))
 
     # --- for bundles ------------------------------------------------------------------------
 
     def held(self) -> list[tuple[bytes, int]]:
-        """Files that are here whole and that somebody wants, with their sizes."""
+        """The complete files on this disk that are still needed, with their sizes."""
         return [
             (file, size) for file, size in self._engine.held.items() if file in self._engine.wanted
         ]
 
     async def pieces(self, file: bytes, size: int) -> AsyncIterator[tuple[int, bytes]]:
-        """A file with its tail, the tail first: offset and bytes."""
+        """Iterate over a stored file as offsets and bytes, its trailer first."""
         for start, end in ((size, stored_bytes(size)), (0, size)):
             for at in range(start, end, FILE_PIECE_BYTES):
                 length = min(FILE_PIECE_BYTES, end - at)
@@ -354,7 +354,7 @@ class Attachments:
                     yield at, data
 
     def importer(self) -> AttachmentImport:
-        """What takes the files of one bundle."""
+        """An importer for the attachment files of one offline bundle."""
         return AttachmentImport(self._node, self._shelf, self._engine)
 
     # --- looking ----------------------------------------------------------------------------
@@ -375,7 +375,7 @@ class Attachments:
         }
 
     def status(self) -> dict[str, Any]:
-        """Room, copies and what is on its way, as plain values."""
+        """Disk space, copies and transfers of attachments, as plain values."""
         engine, now = self._engine, self._node.desk.clock.now()
         lacking = unreachable = 0
         for file, wish in engine.wanted.items():

@@ -48,7 +48,7 @@ SPREAD_HELP = "no copies but M fragments, each for another node; any K give the 
 
 
 class PatientFiles(Attachments):
-    """``node.attachments``."""
+    """``node.attachments``: store and read patients' images and documents."""
 
     @act(name="add", example="3f2a wound.jpg", words=field_lines, progress="report")
     async def attach_file(

@@ -81,7 +81,7 @@ class ReadEvent(Discreet, kw_only=True):
 
 
 class Reads:
-    """``node.reads``."""
+    """``node.reads``: the audit trail of who has read which record."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -90,7 +90,7 @@ class Reads:
     # --- before reading ---------------------------------------------------------------------
 
     def is_own(self, entry: Entry) -> bool:
-        """Whether whoever reads now wrote it here since the node was opened: it is not told of."""
+        """Whether the reader wrote the record since the node opened, which is not audited."""
         sessions = self._node.sessions
         theirs = entry.envelope.actor == sessions.actor or not sessions.is_attended
         return theirs and self._is_recent(entry)
@@ -104,7 +104,7 @@ class Reads:
     async def announced(
         self, entries: Iterable[Entry], *, purpose: Purpose = Purpose.TREATMENT, actor: bytes = b""
     ) -> AsyncIterator[None]:
-        """While the block runs, ``entries`` (records, of any patients) may be opened here.
+        """Write audit entries for ``entries``, which may then be decrypted inside the block.
 
         Those that this device has no key or no leave for are passed over. Raises what a
         submission raises, and nothing is open then. Cancelling closes the batch; what was
@@ -261,7 +261,7 @@ class Reads:
         return self.told(await _beside_others(self._by(device)))
 
     def told(self, events: Iterable[ReadEvent]) -> ReadsOf:
-        """Readings, each person by name where this device knows it."""
+        """Audit entries with each person's name, where this device knows it."""
         names = self._node.desk.staff()
         return ReadsOf(tuple(self._row(event, names) for event in events))
 
@@ -282,7 +282,7 @@ class Reads:
         )
 
     def of(self, patient: bytes) -> list[ReadEvent]:
-        """Who has read what of ``patient``, in causal order: the patient's second question.
+        """Who has read which of ``patient``'s records, in causal order.
 
         Which records is told where the patient's own key is here: a card, or the device that
         keeps the key of a patient without one. Looks through every search that is here: a program

@@ -90,7 +90,7 @@ class Cards(CardReader):
         cost: Cost = USUAL,
         **sure: Unpack[Sure],
     ) -> Enrolment:
-        """Register a patient with a card, and the key in three hands.
+        """Register a patient with a card, and split the recovery key among three custodians.
 
         Custodians are this facility, a county facility if one is known here, and ``guardian``
         (X25519 public key, as on the guardian's own card) or else a ``family`` card.
@@ -128,7 +128,10 @@ class Cards(CardReader):
         )
 
     async def issue(self, hand: Hand, *, pin: str = "", cost: Cost = USUAL) -> PrintedCard:
-        """One more card for a patient whose ``hand`` is here. Raises ``Denied`` for a delegate."""
+        """Issue another card to a patient whose keys (``hand``) are unlocked.
+
+        Raises ``Denied`` for a delegate.
+        """
         holding = self.holding(hand.custody)
         if not hand.owner or holding is None:
             raise Denied("a card is made with the patient's own card, or by custodians")
@@ -149,7 +152,7 @@ class Cards(CardReader):
         released: Sequence[bytes] = (),
         cost: Cost = USUAL,
     ) -> PrintedCard:
-        """A new generation of the patient's key, new epochs, and a new card.
+        """Replace the patient's key and the record's keys, and issue a new card.
 
         Cards in ``lost`` (ids; ``None``: all) are revoked; the others stay good. ``request`` and
         ``released`` are the transactions by which custodians agreed, if it was they.
@@ -200,7 +203,7 @@ class Cards(CardReader):
         return await self.renew(self.custodians.alone(patient), pin=pin, cost=cost)
 
     async def revoke(self, card: bytes, *, reason: str = "lost") -> Receipt:
-        """Say that nobody shall take ``card`` (its id) any more. ``LocalProtocolError``."""
+        """Revoke the card with the id ``card``. Raises ``LocalProtocolError``."""
         row = card_row(self._node.state(), card)
         if row is None:
             raise LocalProtocolError("no such card is known here", hint="see `p2pmed card list`")
@@ -265,7 +268,7 @@ class Cards(CardReader):
         return PrintedCard(card=blank.card, text=text, number=number, family=family)
 
     def emergency(self, found: EmergencySet) -> str:
-        """The text of a QR code with what saves a life, signed, without any secret."""
+        """The text of a signed QR code with a patient's emergency facts; it holds no key."""
         return print_emergency(
             found,
             seed=self._node.keys.signing_seed,

@@ -94,7 +94,7 @@ class CardReader:
 
     @contextlib.asynccontextmanager
     async def present(self, text: str, *, pin: str = "") -> AsyncIterator[Hand]:
-        """While the block runs, the card is on the table: its patient's record is open here.
+        """Unlock a patient's record by card and PIN for as long as the block runs.
 
         Raises what ``open`` raises.
         """
@@ -103,7 +103,7 @@ class CardReader:
             yield hand
 
     async def open(self, text: str, *, pin: str = "") -> Hand:
-        """The patient's keys, by the card's text and PIN.
+        """Unlock and return the patient's keys, from the card's text and PIN.
 
         Raises ``DecodeError`` (no card), ``Denied`` (revoked, unknown issuer, wrong PIN, too
         many of them) or ``LocalProtocolError`` (what it opens has not reached this node yet).

@@ -67,7 +67,7 @@ Short: TypeAlias = Annotated[str, Says(limit=64)]
 
 
 class CardDesk(Cards):
-    """``node.cards``."""
+    """``node.cards``: issue, read, replace and revoke patients' cards."""
 
     @act(name="issue", example="3f2a --out card.svg", does="Make")
     async def make(

@@ -247,7 +247,7 @@ class Consent:
     # --- ending -----------------------------------------------------------------------------
 
     async def revoke(self, patient: bytes, grant: bytes) -> Receipt:
-        """End a grant: a new epoch of keys, wrapped to all other readers and the patient.
+        """End a grant, and give new keys to the patient and all other readers.
 
         A device that does not manage the patient's consent ends what it was given, or gave, without
         new keys. Raises ``LocalProtocolError`` if no such grant stands, ``Denied`` if it is
@@ -271,7 +271,7 @@ class Consent:
         return (await self._node.submit_drafts([Draft(body=body, subject=patient, refs=refs)]))[-1]
 
     async def rotate(self, patient: bytes, *, reason: str = "rotation") -> Receipt:
-        """A new epoch of keys for everybody who may read: after staff left, or an emergency."""
+        """Give new keys to everybody who may read, such as after staff left or an emergency."""
         return (await self._node.submit_drafts([self.rotation(patient, reason=reason)]))[-1]
 
     def rotation(
@@ -282,7 +282,7 @@ class Consent:
         locks: Mapping[Category, Lock] | None = None,
         renewed: PatientSecrets | None = None,
     ) -> Draft:
-        """The draft of a new epoch, to be submitted with others.
+        """The draft of a key rotation, to be submitted with other drafts.
 
         ``locks`` are put in the place of those there are; ``renewed`` are the patient's new
         secrets, if their rekey is submitted just before.
@@ -302,7 +302,7 @@ class Consent:
         patient_key: bytes = b"",
         above: int = 0,
     ) -> tuple[int, tuple[Wrapped, ...]]:
-        """New keys of every category, wrapped to each reader whose grant is not ``ended``.
+        """Make new keys for every category, encrypted to each reader whose grant is not ``ended``.
 
         The epoch is newer than all that are known here, and than ``above``.
         """
@@ -375,7 +375,7 @@ class Consent:
         return msgspec.structs.replace(body, proof=secrets.sign(message))
 
     def standing(self, patient: bytes) -> tuple[bytes, ...]:
-        """What gives this device's word its weight, so that every order puts that first."""
+        """The transactions that authorize this device to manage consent, to be ordered first."""
         state = self._node.state()
         me = member(state, self._node.key)
         if me is None:
@@ -389,7 +389,7 @@ class Consent:
     # --- what is shared ---------------------------------------------------------------------
 
     def refs(self, patient: bytes, *others: bytes) -> tuple[bytes, ...]:
-        """What a transaction about a patient refers to, in order, each once."""
+        """The ids that a new transaction about a patient must refer to, in order, each once."""
         found = (*self._node.patients.refs(patient), *others)
         return tuple(dict.fromkeys(ref for ref in found if ref))
 

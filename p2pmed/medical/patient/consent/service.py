@@ -78,7 +78,7 @@ Passphrase: TypeAlias = Annotated[
 
 
 class Sharing(Consent):
-    """``node.consent``."""
+    """``node.consent``: grant and revoke access to a patient's record."""
 
     @act(name="grant", example='3f2a "County hospital" --category laboratory', wrote="grant")
     async def share(

@@ -81,7 +81,7 @@ Words: TypeAlias = Annotated[str, Says(limit=WORDS_BYTES_MAX)]
 
 
 class Disputes:
-    """``node.disputes``."""
+    """``node.disputes``: patients' objections to their records, and the answers."""
 
     def __init__(self, node: Records) -> None:
         self._node = node

@@ -73,7 +73,7 @@ class Emergency:
     # --- the facility's key -----------------------------------------------------------------
 
     async def publish(self, staff: Mapping[bytes, bytes], *, threshold: int = THRESHOLD) -> Receipt:
-        """A new emergency key of this place, whose shares ``staff`` hold.
+        """Publish a new emergency key for this facility, split among ``staff``.
 
         ``staff`` are people's keys (32 bytes) and their X25519 keys (``PersonKeys.box_public``).
         Patients registered from now on are wrapped to it; for others see ``admit``. Raises
@@ -172,7 +172,7 @@ class Emergency:
         categories: Iterable[Category] = EVERY_CATEGORY,
         for_ms: int = DEFAULT_MS,
     ) -> EmergencyEvent:
-        """Open a patient's record for at most four hours, on two people's word.
+        """Unlock a patient's record for at most four hours, with two people's signatures.
 
         On return the opening is on this disk and the record opens here (``node.patients``), each
         reading announced. Raises ``InvalidTransaction`` for another number of people or a longer
@@ -195,7 +195,7 @@ class Emergency:
     def terms(
         self, categories: Iterable[Category], for_ms: int
     ) -> tuple[tuple[Category, ...], int]:
-        """Categories in order, and until when. Raises ``InvalidTransaction``."""
+        """Validate an emergency's categories and duration. Raises ``InvalidTransaction``."""
         if not 0 < for_ms <= EMERGENCY_MS_MAX:
             raise InvalidTransaction("at most four hours")
         wanted = tuple(each for each in Category if each in frozenset(categories))
@@ -222,7 +222,7 @@ class Emergency:
         keys: Mapping[bytes, KeptTogether],
         lent: Iterable[bytes],
     ) -> EmergencyEvent:
-        """Write the opening, and open.
+        """Record an emergency access in the ledger, and unlock the patient's record.
 
         Raises ``Denied`` if a rule says no, or if nothing would open, before anything is written.
         """
@@ -326,7 +326,7 @@ class Emergency:
                     await self._node.consent.revoke(patient, grant.id)
 
     async def review(self, opening: bytes, finding: Finding, reviewer: PersonKeys) -> Receipt:
-        """What somebody found who was not involved; refused if that person opened it.
+        """Record the review of an emergency access; refused from a person who took part in it.
 
         Raises ``LocalProtocolError`` if no such opening is here.
         """
@@ -339,26 +339,26 @@ class Emergency:
         return (await self._node.submit_drafts([draft]))[-1]
 
     def find(self, opening: bytes) -> EmergencyEvent:
-        """The opening with this id. Raises ``LocalProtocolError`` if it is not here."""
+        """The emergency access with this id. Raises ``LocalProtocolError`` if it is not here."""
         for event in self.known():
             if event.opening == opening:
                 return event
         raise LocalProtocolError("no such emergency is known here", hint="see `emergency list`")
 
     def known(self, patient: bytes = b"") -> list[EmergencyEvent]:
-        """Every opening, or one patient's, the newest first: shown with the patient's card."""
+        """List emergency accesses, of all patients or of one, the newest first."""
         rows = EMERGENCIES.scan(self._node.state(), patient)
         named = [((patient + rest)[:16], (patient + rest)[16:], row) for rest, row in rows]
         found = [EmergencyEvent(opening=name, patient=who, row=row) for who, name, row in named]
         return sorted(found, key=lambda event: (-event.row.opened, event.opening))
 
     def overdue(self) -> list[EmergencyEvent]:
-        """Openings that nobody reviewed within 72 hours: the supervisor's list."""
+        """Emergency accesses that nobody reviewed within 72 hours."""
         now = self._node.opener.now_ms()
         return [event for event in self.known() if event.is_overdue(now)]
 
     def due(self) -> list[bytes]:
-        """Patients whose record was opened, is closed again, and whose keys have not turned."""
+        """Patients whose emergency access has ended, and whose keys are not yet rotated."""
         state, now, found = self._node.state(), self._node.opener.now_ms(), {}
         for event in self.known():
             if not event.row.is_open(now) and not self._turned_since(event):
@@ -373,8 +373,8 @@ class Emergency:
         return False
 
     async def turn_keys(self, patient: bytes) -> Receipt | None:
-        """A new epoch for a patient whose record was opened; ``None`` if it is not due, or this
-        device does not manage the patient's consent: one that does will do it on contact.
+        """Rotate a patient's keys after an emergency; ``None`` if that is not due, or if another
+        device manages the patient's consent and will do it on contact.
         """
         if patient not in self.due():
             return None
@@ -384,8 +384,10 @@ class Emergency:
             return None
 
     async def keep(self, *, pause_s: float = PAUSE_S) -> None:
-        """Whenever news came, turn what is due and this device manages; runs until the node
-        closes. May be cancelled at any time.
+        """Background task: rotate the keys that are due after emergencies and that this device
+        manages, until the node closes.
+
+        May be cancelled at any time.
         """
         async for _ in self.upkeep.turns(pause_s):
             if not all(map(self._turned_since, self.known())):

@@ -68,7 +68,7 @@ Signer: TypeAlias = Annotated[
 
 
 class Emergencies(Emergency):
-    """``node.emergency``."""
+    """``node.emergency``: break-glass access to the record of a patient who cannot consent."""
 
     @act(name="key", example="--person nurse.keys --person doctor.keys", words=key)
     async def make_key(

@@ -102,7 +102,7 @@ Two: TypeAlias = Annotated[People, Says(help="two who say it, where the patient 
 
 
 class Erasure:
-    """``node.erasure``."""
+    """``node.erasure``: erase records on every node by destroying their keys."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -204,7 +204,7 @@ class Erasure:
         by: Hand | None = None,
         staff: Sequence[Speaker] = (),
     ) -> Receipt:
-        """Let ``records`` of ``patient``, or without any everything, be readable nowhere again.
+        """Erase ``records`` of ``patient`` on every node; the whole record if none are given.
 
         The patient or a guardian says it (``by``, a card on the table), or two people of ``staff``
         do, on a device that manages the patient's consent. On return it is done on this node; the
@@ -278,7 +278,7 @@ class Erasure:
         return found
 
     def known(self, patient: bytes = b"") -> list[Erasing]:
-        """Every erasure, or one patient's, the newest first, each with who has answered."""
+        """List erasures, of all patients or of one, newest first, with who confirmed each."""
         state, found = self._node.state(), []
         members = list(MEMBERS.scan(state))
         for shred, row in shreds(state, patient).items():
@@ -302,7 +302,7 @@ class Erasure:
         return sorted(found, key=lambda erasing: (-erasing.row.at, erasing.shred))
 
     def heard(self, entries: Iterable[Entry]) -> None:
-        """Entries were stored: keys of a patient who is being erased are not kept open."""
+        """Drop the cached keys of patients whom newly stored transactions erase."""
         for entry in entries:
             if entry.kind == SHRED_PURPOSE:
                 self._node.opener.forget(entry.envelope.subject)

@@ -50,7 +50,7 @@ SUBMIT_AT_ONCE = 128
 
 
 class Linking:
-    """``node.linking``."""
+    """``node.linking``: find and link people who are registered twice."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node
@@ -117,7 +117,7 @@ class Linking:
         )
 
     async def unlink(self, link: bytes, *, reason: str) -> Receipt:
-        """Take a link back. Raises ``LocalProtocolError`` if it is unknown or taken back."""
+        """Undo a link. Raises ``LocalProtocolError`` if it is unknown or already undone."""
         await self._node.catch_up()
         row = LINKS.get(self._node.state(), link)
         if row is None or row.undone_by:
@@ -146,7 +146,7 @@ class Linking:
         )
 
     def links(self, patient: bytes) -> list[Link]:
-        """Every link of a patient, those taken back too."""
+        """Every link of a patient to another registration, including undone ones."""
         return links_of(self._node.state(), patient)
 
     def person(self, patient: bytes) -> tuple[bytes, ...]:
@@ -168,7 +168,8 @@ class Linking:
     # --- proposing ----------------------------------------------------------------------------
 
     async def encode(self, count_max: int = 2**31) -> int:
-        """Write the encodings of patients whom this device may open and nobody encoded; how many.
+        """Write the privacy-preserving match encodings that readable patients lack; returns how
+        many.
 
         Raises ``Denied`` if this device holds no linkage key.
         """
@@ -217,7 +218,7 @@ class Linking:
         return [match for match in found if match.other not in person_of(state, match.one)]
 
     def waiting(self) -> int:
-        """Patients whom nobody has encoded: no candidate names them yet."""
+        """Patients without a match encoding, who therefore cannot be found as duplicates yet."""
         encoded = frozenset(patient for patient, _ in self._node.search.table.matches())
         rest = [row for patient, row in PATIENTS.scan(self._node.state()) if patient not in encoded]
         return sum(
@@ -260,7 +261,7 @@ class Linking:
     # --- pseudonyms ---------------------------------------------------------------------------
 
     def pseudonym(self, patient: bytes, purpose: Purpose, audience: str) -> bytes:
-        """Under which ``audience`` (an insurer, a study) knows a patient; 16 bytes.
+        """The pseudonym (16 bytes) by which ``audience``, such as an insurer, knows a patient.
 
         Raises ``Denied`` if this device lacks the key that makes it.
         """

@@ -207,7 +207,7 @@ class Patients:
         reason: str = "corrected",
         **sure: Unpack[Sure],
     ) -> Receipt:
-        """Put right who a patient is; lists, search, duplicates and summaries follow at once.
+        """Correct a patient's details; lists, search, duplicates and summaries follow at once.
 
         ``change`` is a ``Correction``, which leaves all else as it is, or a whole new Patient:
         ``Demographics`` or FHIR bytes. What was known before stays in the record, marked
@@ -250,7 +250,7 @@ class Patients:
         answers: bytes = b"",
         **sure: Unpack[Sure],
     ) -> Receipt:
-        """Put a new version in the place of record ``target`` (its transaction id).
+        """Replace the record ``target`` (its transaction id) with a new version.
 
         ``answers`` is the dispute that it settles; ``same_person`` and ``clock_behind`` as in
         ``add``.
@@ -261,7 +261,7 @@ class Patients:
         return (await self._node.submit_drafts(drafts))[-1]
 
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
-        """Say that record ``target`` should not have been written; it stays, marked.
+        """Mark the record ``target`` as entered in error; it stays in the timeline.
 
         ``answers`` is the dispute that it settles.
         """
@@ -286,12 +286,14 @@ class Patients:
         )
 
     def place(self, patient: bytes, author: bytes | None = None) -> Place:
-        """What a body about ``patient`` is bound to, written by this device or by ``author``."""
+        """The context to which the encryption of a record about ``patient`` is bound, for this
+        device or ``author``.
+        """
         return self._node.opener.place(patient, author)
 
     def refs(self, patient: bytes) -> tuple[bytes, ...]:
-        """What whatever is written about a patient refers to: the registration, where another
-        device made it.
+        """The ids that a new transaction about a patient must refer to: the registration, if
+        another device made it.
         """
         found = self.refs_so_far(patient)
         return self._refs(patient_row(self._node.state(), patient)) if found is None else found
@@ -307,7 +309,7 @@ class Patients:
         return () if row is None or row.author == self._node.key else (row.entry,)
 
     def category_of(self, entry: Entry | None) -> Category | None:
-        """Under whose keys a record is kept; ``None`` if it is not here, or closed."""
+        """The privacy category of a record; ``None`` if it is not here or not readable."""
         if entry is None:
             return None
         try:
@@ -336,7 +338,7 @@ class Patients:
         return patient_row(self._node.state(), patient) is not None
 
     def readers(self, patient: bytes) -> list[Grant]:
-        """Grants in force."""
+        """The grants that are valid now for a patient's record."""
         return readers(self._node.state(), patient)
 
     def ring(self, patient: bytes) -> KeyRing:
@@ -359,7 +361,9 @@ class Patients:
     async def opened(
         self, entry: Entry | None, *, purpose: Purpose = Purpose.TREATMENT
     ) -> tuple[str, bytes, int | None] | None:
-        """Tell of the reading, then read: as ``open``; ``None`` for ``None``."""
+        """Write the audit entry for a record, then decrypt it as ``open`` does; ``None`` for
+        ``None``.
+        """
         if entry is None:
             return None
         async with self._node.reads.announced([entry], purpose=purpose):
@@ -377,11 +381,11 @@ class Patients:
         return (opened.type, opened.resource, opened.occurred_ms) if opened else None
 
     def read(self, entry: Entry) -> OpenedBody | None:
-        """What a record says; ``None`` if the transaction is no record: ``Opener.read``."""
+        """Decrypt a record, as ``Opener.read`` does; ``None`` if the transaction is no record."""
         return self._node.opener.read(entry)
 
     def forget_keys(self) -> None:
-        """Drop every open key: the session is over."""
+        """Drop all decrypted keys from memory, when the session ends."""
         self._node.opener.forget()
 
 

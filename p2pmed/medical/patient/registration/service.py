@@ -68,7 +68,7 @@ Settled: TypeAlias = Annotated[DisputeId, Says(help="first digits of the dispute
 
 
 class Reception(Patients):
-    """``node.patients``."""
+    """``node.patients``: register patients, correct their details, add and read records."""
 
     # --- who somebody is --------------------------------------------------------------------
 
@@ -124,7 +124,7 @@ class Reception(Patients):
     async def namesakes(
         self, who: Demographics | bytes, *, another_person: bool
     ) -> tuple[PersonFound, ...]:
-        """Who is here and may be ``who``; nobody if somebody compared them already."""
+        """Registered people who may be ``who``; none if somebody has compared them already."""
         return () if another_person else await self._node.search.alike(who)
 
     def typed(

@@ -115,7 +115,7 @@ class Search:
         limit: int = 20,
         beginnings: bool = True,
     ) -> FoundPatients:
-        """People who fit, ranked; those only whom this device may open.
+        """Search for patients whose records this device may read, the best match first.
 
         ``name`` in any script and order, also its first letters unless ``beginnings`` is false;
         ``birth`` as ``YYYY-MM-DD``, where day and month may be changed over.
@@ -261,7 +261,7 @@ class Search:
     # --- indexing -----------------------------------------------------------------------------
 
     async def index(self, count_max: int = 2**31, *, again: bool = False) -> int:
-        """Index what this device can open and no index names, or names as it was; how many.
+        """Index the readable records that are new or changed; returns how many.
 
         ``again``: also people whom an older program indexed, which found less in a name. Needs the
         newest keys of the place; what cannot be opened is left to others.
@@ -276,6 +276,6 @@ class Search:
             await self.index(INDEX_BY_THE_WAY)
 
     def forget_keys(self) -> None:
-        """Drop every open key: the session is over."""
+        """Drop all decrypted search keys from memory, when the session ends."""
         self.keys.forget()
         self._letters.forget()

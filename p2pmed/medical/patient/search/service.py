@@ -41,7 +41,7 @@ Linkage: TypeAlias = Annotated[bool, Says(help="for finding duplicates")]
 
 
 class Finding(Search):
-    """``node.search``."""
+    """``node.search``: search encrypted records for people, diagnoses and medicines."""
 
     def __init__(self, node: Clinic) -> None:
         super().__init__(node)

@@ -61,7 +61,7 @@ class PrintedSummary(Discreet, kw_only=True):
 
 
 class Summaries:
-    """``node.summaries``."""
+    """``node.summaries``: patient summaries as FHIR, on paper and as a QR code."""
 
     def __init__(self, node: Clinic) -> None:
         self._node = node

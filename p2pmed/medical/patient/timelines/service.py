@@ -31,7 +31,7 @@ OWN: Final = frozenset({"encounter", "patient", "subject"})
 
 
 class Reading(Timelines):
-    """``node.timelines``."""
+    """``node.timelines``: a patient's records in order, with corrections marked."""
 
     @act(name="timeline", example="3f2a", reads=True, words=words.timeline)
     async def by_date(

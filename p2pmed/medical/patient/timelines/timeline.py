@@ -35,7 +35,7 @@ from p2pmed.mesh.competence import flag_of
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Clinic
     from p2pmed.medical.record.access.referred import Result
     from p2pmed.medical.record.typed import Clinical
 
@@ -147,7 +147,7 @@ class Timelines:
         return (each for each in self._node.desk.logs.about(patient) if each.kind in self._kinds)
 
     def names(self, patient: bytes) -> list[bytes]:
-        """Ids of all records of the person, opened or not."""
+        """The ids of all of a person's records, whether or not this device can read them."""
         story = _Story()
         for name in person_of(self._node.state(), patient):
             self._gather(name, story)
@@ -217,7 +217,7 @@ class _Reader:
     """One patient's entries made into items: keys, rows and disputes looked up once."""
 
     def __init__(
-        self, node: Records, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
+        self, node: Clinic, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
     ) -> None:
         self._returned = returned
         self._node = node

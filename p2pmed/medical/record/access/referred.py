@@ -67,7 +67,7 @@ class Referred:
         return sorted(found, key=lambda each: (bool(each.row.closed), -each.row.urgency, each.id))
 
     async def letter(self, referral: bytes) -> Letter:
-        """Why, and what is asked. Raises ``Denied`` if it is not addressed to this device."""
+        """Decrypt a referral's letter. Raises ``Denied`` if it is not addressed to this device."""
         entry, body = self._sent(referral)
         patient = entry.envelope.subject
         case = self._island.keys(patient, body.wraps)
@@ -128,7 +128,7 @@ class Referred:
         )
 
     async def results(self, patient: bytes, referral: bytes = b"") -> list[Result]:
-        """What came back: of one referral, or of all of the patient's, opened where this may.
+        """The readable results that came back from one referral, or from all of a patient's.
 
         A closed referral's results stay readable to the sender, to the patient, whose they are,
         and to the place that wrote them.

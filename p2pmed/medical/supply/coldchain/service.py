@@ -78,7 +78,7 @@ Lots: TypeAlias = Annotated[
 
 
 class ColdChain:
-    """Readings, holds and decisions."""
+    """``node.cold``: refrigerator temperatures, and the goods that are held after an excursion."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

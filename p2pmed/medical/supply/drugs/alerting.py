@@ -21,7 +21,7 @@ __all__ = ["Alerts", "CopyFinding", "SeenElsewhere", "SeenPacks"]
 
 
 class CopyFinding(Enum):
-    """What a pack that was seen elsewhere turned out to be."""
+    """The result of investigating a pack whose code was also scanned elsewhere."""
 
     COPY = "copy"
     """There are two packs of this number: one is a forgery."""

@@ -55,7 +55,7 @@ READERS_MAX: Final = 5
 
 
 class CallOutcome(Enum):
-    """What came of a call after a recall."""
+    """The outcome of calling a patient about a recalled medicine."""
 
     STOPPED = "stopped"
     WELL = "all-taken-well"

@@ -180,7 +180,7 @@ class Drugs(Packs, PackChecks, RecallCalls, Alerts, Shelves, Boxes, Makers):
         return expired
 
     def name_of(self, scan: str) -> str:
-        """What is in a pack, by its code; empty if nobody has said so, or it is none."""
+        """The product's name for a pack's code; empty if it is unknown or invalid."""
         try:
             product = product_of(self._desk.state(), read_code(self._desk, scan).gtin)
         except P2pmedError:
@@ -188,8 +188,8 @@ class Drugs(Packs, PackChecks, RecallCalls, Alerts, Shelves, Boxes, Makers):
         return product.name if product is not None else ""
 
     def patient_of(self, dispense: bytes) -> bytes | None:
-        """To whom this place handed a pack, by the id of its ``drug.dispense``; ``None`` where
-        that is not known or not to be known.
+        """The patient who got a pack here, by the id of its ``drug.dispense``; ``None`` if that is
+        unknown or not readable.
         """
         entry = self._desk.find(dispense)
         return patient_of(self._desk, entry) if entry is not None else None

@@ -98,7 +98,7 @@ class PackChecks:
         patient: bytes | None = None,
         card: Card | None = None,
     ) -> CheckedPack:
-        """As ``scan``, and nobody is alerted."""
+        """Check whether a pack is genuine, as ``scan`` does, without raising an alert."""
         state, now = self._desk.state(), self._desk.days.this_day() * DAY_MS
         code = read_code(
             self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=("serial",)
@@ -148,7 +148,7 @@ class PackChecks:
         return replace(answer, advice=_advice(answer)) if for_person else answer
 
     def recalled_from(self, patient: bytes) -> tuple[str, ...]:
-        """Medicines that a patient was given and that were recalled, until their date is over."""
+        """Recalled medicines that a patient was given, until they expire."""
         state, now = self._desk.state(), self._desk.days.this_day()
         found: dict[str, None] = {}
         for entry in dispensed.entries_of(self._node, patient):

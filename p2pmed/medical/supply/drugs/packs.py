@@ -76,7 +76,7 @@ DISPENSE_SCOPE: Final = "dispense"
 
 
 class Commission(Wire):
-    """``drug.commission``: these packs exist, and the author has them."""
+    """``drug.commission``: registers new serialized packs, owned by the author."""
 
     gtin: Gtin
     lot: Lot

@@ -66,7 +66,7 @@ class VerifyReason(StrEnum):
 
 
 class UnitStatus(StrEnum):
-    """A pack's standing, for people."""
+    """The status of a pack, as it is shown to people."""
 
     UNKNOWN_HERE = "unknown_here"
     HELD = "held"
@@ -101,7 +101,7 @@ _BARRED: Final[dict[str, UnitStatus]] = {
 
 
 class UnitAnswer(Value, kw_only=True):
-    """Whether a pack is what it says, and where this ledger last knew it."""
+    """The result of verifying a pack, and where the ledger last saw it."""
 
     verified: bool
     reason: VerifyReason | None
@@ -123,7 +123,7 @@ class UnitAnswer(Value, kw_only=True):
 
 
 class LotReach(Value, kw_only=True):
-    """What became of a lot at one owner: the serials, in order."""
+    """The serial numbers of one lot's packs at one owner, by what became of them."""
 
     holder: bytes
     held: tuple[str, ...]
@@ -185,7 +185,7 @@ def shelf_of(view: Readable, device: bytes) -> tuple[bytes, ...]:
 
 
 def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
-    """The reach of a recall: every owner that has or had the last word on a pack of the lot."""
+    """Every owner that holds a pack of a lot or held it last: whom a recall must reach."""
     found: dict[bytes, dict[UnitState, list[tuple[str, bytes]]]] = {}
     parts: dict[str, list[bytes]] = {}
     for rest, _ in PARTS.scan(view, gtin.encode("ascii")):

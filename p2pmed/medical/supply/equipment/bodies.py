@@ -43,7 +43,7 @@ class Udi(Wire):
 
     @property
     def fault(self) -> str:
-        """A check digit that is wrong."""
+        """The field whose check digit is wrong, if any."""
         return _gtin_fault(self.gtin) if self.gtin else ""
 
 

@@ -63,7 +63,7 @@ Ward = Annotated[str, Says(help="where it stands", limit=60)]
 
 
 class Equipment:
-    """What a ward and a technician do."""
+    """``node.equipment``: medical devices with their faults, repairs, checks and moves."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -126,7 +126,7 @@ def _chain(answer: Mapping[str, Any]) -> list[str]:
 
 
 class Prices:
-    """What medicines cost."""
+    """``node.prices``: list prices of medicines, and what was paid along the supply chain."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -80,7 +80,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
 
 
 class Products:
-    """What GTINs stand for."""
+    """``node.products``: the name, contents and maker of each product code (GTIN)."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -10,7 +10,7 @@ __all__ = ["Why", "usual_reason"]
 
 
 class Why(StrEnum):
-    """A reason; types of other functions may write codes of their own."""
+    """The reason for a stock movement; other functions may write codes of their own."""
 
     RECEIVED = "received"
     SENT = "sent"

@@ -74,7 +74,7 @@ Gift = Annotated[bytes | None, Says(help="first digits of its pledge", find=_gif
 
 
 class Stock(Published):
-    """What a storekeeper does."""
+    """``node.stock``: receive, move and count goods by item and lot."""
 
     @act(example='gloves-m "Gloves, medium" --unit glove --pack box=100')
     async def item(

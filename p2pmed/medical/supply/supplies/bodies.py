@@ -35,7 +35,7 @@ Quantity = Annotated[int, msgspec.Meta(ge=1, le=10**9)]
 
 
 class Goods(IntEnum):
-    """What kind of gift it is: other things are asked of each."""
+    """The kind of a donation; each kind needs different checks."""
 
     SUPPLY = 0
     MEDICINE = 1
@@ -43,7 +43,7 @@ class Goods(IntEnum):
 
 
 class Fact(StrEnum):
-    """What somebody has made sure of before a gift is accepted."""
+    """A check that somebody has made before a donation is accepted."""
 
     ASKED = "asked-for"
     LISTED = "on-national-list"

@@ -69,7 +69,7 @@ EndTyped = Annotated[str, Says(help="ward 2, team A, or another place", limit=25
 
 
 class Supplies:
-    """Gifts: pledged, accepted, received, allocated, followed."""
+    """``node.supplies``: pledge, accept, receive, allocate and follow donations."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -45,7 +45,7 @@ def _given(desk: Desk, text: str) -> bytes:
 
 
 class Waste:
-    """What a ward, a carrier and a plant do."""
+    """``node.waste``: seal, hand over and treat bags of medical waste."""
 
     def __init__(self, desk: Desk) -> None:
         self._desk = desk

@@ -83,7 +83,7 @@ class Versions(Value, kw_only=True):
 
 
 class Updates:
-    """``node.updates``."""
+    """``node.updates``: offer, fetch and install signed releases of p2pmed."""
 
     def __init__(self, node: Machine) -> None:
         self._node = node
@@ -141,7 +141,7 @@ class Updates:
         return release
 
     def check(self, release: ReleaseSigned) -> None:
-        """Raises ``CredentialError`` unless a root of this network signed it."""
+        """Verify a release. Raises ``CredentialError`` unless a root of this network signed it."""
         roots = roots_now(self._node.state(), self._node.inner.replica.identity.manifest_raw).voters
         check_release(release, network=self._node.network, roots=roots)
 
