@@ -81,7 +81,7 @@ def calendar_day(days: Days, text: str, name: str) -> int:
 
     A time is refused: its day depends on the reader's time zone.
     """
-    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()))
+    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
     if len(found) != len("2027-03-31"):
         raise ConfigError(f"{name}: not a whole date", hint="write it as 2027-03-31")
     return (date.fromisoformat(found) - EPOCH).days
@@ -97,7 +97,7 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
     if clock is not None and int(clock[2]) < HOURS and int(clock[3]) < MINUTES:
         day = calendar_day(days, clock[1], name) if clock[1] else days.this_day()
         return days.clock_ms(day, int(clock[2]) * MINUTES + int(clock[3]))
-    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()))
+    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
     if found:
         day = (date.fromisoformat((found + "-01-01")[:10]) - EPOCH).days
         return days.begins_ms(day + 1) - 1 if end_of_day else days.begins_ms(day)

@@ -9,16 +9,26 @@ from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from io import StringIO
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.saved_tables import NEXT_SHEET
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
-__all__ = ["SEPARATORS", "LeftOut", "Line", "Table", "find_table", "lines_of", "read_table"]
+__all__ = [
+    "SEPARATORS",
+    "LeftOut",
+    "Line",
+    "Table",
+    "find_table",
+    "left_out_lines",
+    "lines_of",
+    "read_table",
+]
 
 SEPARATORS: Final = "\t;|,"
 TITLES_MAX: Final = 20
@@ -44,6 +54,19 @@ class Table(Value, kw_only=True):
     rows: tuple[tuple[str, dict[str, str]], ...]
     """How each is named in a refusal, and its cells by column."""
     left_out: LeftOut
+
+
+def left_out_lines(answer: Mapping[str, Any]) -> list[str]:
+    """An answer's ``left_out`` for people."""
+    left, lines = answer.get("left_out") or {}, list[str]()
+    if left.get("lines"):
+        numbers = ", ".join(map(str, left["lines"]))
+        lines.append(say("left out as titles or totals: line {0}", numbers))
+    if left.get("columns"):
+        lines.append(say("CAREFUL: columns that were not read: {0}", ", ".join(left["columns"])))
+    if left.get("sheets"):
+        lines.append(say("CAREFUL: other sheets that were not read: {0}", left["sheets"]))
+    return lines
 
 
 def lines_of(text: str, separator: str, *, singly: bool = False) -> Iterator[Line]:

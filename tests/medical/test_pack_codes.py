@@ -173,3 +173,11 @@ def test_the_former_module_still_reads_codes() -> None:
     with pytest.warns(DeprecationWarning, match=r"p2pmed\.medical\.drugs\.codes"):
         from p2pmed.medical.pack_codes import read_pack_code as former
     assert former is read_pack_code
+
+
+@pytest.mark.parametrize(
+    "text", ["2027.03.31", "2027年3月31日", "31/03/2027", "MAR 2027", "2027/3"]
+)
+def test_an_expiry_is_read_as_other_dates_are(text: str) -> None:
+    """A month alone lasts to its end."""
+    assert typed_expiry(text, Clinic()) == MARCH_31

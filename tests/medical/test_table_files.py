@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from io import BytesIO
+from zipfile import ZipFile
+
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.table_files import read_table
+from p2pmed.medical.saved_tables import table_text
+from p2pmed.medical.supply.products.table_file import gtin_in
+from p2pmed.medical.table_files import LeftOut, find_table, read_table
 
 COLUMNS = ("gtin", "amount", "currency", "place")
 NEEDED = COLUMNS[:3]
@@ -47,3 +52,70 @@ def test_the_rest_is_refused(text: str, said: str) -> None:
     """With the line, or the column."""
     with pytest.raises(ConfigError, match=said):
         list(read_table(text, COLUMNS, NEEDED))
+
+
+def test_what_stands_beside_the_table_is_named() -> None:
+    """A title, a column of remarks and a total."""
+    table = find_table(
+        "Prices\ngtin;amount;currency;Remarks\n1;2;MMK;new\nTotal;2\n", COLUMNS, NEEDED
+    )
+    assert (len(table.rows), table.left_out) == (1, LeftOut(lines=(1, 4), columns=("Remarks",)))
+
+
+@pytest.mark.parametrize(
+    ("name", "encoding"),
+    [
+        ("Paracétamol à 25 °C", "cp1252"),
+        ("阿莫西林胶囊", "gbk"),
+        ("维生素C片", "gbk"),
+        ("ماء", "utf-16"),
+    ],
+)
+def test_usual_code_pages_are_read(name: str, encoding: str) -> None:
+    """As Windows saves CSV."""
+    assert table_text(f"name\n{name}\n".encode(encoding), "file") == f"name\n{name}\n"
+
+
+@pytest.mark.parametrize(
+    "raw", ["Амоксициллин".encode("cp1251"), "باراسيتامول".encode("cp1256"), b"PK\x03\x04 cut"]
+)
+def test_other_bytes_are_not_guessed(raw: bytes) -> None:
+    """A garbled name is worse than a refusal."""
+    pytest.importorskip("python_calamine")
+    with pytest.raises(ConfigError, match="cannot be read as a table"):
+        table_text(raw, "file")
+
+
+def test_a_workbook_is_read_without_doubt() -> None:
+    """A GTIN keeps its digits, 1.125 is no thousand, and the table may be on the second sheet."""
+    pytest.importorskip("python_calamine")
+
+    def sheet(name: str, *rows: tuple[object, ...]) -> str:
+        text = '<table:table-cell office:value-type="string"><text:p>{}</text:p></table:table-cell>'
+        number = '<table:table-cell office:value-type="float" office:value="{}"/>'
+        lines = (
+            "".join((text if isinstance(c, str) else number).format(c) for c in r) for r in rows
+        )
+        body = "".join(f"<table:table-row>{each}</table:table-row>" for each in lines)
+        return f'<table:table table:name="{name}">{body}</table:table>'
+
+    raw, sheets = (
+        BytesIO(),
+        sheet("a", ("Notes",)) + sheet("b", NEEDED, (9506000134352, 1.125, "KWD")),
+    )
+    with ZipFile(raw, "w") as book:
+        book.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
+        book.writestr("META-INF/manifest.xml", "<manifest:manifest/>")
+        book.writestr("content.xml", f"<office:spreadsheet>{sheets}</office:spreadsheet>")
+    table = find_table(table_text(raw.getvalue(), "file"), COLUMNS, NEEDED)
+    assert [*table.rows[0][1].values()] == ["9506000134352", "1.1250", "KWD", ""]
+    assert table.left_out.sheets == 1
+
+
+@pytest.mark.parametrize(
+    ("cell", "said"), [("9.506E+12", "has shortened it"), ("09506000134353", "check digit")]
+)
+def test_a_gtin_that_no_pack_has_is_refused(cell: str, said: str) -> None:
+    """Its price would never apply."""
+    with pytest.raises(ConfigError, match=said):
+        gtin_in(cell, "line 2")

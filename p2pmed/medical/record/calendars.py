@@ -19,6 +19,7 @@ from enum import StrEnum
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.typed_dates import Parts, date_parts
 from p2pmed.wire.keyboards import plainly
 
 __all__ = [
@@ -54,21 +55,22 @@ CLOCK_YEARS: Final = 3
 
 CLOCK_HINT: Final = "set the machine's clock if that is wrong (--clock-behind if you cannot)"
 
-_TYPED: Final = re.compile(r"(\d{4})(?:[-/.年](\d{1,2})(?:[-/.月](\d{1,2}))?)?[年月日]?")
-"""The year first; also as Chinese and Japanese write it."""
+_YEAR_FIRST: Final = re.compile(r"\s*\d{4}[-/. \d年月日]*")
 _AGE: Final = re.compile(r"(\d{1,3})\s*(y|years?|m|months?|w|weeks?|d|days?)?", re.IGNORECASE)
 _ETHIOPIAN_EPOCH: Final = date(8, 8, 27)
 """The first day of its year 1."""
 _CYCLE: Final = ((3, 1_096), (2, 730), (1, 365), (0, 0))
 """Years of a cycle of four, and after how many days each begins: the third has 366."""
 
-Parts = tuple[int, ...]
-"""Year, year and month, or all three."""
 
+def _parts(text: str, calendar: Calendar = Calendar.GREGORIAN, what: str = "date") -> Parts | None:
+    """Raises ``ConfigError`` if it could be two days.
 
-def _parts(text: str) -> Parts | None:
-    match = _TYPED.fullmatch(plainly(text).strip())
-    return tuple(int(part) for part in match.groups() if part) if match else None
+    In a calendar with months of its own, only numbers are read, and the year comes first.
+    """
+    has_our_months = calendar in (Calendar.GREGORIAN, Calendar.BUDDHIST)
+    is_read = has_our_months or _YEAR_FIRST.fullmatch(plainly(text).strip())
+    return date_parts(text, what) if is_read else None
 
 
 def _day(calendar: Calendar, parts: Parts) -> date:
@@ -118,7 +120,7 @@ def calendar_day(found: str, calendar: Calendar) -> str:
 
     Of a year or a month the middle counts, as in ``typed_date``.
     """
-    parts = _parts(found)
+    parts = _parts(found) if _YEAR_FIRST.fullmatch(found) else None
     if parts is None:
         return found
     try:
@@ -162,13 +164,18 @@ def _years_from(day: date, years: int) -> date:
     return day + timedelta(days=round(365.25 * years))
 
 
-def typed_date(text: str, calendar: Calendar, today: date) -> str:
+def typed_date(text: str, calendar: Calendar, today: date, what: str = "") -> str:
     """A date that may lie ahead, such as the last day of a policy, as one of ours.
 
     What fits in no calendar that the clinic uses is read in ours, as it stands; empty if it is no
-    date at all.
+    date at all. What could be two days is none, or raises ``ConfigError`` if ``what`` names it.
     """
-    parts = _parts(text)
+    try:
+        parts = _parts(text, calendar, what)
+    except ConfigError:
+        if what:
+            raise
+        return ""
     if parts is None:
         return ""
     start, end = _years_from(today, -LIFE_YEARS), _years_from(today, AHEAD_YEARS)
@@ -184,7 +191,7 @@ def lived_date(
     ``ahead`` says that the clock is behind. Raises ``ConfigError`` that names ``what`` if it is no
     date, lies ahead, or further back than anybody lives; with its meaning in other calendars.
     """
-    parts = _parts(text)
+    parts = _parts(text, calendar, what)
     start = _years_from(today, -LIFE_YEARS)
     end = _years_from(today, AHEAD_YEARS) if ahead else today
     for each in (calendar, Calendar.GREGORIAN):
@@ -194,7 +201,8 @@ def lived_date(
         found = _read(calendar, parts)
         if found and calendar is not Calendar.GREGORIAN:
             what = f"{what} {text.strip()}"  # what was typed, and after it what that is
-        if question := asked_about(found or text.strip(), today, what, parts=parts):
+        written = "-".join([f"{parts[0]:04}", *(f"{part:02}" for part in parts[1:])])
+        if question := asked_about(found or written, today, what, parts=parts):
             raise question
     raise ConfigError(
         f"{what}: not a date", hint="write 1985-03-12, 1985-03, 1985 or unknown, or give an age"

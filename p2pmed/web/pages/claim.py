@@ -6,7 +6,6 @@ the clinic can take it back until it is settled.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -15,16 +14,16 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
-from p2pmed.medical.columns import DECIMALS, money
+from p2pmed.medical.columns import money
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
+from p2pmed.medical.supply.prices.table_file import minor_units
 from p2pmed.web.pages.person import GONE, Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import moment_of
 
 __all__ = ["add_claiming"]
 
-_AMOUNT: Final = re.compile(r"(\d{1,9})(?:[.,](\d+))?", re.ASCII)
 LINES: Final = 4
 VISITS_MAX: Final = 8
 RECENT_MS: Final = 90 * DAY_MS
@@ -80,17 +79,12 @@ async def _claim(site: Site, request: web.Request, form: Mapping[str, str]) -> C
 def _line(form: Mapping[str, str], number: int, policy: InsurancePolicy) -> ClaimLine | None:
     """One line as it was typed: amounts as people write them, 15.00 for 1500 fen.
 
-    More digits than the currency has are refused: 1,500 is fifteen hundred to some people.
+    1,500 is asked about: it is fifteen hundred to some people.
     """
     item, count, price = (form.get(f"{name}{number}", "") for name in ("item", "count", "price"))
     if not item and not price:
         return None
-    typed, decimals = _AMOUNT.fullmatch(price), DECIMALS.get(policy.currency, 2)
-    if typed is None or len(typed[2] or "") > decimals:
-        raise ConfigError(
-            f"{price[:20]!r} is no amount", hint="such as 15.00, or 1500; no comma for thousands"
-        )
-    minor = int(typed[1] + (typed[2] or "").ljust(decimals, "0"))
+    minor = minor_units(price, policy.currency)
     if not item or not (count or "1").isdecimal():
         raise ConfigError(f"line {number + 1} is not whole", hint="what, how many, and the sum")
     code = "-".join(item.split())

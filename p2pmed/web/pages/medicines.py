@@ -19,6 +19,7 @@ from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
 from p2pmed.medical.supply.drugs.questions import read_code
 from p2pmed.medical.supply.drugs.service import find_shipment
+from p2pmed.medical.typed_numbers import whole_number
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -181,9 +182,10 @@ async def _take_in(site: Site, request: web.Request, typed: Form) -> Told:
 
 
 def _whole(text: str) -> int:
-    if text and not (text.isascii() and text.isdecimal()):
+    number = whole_number(text or "0", "quantity")
+    if number is None:
         raise ConfigError("how many?", hint="write a whole number")
-    return int(text or 0)
+    return number
 
 
 async def _redate(site: Site, request: web.Request, typed: Form) -> Told:

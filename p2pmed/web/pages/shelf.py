@@ -15,6 +15,7 @@ from p2pmed.medical.supply.coldchain.answers import ReadOut
 from p2pmed.medical.supply.coldchain.service import SensorEnding
 from p2pmed.medical.supply.drugs import shelf_words
 from p2pmed.medical.supply.drugs.alerting import CopyFinding
+from p2pmed.medical.typed_numbers import whole_number
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
@@ -77,9 +78,10 @@ async def _settle(site: Site, typed: Form) -> Told:
 
 
 def _number(text: str) -> int:
-    if not (text.isascii() and text.isdecimal()):
+    number = whole_number(text, "quantity")
+    if number is None:
         raise ConfigError("how many?", hint="write a whole number")
-    return int(text)
+    return number
 
 
 # --- refrigerators -------------------------------------------------------------------------

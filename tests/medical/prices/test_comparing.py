@@ -29,14 +29,21 @@ def test_three_times_the_usual_price_is_shown():
 
 @pytest.mark.parametrize(
     ("text", "currency", "amount"),
-    [("250.00", "CNY", 25_000), ("250", "JPY", 250), ("1.5", "KWD", 1_500)],
+    [
+        ("250.00", "CNY", 25_000),
+        ("250", "JPY", 250),
+        ("1.5", "KWD", 1_500),
+        ("1.500", "KWD", 1_500),
+        ("12,50", "EUR", 1_250),
+        ("1.250,00", "EUR", 125_000),
+    ],
 )
 def test_an_amount_is_read_as_its_currency_has_it(text, currency, amount):
     """Yen have no minor unit, dinars three digits."""
     assert minor_units(text, currency) == amount
 
 
-@pytest.mark.parametrize("text", ["1,250", "1.250,00", "15.000", "-1", "1.005", "", "a"])
+@pytest.mark.parametrize("text", ["1,250", "15.000", "-1", "1.005", "", "a"])
 def test_an_amount_that_could_be_two_is_refused(text):
     """A comma is a thousand here and a cent there."""
     with pytest.raises(ConfigError):

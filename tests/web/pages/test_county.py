@@ -104,7 +104,7 @@ async def test_a_clinic_claims_a_visit(clinic: Any) -> None:
     form = {"policy": policy.hex(), "visit": visit, "item0": "Long visit", "count0": "1"}
     for wrong in ("a lot", "1,500", "Infinity", "-15", "1e9"):  # 1,500 is 1500 to some
         status, _, page = await clinic.post(at, price0=wrong, **form)
-        assert (status, "is no amount" in page) == (400, True), wrong
+        assert (status, "is no amount" in page or "amount: " in page) == (400, True), wrong
     assert 'value="Long visit"' in page
     _, _, page = await clinic.post(at, price0="15,00", **form)
     told = page.partition("Claimed.")[2].partition("</table>")[0]

@@ -136,7 +136,7 @@ async def test_what_is_typed_wrong_is_asked_about(clinic: Any) -> None:
     assert "keeper: lock" in await clinic.get(at)
     status, _, page = await clinic.post(at, medicine="Ibuprofen 400 mg", dose="1.000", days="5")
     assert status == 400
-    assert "is '1.000' 1, or 1000?" in html.unescape(page)
+    assert "is 1.000 the number 1, or 1000?" in html.unescape(page)
     assert 'value="Ibuprofen 400 mg"' in page
     status, _, page = await clinic.post("/dispense", code="12")
     assert status == 400

@@ -166,3 +166,5 @@ class Published(Written, kw_only=True):
     substances: int
     unconfirmed: int
     """For which nobody answers."""
+    undefined: tuple[str, ...] = ()
+    """Groups and medicines that rows refer to, and that have no row."""

@@ -38,7 +38,8 @@ from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.service import Counter, Prescription
 from p2pmed.medical.care.prescriptions.sheet import Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, unfinished
-from p2pmed.medical.care.prescriptions.table_file import example, read_table
+from p2pmed.medical.care.prescriptions.table_file import example, read_table, undefined
+from p2pmed.medical.care.prescriptions.tables import substances
 from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -307,12 +308,14 @@ class Prescriptions(Counter):
                 "table: a file is needed; the example is for practice networks",
                 hint="whoever answers for medicines here writes or confirms it",
             )
-        body = read_table(table if table is not None else example())
+        known = substances(self._desk.state())
+        body = read_table(table if table is not None else example(), known)
         unconfirmed = sum(not each.confirmed_by for each in body.substances)
         return Published(
             receipt=await self._desk.submit(body),
             substances=len(body.substances),
             unconfirmed=unconfirmed,
+            undefined=undefined(body, known),
         )
 
     def patient_named(self, name: bytes) -> dict[str, str]:

@@ -15,7 +15,9 @@ from math import ceil
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.typed_numbers import typed_number
 from p2pmed.values import Value
+from p2pmed.wire.keyboards import plainly
 
 __all__ = [
     "Course",
@@ -34,10 +36,8 @@ _MICROGRAMS: Final = {"mg": 1_000, "g": 1_000_000, "mcg": 1, "μg": 1, "ug": 1}
 """By the unit in small letters: the sign for micro becomes the Greek letter then."""
 MASSES: Final = "mg|g|mcg|µg|μg|ug"
 NUMBER: Final = r"\d+(?:[.,]\d+)?"
-_PLAIN: Final = re.compile(rf"(?:(\d+) +)?(\d+)/(\d+)|({NUMBER})", re.ASCII)
+_PART: Final = re.compile(r"(?:(\d{1,6}) )?(\d{1,6})/(0*[1-9]\d{0,5})", re.ASCII)
 _VULGAR: Final = re.compile("[¼-¾⅐-⅞]")
-_TWO_WAYS: Final = re.compile(r"[1-9]\d{0,2}[.,]\d{3}", re.ASCII)
-"""``1.000`` is one in some countries, and a thousand in others."""
 _MASS: Final = re.compile(
     rf"(?<![\d.,/])({NUMBER}) ?({MASSES})\b(?: ?/ ?({NUMBER})? ?ml\b)?", re.IGNORECASE
 )
@@ -146,19 +146,15 @@ def exact(text: str, field: str) -> Fraction:
     """
     # Apart, or 1½ would become 11/2.
     plain = _VULGAR.sub(lambda sign: f" {unicodedata.normalize('NFKC', sign[0])} ", text)
-    plain = " ".join(unicodedata.normalize("NFKC", plain).replace("\u2044", "/").split())
-    if _TWO_WAYS.fullmatch(plain):
-        whole, part = re.split("[.,]", plain)
-        raise ConfigError(
-            f"{field}: is {plain!r} {spelled(Fraction(f'{whole}.{part}'))}, or {whole}{part}?",
-            hint="write it without a point or comma before three digits",
-        )
-    found = _PLAIN.fullmatch(plain)
-    if found is None or len(plain) > 20 or found[3] == "0" * len(found[3] or "x"):
+    plain = " ".join(plainly(plain).replace("\u2044", "/").split())
+    if part := _PART.fullmatch(plain):
+        return int(part[1] or 0) + Fraction(int(part[2]), int(part[3]))
+    # "2 500" may be two of 500 mg, and ".5" a 5 behind a speck.
+    is_plain = plain[:1].isdecimal() and " " not in plain and len(plain) <= 20
+    number = typed_number(plain, field) if is_plain else None
+    if number is None:
         raise ConfigError(f"{field}: not a number", hint="write 2, 2.5 or 1/2")
-    if found[4]:
-        return Fraction(found[4].replace(",", "."))
-    return int(found[1] or 0) + Fraction(int(found[2]), int(found[3]))
+    return number
 
 
 def spelled(number: int | Fraction) -> str:

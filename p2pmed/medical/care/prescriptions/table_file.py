@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
-from fractions import Fraction
+from collections.abc import Collection, Mapping
+from difflib import get_close_matches
 from importlib.resources import files
 from typing import Any, Final
 
@@ -20,9 +20,12 @@ from p2pmed.medical.care.prescriptions.tables import (
     Unborn,
 )
 from p2pmed.medical.finding import built
+from p2pmed.medical.json_tables import Fields
 
-__all__ = ["example", "read_table"]
+__all__ = ["example", "read_table", "undefined"]
 
+NEARLY: Final = 0.85
+"""How alike two names are if one is a slip for the other."""
 LEVELS: Final = {each.name.lower(): each for each in Level}
 FIELDS: Final = {
     "": {"source", "confirmed_by", "substances"},
@@ -49,105 +52,104 @@ def example() -> dict[str, Any]:
     return table
 
 
-def read_table(table: Mapping[str, Any]) -> MedicineFacts:
-    """The rows of a file. Raises ``ConfigError`` or ``InvalidTransaction`` that names the field."""
-    _check(table, "", "table")
-    source, by = _text(table, "source"), _text(table, "confirmed_by")
+def read_table(table: Mapping[str, Any], known: Collection[str] = ()) -> MedicineFacts:
+    """The rows of a file; ``known`` are the codes that were published before.
+
+    Raises ``ConfigError`` or ``InvalidTransaction`` that names the field.
+    """
+    top = Fields(table, FIELDS[""], "table")
+    source, by = top.text("source"), top.text("confirmed_by")
     if not source:
         raise ConfigError("source: who made this table, and from what?")
-    rows = _rows(table, "substances", "table")
-    return built(
+    rows = _rows(top, "substances")
+    body = built(
         lambda: MedicineFacts(substances=tuple(_substance(row, source, by) for row in rows))
     )
+    _check_names(body, known)
+    return body
 
 
-def _substance(row: Mapping[str, Any], source: str, by: str) -> Substance:
-    code = _text(row, "code")
+def undefined(body: MedicineFacts, known: Collection[str] = ()) -> tuple[str, ...]:
+    """Groups and medicines that rows refer to, and that have no row of their own."""
+    named = {name for each in body.substances for name in _refers_to(each)}
+    return tuple(sorted(named - {*known} - {each.code for each in body.substances}))
+
+
+def _refers_to(one: Substance) -> set[str]:
+    return {*one.groups, *(each.to for each in one.related), *(each.other for each in one.together)}
+
+
+def _check_names(body: MedicineFacts, known: Collection[str]) -> None:
+    """A name that is nearly the code of a row, or another of its names, would turn a check off."""
+    codes = {name.casefold(): each.code for each in body.substances for name in each.names}
+    codes |= {code: code for code in (*known, *(each.code for each in body.substances))}
+    for name in undefined(body, known):
+        users = [each.code for each in body.substances if name in _refers_to(each)]
+        for near in get_close_matches(name, codes, cutoff=NEARLY):
+            if codes[near] not in users:  # tetracycline may be one of the tetracyclines
+                raise ConfigError(
+                    f"{users[0]}: no row has the code {name!r}",
+                    hint=f"write {codes[near]!r} if that is meant, or add a row for it",
+                )
+
+
+def _substance(row: Fields, source: str, by: str) -> Substance:
+    code = _code(row.text("code"))
     return Substance(
         code=code,
-        names=tuple(map(str, row.get("names") or (code,))),
-        groups=tuple(map(str, row.get("groups") or ())),
+        names=row.texts("names") or (code,),
+        groups=tuple(map(_code, row.texts("groups"))),
         related=tuple(
-            Related(to=_text(each, "to"), level=_level(each, code))
-            for each in _rows(row, "related", code)
+            Related(to=_code(each.text("to")), level=_level(each)) for each in _rows(row, "related")
         ),
         together=tuple(
             Together(
-                other=_text(each, "with"),
-                level=_level(each, code),
-                effect=_text(each, "effect"),
-                instead=_text(each, "instead"),
+                other=_code(each.text("with")),
+                level=_level(each),
+                effect=each.text("effect"),
+                instead=each.text("instead"),
             )
-            for each in _rows(row, "together", code)
+            for each in _rows(row, "together")
         ),
         doses=tuple(
             Dose(
-                grams_from=_times(each, "kg_from", code),
-                grams_to=_times(each, "kg_to", code),
-                months_from=_times(each, "months_from", code, 1),
-                months_to=_times(each, "months_to", code, 1),
-                least_kg_day=_times(each, "least_mg_kg_day", code),
-                most_kg_day=_times(each, "most_mg_kg_day", code),
-                most_day=_times(each, "most_mg_day", code),
+                grams_from=each.number("kg_from", 1_000),
+                grams_to=each.number("kg_to", 1_000),
+                months_from=each.number("months_from"),
+                months_to=each.number("months_to"),
+                least_kg_day=each.number("least_mg_kg_day", 1_000),
+                most_kg_day=each.number("most_mg_kg_day", 1_000),
+                most_day=each.number("most_mg_day", 1_000),
             )
-            for each in _rows(row, "doses", code)
+            for each in _rows(row, "doses")
         ),
         unborn=tuple(
             Unborn(
-                weeks_from=_times(each, "weeks_from", code, 1),
-                level=_level(each, code),
-                instead=_text(each, "instead"),
+                weeks_from=each.number("weeks_from"),
+                level=_level(each),
+                instead=each.text("instead"),
             )
-            for each in _rows(row, "unborn", code)
+            for each in _rows(row, "unborn")
         ),
         kidneys=tuple(
-            Kidneys(
-                under=_times(each, "under", code, 1),
-                level=_level(each, code),
-                what=_text(each, "what"),
-            )
-            for each in _rows(row, "kidneys", code)
+            Kidneys(under=each.number("under"), level=_level(each), what=each.text("what"))
+            for each in _rows(row, "kidneys")
         ),
-        source=_text(row, "source") or source,
-        confirmed_by=_text(row, "confirmed_by") or by,
+        source=row.text("source") or source,
+        confirmed_by=row.text("confirmed_by") or by,
     )
 
 
-def _check(row: Any, name: str, where: str) -> None:
-    if not isinstance(row, Mapping):
-        raise ConfigError(f"{where}: {name or 'it'} is no object")
-    strange = sorted(set(row) - FIELDS[name])
-    if strange:
-        hint = f"it may have {', '.join(sorted(FIELDS[name]))}"
-        raise ConfigError(f"{where}: nothing is called {strange[0]!r}", hint=hint)
+def _rows(row: Fields, name: str) -> list[Fields]:
+    return row.rows(name, FIELDS[name])
 
 
-def _rows(row: Mapping[str, Any], name: str, where: str) -> list[Mapping[str, Any]]:
-    found = row.get(name) or []
-    if not isinstance(found, list):
-        raise ConfigError(f"{where}: {name} is no list")
-    for each in found:
-        _check(each, name, where)
-    return found
+def _code(text: str) -> str:
+    return text.strip().lower()
 
 
-def _text(row: Mapping[str, Any], name: str) -> str:
-    return str(row.get(name, ""))
-
-
-def _level(row: Mapping[str, Any], where: str) -> Level:
-    level = LEVELS.get(_text(row, "level"))
+def _level(row: Fields) -> Level:
+    level = LEVELS.get(_code(row.text("level")))
     if level is None:
-        raise ConfigError(f"{where}: a level is one of {', '.join(LEVELS)}")
+        raise ConfigError(f"{row.where}: a level is one of {', '.join(LEVELS)}")
     return level
-
-
-def _times(row: Mapping[str, Any], name: str, where: str, by: int = 1_000) -> int:
-    """A number, in thousandths: grams of kilograms, micrograms of milligrams."""
-    try:
-        number = Fraction(str(row.get(name, 0))) * by
-    except (ValueError, ZeroDivisionError):
-        number = Fraction(-1)
-    if number.denominator != 1 or number < 0:
-        raise ConfigError(f"{where}: {name} is no number")
-    return int(number)

@@ -127,6 +127,9 @@ def ended(answer: Mapping[str, Any]) -> list[str]:
 def published(answer: Mapping[str, Any]) -> list[str]:
     """How much, and whether anybody answers for it."""
     lines = [say("{0} medicines and groups", answer["substances"])]
+    if answer.get("undefined"):
+        named = ", ".join(answer["undefined"])
+        lines.append(say("CAREFUL: these have no row, so no check finds them by name: {0}", named))
     if answer["unconfirmed"]:
         lines.append(
             say("{0} are confirmed by nobody: each check will say so", answer["unconfirmed"])

@@ -11,6 +11,7 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.vaccines.schedule import Course, DoseRule, Span, Vaccine, VaccineSchedule
 from p2pmed.medical.finding import built
+from p2pmed.medical.json_tables import Fields
 
 __all__ = ["read_schedule", "span_of", "who_schedule"]
 
@@ -46,12 +47,12 @@ def read_schedule(
     table: Mapping[str, Any], *, since: int, confirmed_by: str = ""
 ) -> VaccineSchedule:
     """The rows of a file. Raises ``ConfigError`` or ``InvalidTransaction`` that names the field."""
-    _check(table, "schedule", "table")
-    source = str(table.get("source", ""))
+    top = Fields(table, FIELDS["schedule"], "table")
+    source = top.text("source")
     if not source:
         raise ConfigError("source: who made this table, and from what?")
-    by = confirmed_by or str(table.get("confirmed_by", ""))
-    rows = _rows(table, "vaccines", "vaccine", "table")
+    by = confirmed_by or top.text("confirmed_by")
+    rows = top.rows("vaccines", FIELDS["vaccine"])
     vaccines = tuple(_vaccine(row, source, by) for row in rows)
     return built(lambda: VaccineSchedule(since=since, vaccines=vaccines))
 
@@ -69,39 +70,40 @@ def span_of(text: Any, where: str) -> Span:
     return Span(months, days)
 
 
-def _vaccine(row: Mapping[str, Any], source: str, by: str) -> Vaccine:
-    code = str(row.get("code", ""))
-    courses = _rows(row, "courses", "course", code)
-    if row.get("doses"):
-        courses = [{"doses": row["doses"]}, *courses]
+def _vaccine(row: Fields, source: str, by: str) -> Vaccine:
+    code = row.text("code")
+    courses = [_course(each, _products(each)) for each in row.rows("courses", FIELDS["course"])]
+    if row.rows("doses", FIELDS["dose"]):
+        courses.insert(0, _course(row, ()))
     return Vaccine(
         code=code,
-        name=str(row.get("name") or code),
-        products=tuple(str(each).casefold() for each in row.get("products") or (code,)),
-        live=bool(row.get("live")),
-        zero_age=span_of(row.get("zero_age", ""), code),
-        open_hours=_hours(row.get("open", "6h"), code),
-        girls=bool(row.get("girls")),
-        courses=tuple(_course(each, code) for each in courses),
-        source=str(row.get("source") or source),
-        confirmed_by=str(row.get("confirmed_by") or by),
+        name=row.text("name") or code,
+        products=_products(row) or (code.casefold(),),
+        live=row.flag("live"),
+        zero_age=span_of(row.text("zero_age"), code),
+        open_hours=_hours(row.text("open") or "6h", code),
+        girls=row.flag("girls"),
+        courses=tuple(courses),
+        source=row.text("source") or source,
+        confirmed_by=row.text("confirmed_by") or by,
     )
 
 
-def _course(row: Mapping[str, Any], code: str) -> Course:
+def _products(row: Fields) -> tuple[str, ...]:
+    return tuple(each.casefold() for each in row.texts("products"))
+
+
+def _course(row: Fields, products: tuple[str, ...]) -> Course:
     return Course(
-        from_age=span_of(row.get("from_age", ""), code),
-        products=tuple(str(each).casefold() for each in row.get("products") or ()),
-        doses=tuple(_dose(each, code) for each in _rows(row, "doses", "dose", code)),
+        from_age=span_of(row.text("from_age"), row.where),
+        products=products,
+        doses=tuple(map(_dose, row.rows("doses", FIELDS["dose"]))),
     )
 
 
-def _dose(row: Mapping[str, Any], code: str) -> DoseRule:
-    grace = row.get("grace_days", 0)
-    if type(grace) is not int:
-        raise ConfigError(f"{code}: grace_days is no number")
-    ages = {name: span_of(row.get(name, ""), code) for name in AGES}
-    return DoseRule(**ages, optional=bool(row.get("optional")), grace_days=grace)
+def _dose(row: Fields) -> DoseRule:
+    ages = {name: span_of(row.text(name), row.where) for name in AGES}
+    return DoseRule(**ages, optional=row.flag("optional"), grace_days=row.number("grace_days"))
 
 
 def _hours(text: Any, where: str) -> int:
@@ -109,21 +111,3 @@ def _hours(text: Any, where: str) -> int:
     if match is None or match[2] not in "hd":
         raise ConfigError(f"{where}: open: how long is an open vial kept?", hint="write 6h or 28d")
     return int(match[1]) * (24 if match[2] == "d" else 1)
-
-
-def _rows(row: Mapping[str, Any], name: str, of: str, where: str) -> list[Mapping[str, Any]]:
-    found = row.get(name) or []
-    if not isinstance(found, list):
-        raise ConfigError(f"{where}: {name} is no list")
-    for each in found:
-        _check(each, of, where)
-    return found
-
-
-def _check(row: Any, of: str, where: str) -> None:
-    if not isinstance(row, Mapping):
-        raise ConfigError(f"{where}: a {of} is no object")
-    strange = sorted(set(row) - FIELDS[of])
-    if strange:
-        hint = f"a {of} may have {', '.join(sorted(FIELDS[of]))}"
-        raise ConfigError(f"{where}: nothing is called {strange[0]!r}", hint=hint)

@@ -17,7 +17,9 @@ import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.kinds.fields import Code
+from p2pmed.medical.json_tables import Fields
 from p2pmed.medical.supply.products import Degrees, hundredths
+from p2pmed.medical.supply.products.table_file import keeping_of
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
@@ -145,6 +147,10 @@ def _limit(row: Any, number: int) -> Limit:
         "do": "",
     }
     given = {**usual, **row, "effect": int(effect), "degrees": hundredths(str(row["degrees"]))}
+    for name in ("kinds", "except_kinds"):
+        words = [each.lower() for each in Fields(row, FIELDS, where).texts(name)]
+        keeping_of(words, where)  # a limit for a kind that no product can have holds nothing
+        given[name] = words
     try:
         return msgspec.convert([given[each.name] for each in msgspec.structs.fields(Limit)], Limit)
     except msgspec.ValidationError as error:

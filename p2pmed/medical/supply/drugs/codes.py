@@ -21,7 +21,7 @@ from typing import Final
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.kinds.fields import SET_82, FieldFault, check_gtin
 from p2pmed.medical.desk import Days
-from p2pmed.medical.record.calendars import EPOCH, typed_date
+from p2pmed.medical.record.calendars import EPOCH, Calendar, typed_date
 from p2pmed.medical.supply.drugs.elements import (
     EXPIRY,
     EXPIRY_TIME,
@@ -31,6 +31,7 @@ from p2pmed.medical.supply.drugs.elements import (
     Elements,
     elements_of,
 )
+from p2pmed.medical.typed_dates import date_parts
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly, retyped
 
@@ -51,7 +52,6 @@ FAR_DAYS: Final = 100 * 365
 
 _SIX: Final = re.compile(r"\A(\d\d)(\d\d)(\d\d)\Z", re.ASCII)
 _ISO: Final = re.compile(r"\A(\d{4})-(\d\d)(?:-(\d\d))?\Z", re.ASCII)
-_MONTH: Final = re.compile(r"\A(\d\d?)[./ -](\d{4})\Z", re.ASCII)
 _GROUPED: Final = str.maketrans("", "", " -")
 """How a GTIN is printed for people: ``9 506000 134352``."""
 
@@ -98,19 +98,19 @@ def expiry_day(text: str) -> int:
 
 
 def typed_expiry(text: str, days: Days) -> int:
-    """``expiry_day`` of what a person typed: also ``03/2027``, as many packs print it, and a date
-    of the clinic's own calendar.
+    """``expiry_day`` of what a person typed: also ``03/2027`` or ``31 MAR 2027``, as packs print
+    it, and a date of the clinic's own calendar.
 
     Six digits are read as a code has them, year first. People write the day first; where that
     would be an earlier day, ``ConfigError`` asks which is meant, and so it does of a year that lies
     further ahead than any drug lasts.
     """
     typed = plainly(text).strip()
-    month = _MONTH.match(typed)
-    if month is not None:
-        typed = f"{month[2]}-{int(month[1]):02}"
-    today = days.this_day()
-    own = typed_date(typed, days.calendar, EPOCH + timedelta(today)) if _ISO.match(typed) else ""
+    today, parts = days.this_day(), date_parts(typed, "expiry") or ()
+    calendar = Calendar.GREGORIAN if re.search("[A-Za-z\u0621-\u064a]", typed) else days.calendar
+    if len(parts) > 1:
+        typed = "-".join(f"{part:02}" for part in parts)
+    own = typed_date(typed, calendar, EPOCH + timedelta(today)) if _ISO.match(typed) else ""
     last = expiry_day(own or typed)
     if last > today + FAR_DAYS:
         raise ConfigError(

@@ -21,9 +21,10 @@ from p2pmed.medical.supply.prices.rules import (
     paid_at,
     paid_for,
 )
-from p2pmed.medical.supply.prices.table_file import minor_units, read_prices
+from p2pmed.medical.supply.prices.table_file import COLUMNS, NEEDED, minor_units, read_prices
 from p2pmed.medical.supply.products import product_of
-from p2pmed.mesh.membership import member
+from p2pmed.medical.table_files import LeftOut, find_table, left_out_lines
+from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say, say_count
 from p2pmed.values import Moment, Value
 
@@ -48,6 +49,9 @@ class ListedPrices(Written, kw_only=True):
     """Prices that were published."""
 
     prices: int
+    left_out: LeftOut | None = None
+    unknown_places: tuple[str, ...] = ()
+    """No device that is known here stands in them."""
 
 
 class Compared(Value, kw_only=True):
@@ -90,7 +94,11 @@ class Chain(Value, kw_only=True):
 
 
 def _published(answer: Mapping[str, Any]) -> list[str]:
-    return [say_count(answer["prices"], "price"), *verdict_lines(answer)]
+    lines = [say_count(answer["prices"], "price"), *left_out_lines(answer)]
+    if answer.get("unknown_places"):
+        named = ", ".join(answer["unknown_places"])
+        lines.append(say("CAREFUL: no known device is at {0}; check the spelling", named))
+    return [*lines, *verdict_lines(answer)]
 
 
 def _compared(answer: Mapping[str, Any]) -> list[str]:
@@ -144,11 +152,18 @@ class Prices:
         ],
     ) -> ListedPrices:
         """Publish what packs may cost, by place and period. An authority or a county does that."""
-        found = read_prices(table, self._desk.days)
+        paths = [row.place.split("/") for _, row in MEMBERS.scan(self._desk.state())]
+        places = {"/".join(parts[:end]) for parts in paths for end in range(len(parts) + 1)}
+        found = read_prices(table, self._desk.days, places)
         if not 0 < len(found) <= PRICES_MAX:
             raise ConfigError(f"table: 1 to {PRICES_MAX} prices at a time")
         body = built(lambda: PriceList(prices=found))
-        return ListedPrices(receipt=await self._desk.submit(body), prices=len(found))
+        return ListedPrices(
+            receipt=await self._desk.submit(body),
+            prices=len(found),
+            left_out=find_table(table, COLUMNS, NEEDED).left_out,
+            unknown_places=tuple(sorted({each.place for each in found} - places)),
+        )
 
     @act(example=f"{PACK} 250.00 --quantity 21", words=_compared, good="good")
     def check(

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from fractions import Fraction
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from p2pmed.errors import ConfigError
@@ -12,30 +11,41 @@ from p2pmed.medical.columns import DECIMALS
 from p2pmed.medical.desk import Days
 from p2pmed.medical.finding import calendar_day
 from p2pmed.medical.supply.prices.rules import ListPrice
+from p2pmed.medical.supply.products.table_file import gtin_in
 from p2pmed.medical.table_files import read_table
+from p2pmed.medical.typed_numbers import decimal_mark, typed_number
 
-__all__ = ["minor_units", "read_prices"]
+__all__ = ["COLUMNS", "NEEDED", "minor_units", "read_prices"]
 
 NEEDED: Final = ("gtin", "amount", "currency")
 COLUMNS: Final = (*NEEDED, "place", "from", "until")
-DIGITS: Final = 14
 AMOUNT_MAX: Final = 2**53
 
 
-def read_prices(text: str, days: Days) -> tuple[ListPrice, ...]:
-    """The prices of a table; without a first day they hold from today. Raises ``ConfigError``."""
-    return tuple(_price(where, row, days) for where, row in read_table(text, COLUMNS, NEEDED))
+def read_prices(text: str, days: Days, places: Collection[str] = ()) -> tuple[ListPrice, ...]:
+    """The prices of a table; without a first day they hold from today.
+
+    A place is spelled as in ``places``, whatever its capitals. Raises ``ConfigError``.
+    """
+    rows = list(read_table(text, COLUMNS, NEEDED))
+    mark = decimal_mark(row["amount"] for _, row in rows)
+    return tuple(_price(where, row, days, mark, places) for where, row in rows)
 
 
-def _price(where: str, cells: Mapping[str, str], days: Days) -> ListPrice:
-    gtin = re.sub(r"[ -]", "", cells["gtin"])
-    if not (gtin.isascii() and gtin.isdecimal() and len(gtin) <= DIGITS):
-        raise ConfigError(f"{where}: gtin has at most 14 digits")
+def _place(cell: str, places: Collection[str]) -> str:
+    place = "/".join(filter(None, map(str.strip, cell.split("/"))))
+    alike = {each for each in places if each.casefold() == place.casefold()}
+    return alike.pop() if len(alike) == 1 else place
+
+
+def _price(
+    where: str, cells: Mapping[str, str], days: Days, mark: str, places: Collection[str]
+) -> ListPrice:
     since, until = cells["from"], cells["until"]
     price = ListPrice(
-        gtin=gtin.rjust(DIGITS, "0"),
-        place=cells["place"],
-        amount=minor_units(cells["amount"], cells["currency"].upper(), where),
+        gtin=gtin_in(cells["gtin"], where),
+        place=_place(cells["place"], places),
+        amount=minor_units(cells["amount"], cells["currency"].upper(), where, mark),
         currency=cells["currency"].upper(),
         since=calendar_day(days, since, f"{where}: from") if since else days.this_day(),
         until=calendar_day(days, until, f"{where}: until") + 1 if until else 0,
@@ -45,15 +55,21 @@ def _price(where: str, cells: Mapping[str, str], days: Days) -> ListPrice:
     return price
 
 
-def minor_units(text: str, currency: str, where: str = "amount") -> int:
-    """250.00 yuan as 25000 fen. Raises ``ConfigError`` for what could be two amounts."""
+def minor_units(text: str, currency: str, where: str = "amount", mark: str = "") -> int:
+    """250.00 yuan as 25000 fen; ``mark`` is the decimal mark of the other amounts in a table.
+
+    Raises ``ConfigError`` for what could be two amounts.
+    """
     if not re.fullmatch(r"[A-Z]{3}", currency):
         raise ConfigError(f"{where}: a currency has three letters, such as CNY")
     decimals = DECIMALS.get(currency, 2)
-    if not re.fullmatch(r"\d{1,15}(\.\d{1,4})?", text, re.ASCII):
+    if decimals == len("000"):  # as dinars are always written
+        mark = mark or "." * ("." in text)
+    elif mark in text:  # 15.000 may be fifteen thousand, also among amounts like 250.00
+        mark = ""
+    number = typed_number(text, where, mark)
+    if number is None or not 0 <= (amount := number * 10**decimals) <= AMOUNT_MAX:
         raise ConfigError(f"{where}: {text[:20]!r} is no amount", hint="write it as 1250.00")
-    amount = Fraction(text) * 10**decimals
-    # 15.000 may be fifteen thousand.
-    if len(text.partition(".")[2]) > decimals or amount > AMOUNT_MAX:
+    if amount.denominator != 1:
         raise ConfigError(f"{where}: {currency} has {decimals} digits after the point")
     return int(amount)

@@ -16,7 +16,8 @@ from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.products.rows import Product, makers_of, products
 from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
 from p2pmed.medical.supply.products.stability import band_text
-from p2pmed.medical.supply.products.table_file import read_products
+from p2pmed.medical.supply.products.table_file import COLUMNS, NEEDED, read_products
+from p2pmed.medical.table_files import LeftOut, find_table, left_out_lines
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import joined, say, say_count
 from p2pmed.values import Value
@@ -31,6 +32,7 @@ class Described(Written, kw_only=True):
     """Products that were published."""
 
     products: int
+    left_out: LeftOut | None = None
 
 
 class Known(Value, kw_only=True):
@@ -57,7 +59,11 @@ class Catalogue(Value):
 
 
 def _described(answer: Mapping[str, Any]) -> list[str]:
-    return [say_count(answer["products"], "product"), *verdict_lines(answer)]
+    return [
+        say_count(answer["products"], "product"),
+        *left_out_lines(answer),
+        *verdict_lines(answer),
+    ]
 
 
 def _listed(answer: Mapping[str, Any]) -> list[str]:
@@ -112,7 +118,11 @@ class Products:
         if me is not None and makes:
             self._are_free(found, me.place)
         body = built(lambda: DescribeProducts(products=found))
-        return Described(receipt=await self._desk.submit(body), products=len(found))
+        return Described(
+            receipt=await self._desk.submit(body),
+            products=len(found),
+            left_out=find_table(table, COLUMNS, NEEDED).left_out,
+        )
 
     def _are_free(self, found: Sequence[Product], place: str) -> None:
         for each in found:

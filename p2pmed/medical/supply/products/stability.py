@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from fractions import Fraction
 from itertools import pairwise
 from typing import Annotated, Final
 
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.typed_numbers import number_meanings
 from p2pmed.wire.codec import Wire
 
 __all__ = ["Band", "Degrees", "band_text", "bands_fault", "hundredths", "read_bands"]
@@ -64,11 +64,8 @@ def band_text(band: Band) -> str:
 
 def hundredths(text: str) -> int:
     """A temperature as people write it, ``-0.5`` or ``8,2``. Raises ``ConfigError``."""
-    plain = text.strip().replace("\u2212", "-").replace(",", ".").removesuffix("°C").strip()
-    try:
-        degrees = Fraction(plain) * 100 if "/" not in plain else None
-    except ValueError:
-        degrees = None
+    numbers = number_meanings(text.strip().removesuffix("°C"))
+    degrees = numbers[0] * 100 if numbers else None  # 1,250 is no thousand degrees
     if degrees is None or not -27_315 <= degrees <= 100_000:
         raise ConfigError(f"{text.strip()[:20]!r} is no temperature", hint="write it as 4.5")
     return round(degrees)

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.kinds.fields import check_gtin
 from p2pmed.medical.supply.products.rows import (
     FREEZE_DRIED,
     FREEZE_SENSITIVE,
@@ -22,8 +23,10 @@ from p2pmed.medical.supply.products.rows import (
 )
 from p2pmed.medical.supply.products.stability import read_bands
 from p2pmed.medical.table_files import read_table
+from p2pmed.medical.typed_numbers import whole_number
+from p2pmed.wire.keyboards import plainly
 
-__all__ = ["KEEPING", "keeping_of", "read_products"]
+__all__ = ["COLUMNS", "KEEPING", "NEEDED", "gtin_in", "keeping_of", "read_products"]
 
 KEEPING: Final = (KEPT_COLD, FREEZE_SENSITIVE, FREEZE_DRIED, ORAL_POLIO, HEAT_MARKED)
 NEEDED: Final = ("gtin", "name", "unit", "units")
@@ -38,20 +41,33 @@ def read_products(text: str, maker: str = "") -> tuple[Product, ...]:
     return tuple(_product(where, row, maker) for where, row in read_table(text, COLUMNS, NEEDED))
 
 
+def gtin_in(cell: str, where: str) -> str:
+    """A cell's GTIN, with the zeros that a spreadsheet cuts. Raises ``ConfigError``."""
+    gtin = re.sub(r"[ '-]", "", plainly(cell))
+    if re.fullmatch(r"\d([.,]\d+)?[Ee]\+?\d+", gtin):
+        raise ConfigError(
+            f"{where}: gtin: the spreadsheet has shortened it to {gtin[:20]}",
+            hint="give the column the format Text and type it again, or save the table as .xlsx",
+        )
+    try:
+        check_gtin(gtin and gtin.rjust(DIGITS, "0"))
+    except InvalidTransaction as error:
+        raise ConfigError(f"{where}: {error}", hint="compare it with the pack") from None
+    return gtin.rjust(DIGITS, "0")
+
+
 def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
-    gtin, units = re.sub(r"[ -]", "", cells["gtin"]), cells["units"]
-    if not (units.isascii() and units.isdecimal() and int(units) > 0):
+    units = whole_number(cells["units"], where)
+    if not units:
         raise ConfigError(f"{where}: units is a whole number: how many are in a pack?")
-    if not (gtin.isascii() and gtin.isdecimal() and len(gtin) <= DIGITS):
-        raise ConfigError(f"{where}: gtin has at most 14 digits", hint="a table may cut zeros")
     try:
         product = Product(
-            gtin=gtin.rjust(DIGITS, "0"),
+            gtin=gtin_in(cells["gtin"], where),
             name=" ".join(cells["name"].split()),
             unit=cells["unit"].lower(),
-            units=int(units),
+            units=units,
             maker=cells["maker"] or maker,
-            keeping=keeping_of(cells["keeping"].split(), where),
+            keeping=keeping_of(cells["keeping"].lower().replace(",", " ").split(), where),
             stability=read_bands(cells["stability"], where),
             outside_days=_outside(cells["outside"], where),
         )
@@ -65,7 +81,7 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
 
 
 def _outside(text: str, where: str) -> int:
-    days = int(text) if text.isascii() and text.isdecimal() else 0
+    days = whole_number(text, where) or 0
     if text not in ("", "0") and days < OUTSIDE_DAYS_MIN:
         raise ConfigError(
             f"{where}: outside: for how many days does the label allow up to 40 °C?",

@@ -12,10 +12,11 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
+from p2pmed.medical.typed_numbers import whole_number
 
 __all__ = ["counted", "read_quantity", "read_unit", "units_text"]
 
-_QUANTITY: Final = re.compile(r"\A(\d{1,10})\s*(\D.*)?\Z", re.DOTALL | re.ASCII)
+_QUANTITY: Final = re.compile(r"\A(\d+(?:[.,\s\u066c]\d+)*)\s*(\D.*)?\Z", re.DOTALL)
 _UNIT: Final = re.compile(r"\A([^=/\d]+)(?:/([^=/\d]+))?(?:=(\d{1,10}))?\Z", re.ASCII | re.DOTALL)
 _HISSING: Final = ("s", "x", "ch", "sh")
 
@@ -39,9 +40,10 @@ def _many(unit: Unit, quantity: int) -> str:
 def read_quantity(text: str, item: StockItem | None) -> int:
     """Smallest units in ``80``, ``80 doses`` or ``8 vials``. Raises ``ConfigError``."""
     found = _QUANTITY.match(text.strip())
-    if found is None:
+    number = whole_number(found[1], "quantity") if found else None
+    if found is None or number is None:
         raise ConfigError("quantity: a whole number is needed", hint="such as 20, or 2 boxes")
-    number, word = int(found[1]), (found[2] or "").strip().casefold()
+    word = (found[2] or "").strip().casefold()
     size = 1
     if word:
         units = item.units if item else (Unit(one="piece", many="pieces", size=1),)
@@ -63,7 +65,7 @@ def units_text(units: Iterable[Unit]) -> str:
 
 def read_unit(text: str) -> Unit:
     """``dose``, ``vial=10`` or ``foot/feet=3``. Raises ``ConfigError``."""
-    found = _UNIT.match(text.strip())
+    found = _UNIT.match(re.sub(r"\d", lambda digit: str(int(digit[0])), text.strip()))
     if found is None or found[3] == "0":
         raise ConfigError(
             f"unit: {text[:40]!r} is none", hint="write dose, vial=10, or foot/feet=3"

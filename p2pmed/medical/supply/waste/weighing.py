@@ -11,11 +11,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.typed_numbers import number_meanings, typed_number
+from p2pmed.wire.keyboards import plainly
 
 __all__ = ["agree", "kilograms", "read_weight", "same_sign"]
 
 GRAMS_MAX: Final = 10_000_000
-_WEIGHT: Final = re.compile(r"\A(\d{1,5})(?:[.,](\d{1,3}))?\s*(kg|g)?\Z", re.ASCII | re.IGNORECASE)
+_WEIGHT: Final = re.compile(r"(.{1,20}?) ?(kg|g)?")
 
 
 def agree(before: int, after: int, percent: int, grams: int = 0) -> bool:
@@ -31,13 +33,16 @@ def same_sign(differences: Sequence[int], weeks: int) -> bool:
 
 def read_weight(text: str) -> int:
     """Grams in ``2.1``, ``2,1 kg`` or ``800 g``. Raises ``ConfigError``."""
-    found = _WEIGHT.match(text.strip())
-    if found is None or ((found[3] or "").casefold() == "g" and found[2]):
+    found = _WEIGHT.fullmatch(" ".join(plainly(text).lower().split()))
+    number, unit = (found[1], found[2]) if found else ("", "")
+    if unit == "g":  # no scale shows parts of a gram: 1,250 g are 1250
+        weight = max(number_meanings(number), default=None)
+    else:  # scales show 1.250
+        weight = typed_number(number, "weight", "." * ("." in number))
+        weight = weight and weight * 1_000
+    if weight is None or weight.denominator != 1:
         raise ConfigError("weight: a number of kilograms is needed", hint="such as 2.1, or 800 g")
-    if (found[3] or "").casefold() == "g":
-        grams = int(found[1])
-    else:
-        grams = int(found[1]) * 1_000 + int((found[2] or "0").ljust(3, "0"))
+    grams = int(weight)
     if not 0 < grams <= GRAMS_MAX:
         raise ConfigError("weight: no bag weighs that")
     return grams
