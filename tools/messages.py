@@ -20,6 +20,7 @@ from p2pmed.identity.roles import Role
 from p2pmed.medical.care.appointments import words as appointments
 from p2pmed.medical.care.certificates import words as certificates
 from p2pmed.medical.care.surgery.checklist import QUESTIONS, STEPS
+from p2pmed.medical.care.visits.danger import OUTCOME, THIN
 from p2pmed.medical.care.visits.lists import IN_THE_RECORD, PLANNED
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import standing
@@ -174,6 +175,8 @@ def template(*, pages_only: bool = False) -> Catalog:
             found.add(message)
     for message in (values.note, *(text for signs in values.signs for text in signs.words)):
         found.add(message, context=None if message == values.note else CARE)
+    for message in (OUTCOME, THIN):
+        found.add(message, context=CARE)
     return found
 
 

@@ -110,6 +110,8 @@ def slips() -> Iterator[str]:
     yield "{0} over {1}? Measure again"
     yield "{0}? Type it again"
     yield "{0}? Perhaps {1}"
+    yield "Last period {0}? That is still to come. Record the right day"
+    yield "Last period {0}? That is over 44 weeks ago. Record the right day, or the birth"
 
 
 def waste() -> Iterator[str]:

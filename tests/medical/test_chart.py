@@ -103,6 +103,8 @@ SCT = "http://snomed.info/sct"
         ([period(90, 30), found("Miscarriage", 9), strip("positive")], "maybe", None, True),
         ([period(90, 30), found("?miscarriage (O03.9)")], "known", 12, True),
         ([period(90, 30), found("Not pregnant")], "none", None, True),
+        ([period(90, 30), tick(), found("Not pregnant")], "none", None, True),
+        ([strip("positive"), found("Not pregnant")], "conflict", None, True),
         ([found("Miscarriage", 100), period(70)], "known", 10, True),
         ([found("Pregnancy check", -5)], "unknown", None, False),
         ([coded(SCT, "72892002", 200, abatementDateTime=ago(50))], "unknown", None, False),

@@ -174,3 +174,14 @@ async def test_a_sign_at_the_door_survives_every_button(served: Any) -> None:
     assert "<bdi>Cannot be woken</bdi>" in form
     _, saved = await page(client, f"{handle}/visit", last_period=["2001-01-01"])
     assert "over 44 weeks ago" in saved
+
+
+async def test_the_patient_s_page_says_the_week_of_a_pregnancy(served: Any) -> None:
+    """The first visit's form takes the last period."""
+    node, client, patient = served
+    _, today = await page(client, "/today")
+    handle = re.search(r'class="name" href="(/p/[\w-]+)"', today)[1]
+    assert 'name="last_period"' in (await page(client, f"{handle}/visit"))[1]
+    assert 'id="pregnancy"' not in (await page(client, handle))[1]
+    await node.visits.record(patient, last_period=node.desk.days.this_day() - 240)
+    assert "<b>Pregnancy</b> week 34" in (await page(client, handle))[1]

@@ -12,6 +12,7 @@ from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.patient.timelines.timeline import TimelineItem
 from p2pmed.medical.patient.timelines.wording import read_together
 from p2pmed.web.pages.certificate import drawn
@@ -85,10 +86,13 @@ async def _page(
         for each in site.node.referrals.all(patient=patient)
         if not each.row.closed
     ]
+    who = {"gender": person.gender, "birthDate": person.birth_date}
+    records = [(item.id, members) for item, (_, members) in person.standing()]
     return site.show(
         request,
         "patient.html",
         person=person,
+        pregnancy=chart_of(who, records, today(site.node)).pregnancy,
         days=days(story(site.node, person, shown)),
         left=count - len(shown),
         count=count,

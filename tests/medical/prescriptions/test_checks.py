@@ -49,7 +49,7 @@ def checked(
     said = [("", each) for each in records]
     known = known_of(person, said, today=TODAY, closed=closed)
     daily = Fraction(mg * 1_000) if mg else None
-    return check(Order(medicine=medicine, daily=daily), known, TABLES, TODAY)
+    return check(Order(medicine=medicine, daily=daily), known, TABLES)
 
 
 def levels(found: Checked) -> list[Level]:
@@ -210,7 +210,7 @@ def test_what_cannot_be_checked_is_said() -> None:
     assert herb.checked == ()
     assert "in no table here" in herb.unchecked[0]
     known = known_of(WOMAN, [], today=TODAY, closed=0)
-    nothing = check(Order(medicine="Amoxicillin", daily=None), known, {}, TODAY)
+    nothing = check(Order(medicine="Amoxicillin", daily=None), known, {})
     assert "no table of medicines is published here" in nothing.unchecked[0]
 
 
@@ -232,7 +232,7 @@ def test_an_allergy_stops_a_medicine_without_any_table(
 ) -> None:
     """By its words; where they share none, the allergy is named first of what was not checked."""
     record = known_of(WOMAN, [("", allergy(known))], today=TODAY, closed=0)
-    found = check(Order(medicine=medicine, daily=None), record, {}, TODAY)
+    found = check(Order(medicine=medicine, daily=None), record, {})
     assert levels(found) == [Level.STOP if same else Level.ASK]
     if same:
         assert known in found.found[0].text
@@ -286,7 +286,7 @@ def test_the_same_medicine_is_found_without_any_table() -> None:
     given = {**order, "resourceType": "MedicationDispense", "status": "completed"}
     given |= {"whenHandedOver": "2027-03-01", "daysSupply": {"value": "30"}}
     known = known_of(WOMAN, [("", order), ("", given)], today=TODAY, closed=0)
-    found = check(Order(medicine="metformin 850 mg", daily=None), known, {}, TODAY)
+    found = check(Order(medicine="metformin 850 mg", daily=None), known, {})
     assert [each.text for each in found.found] == [
         "Metformin 500 mg is there already for 16 days. Instead of it, or on top?"
     ]

@@ -8,6 +8,7 @@ import pytest
 
 from p2pmed.medical.care.visits.danger import find_danger, signs_for, signs_in
 from p2pmed.medical.care.visits.numbers import read_numbers
+from p2pmed.medical.care.visits.privacy import shown_danger
 from p2pmed.medical.patient.chart import Age
 
 BABY, INFANT, TODDLER, SCHOOL, ADULT = 1, 6, 30, 90, 600
@@ -131,6 +132,7 @@ def test_low_sugar_counts_at_every_age():
 def test_a_very_thin_child_is_seen_first():
     """By weight and length of one day; a newborn is slim, and a grown arm is no question."""
     assert danger(8, weight="5.0", height="69").words == ("Very thin for the length",)
+    assert shown_danger("Very thin for the length") == "Very thin for the length"
     assert danger(8, weight="5.0", earlier={"height": "69"}).level == "first"
     assert danger(8, weight="7.0", height="69").level is None
     assert danger(0, weight="2.7", height="49").level is None

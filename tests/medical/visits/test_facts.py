@@ -254,3 +254,12 @@ def test_a_number_in_another_unit_is_not_read_as_ours():
     assert [each.name for each in fhir.readings_of(members)] == ["weight"]
     members["valueQuantity"]["code"] = "[lb_av]"
     assert fhir.readings_of(members) == []
+
+
+@pytest.mark.parametrize(("result", "count"), [("1+", 0), ("2+", 1), ("3+ or more", 1)])
+def test_protein_on_the_antenatal_form_is_a_sign_of_that_day(result, count):
+    """It counts beside the pressure that the visit measures."""
+    said = {"code": {"coding": [{"code": "20454-5"}]}, "valueString": result}
+    raw = json.dumps({"resourceType": "Observation", "effectiveDateTime": DAY, **said}).encode()
+    found = facts_of(raw, record=b"", told=0, mine=True)
+    assert [each.text for each in found] == ["Protein 2+ in the urine"] * count

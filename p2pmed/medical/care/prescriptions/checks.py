@@ -63,7 +63,7 @@ class Checked(Discreet, kw_only=True):
     """What could not be, and what to ask."""
 
 
-def check(order: Order, known: Known, tables: Mapping[str, Substance], today: str) -> Checked:
+def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checked:
     """Everything that ``tables`` and the record say of ``order``."""
     own = tuple(_found_in((order.medicine,), tables))
     allergic, uncompared = against_allergies(order.medicine, known, tables)
@@ -75,7 +75,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance], today: st
         why = "no table of medicines is published here" if not tables else "it is in no table here"
         unchecked.append(f"{order.medicine}: {why}. {ASK}")
         found += [_twice(taken) for taken in known.taken if not taken.never and _like(order, taken)]
-        found += [again] if order.daily and (again := _weigh_first(known, today)) else []
+        found += [again] if order.daily and (again := _weigh_first(known)) else []
         return Checked(found=_gravest_first(found), checked=(), unchecked=tuple(unchecked))
     others = [(taken, tuple(_found_in(taken.words, tables))) for taken in known.taken]
     for taken, same in others:
@@ -85,7 +85,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance], today: st
             found.append(_twice(taken))
         found += _together(own, same)
     checks = ["the same medicine twice", "interactions"]
-    dose, lacking = _dose(order, own, known, today)
+    dose, lacking = _dose(order, own, known)
     if not known.asked:
         unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
     elif not uncompared:
@@ -230,14 +230,12 @@ def _together(own: Sequence[Substance], others: Sequence[Substance]) -> Iterator
     yield from found.values()
 
 
-def _dose(
-    order: Order, own: Sequence[Substance], known: Known, today: str
-) -> tuple[list[Finding], str]:
+def _dose(order: Order, own: Sequence[Substance], known: Known) -> tuple[list[Finding], str]:
     """What speaks against the dose, and why it is not checked in full; empty if it is."""
     rows = [row for each in own for row in each.doses]
     if not rows or order.daily is None or len(own) != 1:
         return [], NO_TABLE
-    again, fitting = _weigh_first(known, today), [row for row in rows if _fits(row, known)]
+    again, fitting = _weigh_first(known), [row for row in rows if _fits(row, known)]
     # A slip of the decimal point shows by an old weight too.
     found = [finding for row in fitting for finding in _beyond(row, order.daily, known)]
     if again:
@@ -249,7 +247,7 @@ def _dose(
     return found, "" if any(row.most_day or row.most_kg_day for row in fitting) else NO_TABLE
 
 
-def _weigh_first(known: Known, today: str) -> Finding | None:
+def _weigh_first(known: Known) -> Finding | None:
     """A child grows out of a dose."""
     if known.months is None or known.months >= CHILD_MONTHS:
         return None

@@ -58,9 +58,9 @@ async def precautions(node: Clinic, patient: bytes, order: Order) -> tuple[Check
     for the sheet.
     """
     known, of_open = await _known(node, patient)
-    tables, day = substances(node.state()), today(node).isoformat()
-    whole = check(order, known, tables, day)
-    return whole, for_sheet(whole, check(order, of_open, tables, day))
+    tables = substances(node.state())
+    whole = check(order, known, tables)
+    return whole, for_sheet(whole, check(order, of_open, tables))
 
 
 async def speaks_against(

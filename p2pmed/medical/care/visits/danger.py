@@ -16,12 +16,22 @@ from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
 from p2pmed.medical.patient.chart import TICK_WORDS, Age
 from p2pmed.values import Discreet
 
-__all__ = ["PREGNANT", "Danger", "find_danger", "groups_of", "signs_for", "signs_in"]
+__all__ = [
+    "OUTCOME",
+    "PREGNANT",
+    "THIN",
+    "Danger",
+    "find_danger",
+    "groups_of",
+    "signs_for",
+    "signs_in",
+]
 
 BABY_MONTHS: Final = 2
 CHILD_MONTHS: Final = 60
 ADULT_MONTHS: Final = 144
 YOUNG: Final = {"baby": (0, BABY_MONTHS), "child": (BABY_MONTHS, CHILD_MONTHS)}
+OUTCOME: Final = "Is she still pregnant? Record her last period, or how the pregnancy ended"
 THIN: Final = "Very thin for the length"
 PREGNANT: Final = TICK_WORDS
 """Told beside the signs: others count for such a woman."""

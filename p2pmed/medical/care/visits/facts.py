@@ -45,6 +45,8 @@ TASKS: Final = "urn:p2pmed:task"
 """Codes of what a Task is for, by us."""
 LAST_PERIOD: Final = "8665-2"
 """LOINC: last menstrual period start date."""
+PROTEIN: Final = "20454-5"
+"""LOINC: protein in urine, by a strip."""
 SIGN: Final = "danger-sign"
 """Code of what somebody saw or was told, by us."""
 LABORATORY: Final = "laboratory"
@@ -222,6 +224,12 @@ def _observation(members: Members) -> Read:
         yield What.PERIOD, {"until": _day(plain(members.get("valueDateTime")))}
     if SIGN in codes_in(members.get("code")):
         yield What.SIGN, {"text": plain(members.get("valueString"))}
+    if PROTEIN in codes_in(members.get("code")):  # as the antenatal form writes it
+        result = plain(members.get("valueString")) or concept_text(
+            members.get("valueCodeableConcept")
+        )
+        if sign := usual().results.get(f"Urine strip, protein: {result[:2]}"):
+            yield What.SIGN, {"text": sign}
     for part in (members, *objects(members.get("component"))):
         quantity = part.get("valueQuantity")
         exact = _inner(quantity, "comparator") is None

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from typing import Final
 
-from p2pmed.medical.care.visits.danger import Danger
+from p2pmed.medical.care.visits.danger import THIN, Danger
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, names_any, secret_of
 
@@ -86,7 +86,7 @@ def _usual_danger() -> re.Pattern[str]:
         rf"{re.escape(each.label)} (?:[\d.]+|Lo|Hi)(?:\s?{re.escape(each.shown)})?"
         for each in usual().measurements
     ]
-    return re.compile(rf"(?:^|(?<=, ))(?:{'|'.join((*signs, *values))})(?=, |$)")
+    return re.compile(rf"(?:^|(?<=, ))(?:{'|'.join((*signs, THIN, *values))})(?=, |$)")
 
 
 def _each_once(texts: Iterable[str]) -> tuple[str, ...]:

@@ -18,10 +18,10 @@ from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import Corrected, Measured, Recorded
 from p2pmed.medical.care.visits.asked import After, ComingDay, Ended, NextVisit
 from p2pmed.medical.care.visits.before import Standing
-from p2pmed.medical.care.visits.danger import PREGNANT, Danger, find_danger, signs_in
+from p2pmed.medical.care.visits.danger import OUTCOME, PREGNANT, Danger, find_danger, signs_in
 from p2pmed.medical.care.visits.facts import What
 from p2pmed.medical.care.visits.follow_up import days_until_again, is_urgent, needs_of
-from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period, read_numbers
+from p2pmed.medical.care.visits.numbers import Question, Reading, doubt_of_period, read_numbers
 from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.supply import days_of_supply
@@ -30,7 +30,7 @@ from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.chart import Pregnancy
 from p2pmed.medical.record.access.writing import Together
-from p2pmed.values import replace
+from p2pmed.values import Discreet, replace
 
 __all__ = ["Numbers", "Visits"]
 
@@ -51,7 +51,6 @@ Closed: TypeAlias = Annotated[
     Texts,
     Says(option="closed-test", help="a test that others read only if the patient allows it"),
 ]
-OUTCOME: Final = "Is she still pregnant? Record her last period, or how the pregnancy ended"
 LEAVES: Final = "left without being seen"
 
 
@@ -69,6 +68,26 @@ class Numbers(TypedDict, total=False):
     arm: Annotated[str, Says(help="upper arm, round, cm", limit=32)]
     sugar: Annotated[str, Says(help="mmol/L, or Lo or Hi as the meter says", limit=32)]
     hba1c: Annotated[str, Says(help="long-term sugar, %", limit=32)]
+
+
+class _Said(Discreet):
+    """The words of a visit."""
+
+    reasons: Texts
+    diagnoses: Texts = ()
+    signs: Texts = ()
+    tests: Texts = ()
+    closed: Texts = ()
+    note: str = ""
+    takes: Texts = ()
+    period: str = ""
+    pregnant: bool = False
+
+    @property
+    def texts(self) -> Texts:
+        """Those that are closed to others if they tell a secret."""
+        pregnant = PREGNANT if self.pregnant or self.period else ""
+        return (*self.reasons, *self.diagnoses, *self.tests, self.note, pregnant)
 
 
 class Visits(WithheldEntries):
@@ -89,7 +108,9 @@ class Visits(WithheldEntries):
         """Somebody has come, and waits; people with a danger sign are seen first."""
         now = await self._standing(patient, at)
         reasons = reasons or now.came_for or now.planned_for
-        pregnancy = await self._pregnancy(now, _findings(now, reasons)) if signs else Pregnancy()
+        pregnancy = (
+            await self._pregnancy(now, _findings(now, _Said(reasons))) if signs else Pregnancy()
+        )
         danger = _danger(now, pregnancy, signs, (), pregnant=pregnant)
         written = VisitRecords(self._node, patient)
         self._mark(written, now, danger)
@@ -175,20 +196,12 @@ class Visits(WithheldEntries):
         now = await self._standing(patient, at)
         if isinstance(next_visit, After):
             next_visit += now.day - self._node.desk.days.this_day()
-        readings = self._read(numbers, now, sure=sure)
+        readings, written = self._read(numbers, now, sure=sure), VisitRecords(self._node, patient)
         begun = self._date(last_period) if last_period is not None else ""
-        found = _findings(now, reasons, diagnoses, (*tests, *closed), begun)
-        pregnancy = await self._pregnancy(now, found)
-        expects = pregnant or pregnancy.alarms or PREGNANT in now.told
-        signs = (*signs, *signs_in(tests, now.age, pregnant=expects))
-        danger = _danger(now, pregnancy, signs, readings, pregnant=pregnant)
-        written = VisitRecords(self._node, patient)
+        said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)
+        said, danger, expects = await self._judge(now, said, readings)
         measured, saved = _offer_numbers(written, now.about, readings)
-        told = ((fhir.condition, diagnoses), (fhir.test, tests), (fhir.closed_test, closed))
-        more = ((fhir.note, (note,)), (fhir.taken, takes), (fhir.last_period, (begun,)))
-        for resource, texts in (*told, *more):
-            written.offer_words(now.about, resource, texts)
-        written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
+        _offer_words(written, now, said, danger)
         if next_visit is not None:
             written.add(self._planned(now, next_visit, [*reasons, *diagnoses], pregnant=expects))
         if not (written or written.withheld or reasons or danger.level or gives or packs or done):
@@ -196,13 +209,11 @@ class Visits(WithheldEntries):
         self._mark(written, now, danger, done)
         given, refused = await self._hand_out(patient, gives, packs)
         receipts = await self._finish(written, now, reasons, given)
-        doubts = doubt_of_period(begun, now.about.at) if begun else ()
-        said = (*reasons, *diagnoses, *tests, note, PREGNANT if pregnant or begun else "")
-        secret, left_open = closed_and_open(said, signs, (*gives, *takes), closed)
+        secret, left_open = closed_and_open(said.texts, said.signs, (*gives, *takes), closed)
         return Recorded(
             receipt=receipts[-1],
             measured=_told(saved, measured, receipts, self._date(now.day)),
-            questions=(*(each.question for each in saved if each.question), *doubts),
+            questions=_questions(saved, begun, now),
             danger=danger,
             planned=self._date(next_visit) if next_visit is not None else "",
             given=tuple(drug for drug in gives if not any(r.startswith(drug) for r in refused)),
@@ -216,6 +227,18 @@ class Visits(WithheldEntries):
             died=now.person.died,
             note=usual().note,
         )
+
+    async def _judge(
+        self, now: Standing, said: _Said, readings: Sequence[Reading]
+    ) -> tuple[_Said, Danger, bool]:
+        """What was said, with the signs that results are; the danger; and whether the limits of a
+        pregnant woman hold.
+        """
+        pregnancy = await self._pregnancy(now, _findings(now, said))
+        expects = said.pregnant or pregnancy.alarms or PREGNANT in now.told
+        signs = (*said.signs, *signs_in(said.tests, now.age, pregnant=expects))
+        danger = _danger(now, pregnancy, signs, readings, pregnant=said.pregnant)
+        return replace(said, signs=signs), danger, expects
 
     async def _despite(self, patient: bytes, gives: Texts, packs: Texts) -> tuple[str, ...]:
         """Allergies that speak against what was given; a pack has the name of its product."""
@@ -351,14 +374,30 @@ def _offer_numbers(
     return measured, [each for each in readings if any(each.name in of for of in measured.values())]
 
 
-def _findings(
-    now: Standing, reasons: Texts, diagnoses: Texts = (), tests: Texts = (), period: str = ""
-) -> list[bytes]:
+def _offer_words(written: VisitRecords, now: Standing, said: _Said, danger: Danger) -> None:
+    for resource, texts in (
+        (fhir.condition, said.diagnoses),
+        (fhir.test, said.tests),
+        (fhir.closed_test, said.closed),
+        (fhir.note, (said.note,)),
+        (fhir.taken, said.takes),
+        (fhir.last_period, (said.period,)),
+        (fhir.sign, _unsaid(now, said.signs, danger, pregnant=said.pregnant)),
+    ):
+        written.offer_words(now.about, resource, texts)
+
+
+def _questions(saved: Sequence[Reading], period: str, now: Standing) -> tuple[Question, ...]:
+    doubts = doubt_of_period(period, now.about.at) if period else ()
+    return (*(each.question for each in saved if each.question), *doubts)
+
+
+def _findings(now: Standing, said: _Said) -> list[bytes]:
     """What the visit is about to write, as far as the chart asks for it."""
     makers = (
-        (fhir.condition, (*reasons, *diagnoses)),
-        (fhir.test, tests),
-        (fhir.last_period, (period,)),
+        (fhir.condition, (*said.reasons, *said.diagnoses)),
+        (fhir.test, (*said.tests, *said.closed)),
+        (fhir.last_period, (said.period,)),
     )
     return [
         make(now.about, text.strip()) for make, texts in makers for text in texts if text.strip()

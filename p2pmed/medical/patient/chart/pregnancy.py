@@ -66,6 +66,8 @@ class _Course:
     begun: int = 0
     said: int = 0
     """The last record that speaks for one."""
+    stated: int = 0
+    """The last of these that is more than a maybe."""
     ended: int = 0
     denied: int = 0
     doubted: bool = False
@@ -85,7 +87,7 @@ class _Course:
             if not (is_open and self._dates(clue)):
                 return
             self.begun = clue.begun
-        elif clue.says is Says.NEGATIVE or (clue.says is Says.NOT and self.said == clue.day):
+        elif clue.says is Says.NEGATIVE or (clue.says is Says.NOT and self.stated == clue.day):
             self.doubted = is_open
             if not is_open and clue.day > self.said + AFTER_DAYS:
                 self.first = self.begun = self.said = 0
@@ -102,6 +104,7 @@ class _Course:
         if lately and not is_open and clue.says is Says.MAYBE:
             return  # the birth explains it
         self.said, self.denied = clue.day, 0
+        self.stated = clue.day if clue.says is Says.PREGNANT else self.stated
         if clue.says is Says.MAYBE or (not is_open and not dates and (lately or clue.begun)):
             return  # a test stays positive for weeks after the end
         if not is_open:
