@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
@@ -17,6 +18,7 @@ from p2pmed.cli.session import (
     command,
     confirmed,
     group,
+    home_of,
     read_resource,
     read_secret,
     show,
@@ -132,7 +134,17 @@ def ask_act(parsed: argparse.Namespace, **known: Any) -> dict[str, Any]:
         _confirm(parsed, act["confirm"])
     values = values_of(parsed, **known)
     with progress_bar(quiet=parsed.json or not act["progress"]) as report:
-        return ask_node(parsed, parsed.operation, values, report=report)
+        asking = partial(ask_node, parsed, parsed.operation, report=report)
+        forms = {
+            row["name"]: row["form"]
+            for row in act["parameters"]
+            if row.get("form") in ("path", "new") and values.get(row["name"])
+        }
+        if not forms:
+            return asking(values)
+        from p2pmed.cli.passing import ask_with_files
+
+        return ask_with_files(home_of(parsed), forms, values, asking)
 
 
 def values_of(

@@ -17,6 +17,7 @@ import json
 import logging
 import os
 import secrets
+import shutil
 import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -34,6 +35,7 @@ from p2pmed.storage.files import replace_file
 from p2pmed.web.asking import KEY_HEADER, SOCKET, socket_path
 from p2pmed.web.metrics import serve_metrics
 from p2pmed.web.program import CHANGED, program_mark
+from p2pmed.web.sandbox import PASSING, view_of
 
 __all__ = ["listen_at", "serve_control"]
 
@@ -53,6 +55,7 @@ async def serve_control(node: Node, home: Path) -> AsyncIterator[None]:
     """Serve the socket until the block ends. Raises ``ConfigError`` if it cannot be made."""
     app = web.Application(client_max_size=REQUEST_BYTES_MAX)
     app[PROGRAM] = program_mark()
+    await asyncio.to_thread(shutil.rmtree, home / PASSING, ignore_errors=True)  # of a crash
 
     async def handle(request: web.Request) -> web.StreamResponse:
         return await _handle(node, request)
@@ -161,6 +164,10 @@ async def _run(
     try:
         if request.match_info["operation"] == "program":
             return {"result": {"program": request.app[PROGRAM]}}
+        if request.match_info["operation"] == "view":
+            paths = Arguments(read_values(await request.read())).paths("paths")
+            views = await asyncio.to_thread(lambda: [view_of(Path(each)) for each in paths])
+            return {"result": {"views": views}}
         operation = operation_of(node, request.match_info["operation"])
         values = read_values(await request.read())
         if request.match_info["operation"] not in UNNOTICED:

@@ -15,7 +15,6 @@ from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.node.home.firewall import open_firewall
 from p2pmed.node.home.service import unit_text
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
-from p2pmed.node.home.updates.installing import base_folder
 from p2pmed.web.asking import ask, is_served
 from p2pmed.web.waiting import wait_for_passphrase
 
@@ -40,11 +39,10 @@ def test_systemd_accepts_the_unit(home: str, secret: Path | None, tmp_path: Path
     assert (done.returncode, told) == (0, []), done.stderr
 
 
-def test_a_service_sees_the_files_that_its_owner_names(tmp_path: Path) -> None:
-    """Commands pass paths to the node, so only the system and the program are read-only to it."""
+def test_a_service_writes_to_its_home_and_to_sticks_only(tmp_path: Path) -> None:
+    """Other files are brought to it by the command that names them."""
     lines = unit_text(tmp_path, program="p2pmed", user="1000", secret=None).splitlines()
-    assert {"ProtectSystem=full", f'ReadOnlyPaths="{base_folder()}"'} <= set(lines)
-    assert not [line for line in lines if line.startswith(("PrivateTmp", "ProtectHome"))]
+    assert {"ProtectSystem=strict", "PrivateTmp=yes", f'ReadWritePaths="{tmp_path}"'} <= set(lines)
 
 
 def test_a_home_that_no_service_could_name_is_refused(tmp_path: Path) -> None:

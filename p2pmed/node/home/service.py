@@ -19,6 +19,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.firewall import open_firewall
 from p2pmed.node.home.updates.installing import base_folder
+from p2pmed.storage.disks import STICKS
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.storage.system import is_root
 from p2pmed.values import Value
@@ -101,7 +102,6 @@ def unit_text(home: Path, *, program: str, user: str, secret: Path | None) -> st
     if any(char in str(home) for char in '\n"\\'):
         raise ConfigError("the home's path has signs that a service cannot have", hint="move it")
     quoted = str(home).replace("%", "%%")
-    own_folder = str(base_folder()).replace("%", "%%")
     how = "--passphrase-file %d/passphrase" if secret else "--wait"
     given = [f"LoadCredentialEncrypted=passphrase:{secret}"] if secret else []
     lines = [
@@ -122,10 +122,11 @@ def unit_text(home: Path, *, program: str, user: str, secret: Path | None) -> st
         "# What opens records is never written to swap.",
         "LimitMEMLOCK=infinity",
         "NoNewPrivileges=yes",
-        "# The node opens the files that its owner names in commands: exports, backups, imports.",
-        "ProtectSystem=full",
-        f'ReadOnlyPaths="{own_folder}"',
+        "ProtectSystem=strict",
         f'ReadWritePaths="{quoted}"',
+        "# Sticks, for the daily backup.",
+        f"ReadWritePaths={' '.join(f'-{place}' for place in STICKS)}",
+        "PrivateTmp=yes",
         "",
         "[Install]",
         "WantedBy=multi-user.target",
