@@ -61,7 +61,7 @@ async def test_a_prescription_from_the_form_to_the_label(clinic: Any) -> None:
     _, _, page = await clinic.post("/dispense", quantity="4", empty="on", **counter)
     assert "Handed out." in page
     assert "Still owed: 2\u00a0tablets." in page
-    assert "write date and quantity into the box" in page
+    assert "Write date and quantity into the box" in page
     _, _, page = await clinic.post("/dispense", quantity="9", empty="on", **counter)
     assert "Only 2\u00a0tablets are left" in page
     _, _, page = await clinic.post("/dispense", empty="on", **counter)

@@ -139,7 +139,8 @@ class Reads:
             return []
         for category in (Category.GENERAL, Category.MEDICATION):
             if next(open_keys(self._node, patient, category), None) is not None:
-                return list(self._search_drafts({patient: [(category, r) for r in records]}, {}))
+                batch = {patient: [(category, record) for record in records]}
+                return list(self._search_drafts(batch, {}, Purpose.TREATMENT))
         return []
 
     def _not_recent(self, batch: Batch) -> Batch:
@@ -159,7 +160,8 @@ class Reads:
         with self._batch(entries) as batch:
             # A reader by an emergency or a referral is always named with the patient.
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
-            purpose = Purpose.TREATMENT if self._node.sessions.is_attended else Purpose.UPKEEP
+            is_seen = self._node.sessions.is_attended or _is_unnamed()
+            purpose = Purpose.TREATMENT if is_seen else Purpose.UPKEEP
             drafts = list(self._search_drafts(batch, apart, purpose))
             drafts += self._drafts(apart, purpose, b"")
             async with self._open(batch, drafts):
