@@ -192,3 +192,17 @@ def test_nothing_hidden_blocks_saving() -> None:
     done = filled(items)
     assert (kept(done), done.faults()) == ({"t": "2026-07-01T10:15:00+06:30"}, [])
     assert done.notes()[0].startswith("r: not calculated")
+
+
+def test_answers_that_rule_each_other_out_are_both_marked() -> None:
+    """A result beside "no test was possible", as WHO's forms for sick children have it."""
+    items = [
+        {
+            "linkId": one,
+            "type": "string",
+            "extension": [says("enableWhenExpression", f"{of(other)}.empty()")],
+        }
+        for one, other in ("ab", "ba")
+    ]
+    assert [each.item.link_id for each in filled(items, a="8", b="none").faults()] == ["a", "b"]
+    assert kept(filled(items, a="8")) == {"a": "8"}

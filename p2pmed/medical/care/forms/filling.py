@@ -374,11 +374,13 @@ class _Calculation:
                 each.unknown = each.unknown if each.is_fixed else ""  # people can answer it
 
     def settle(self) -> None:
-        """Until nothing changes. Raises ``ConfigError`` if that does not end."""
+        """Until nothing changes. If that does not end, answers rule each other out, which is their
+        fault; or the form turns in a circle, which raises ``ConfigError``.
+        """
         begun = [(each.answers, each.unknown) for each in self._every]
         for _ in range(ROUNDS_MAX):
             self._look()
-            before = self._standing()
+            before, were_asked = self._standing(), [each.is_asked for each in self._every]
             for each in self._every:
                 each.is_asked = self._is_asked(each)
             for each, start in zip(self._every, begun, strict=True):
@@ -392,7 +394,14 @@ class _Calculation:
                     each.answers, each.unknown = start
             if before == self._standing():
                 return
-        raise ConfigError("the form's conditions and calculations turn in a circle")
+        pairs = zip(self._every, were_asked, strict=True)
+        turning = [each for each, was in pairs if each.is_asked != was and id(each) in self._given]
+        if not turning:
+            raise ConfigError("the form's conditions and calculations turn in a circle")
+        for each in turning:
+            each.fault = "this and another answer rule each other out: leave one of them empty"
+            for owner in _owners(each):
+                owner.is_asked = True
 
     def _standing(self) -> list[object]:
         return [(each.is_asked, each.answers, each.unknown, each.unsure) for each in self._every]
