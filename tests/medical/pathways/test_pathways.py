@@ -13,7 +13,8 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical import Demographics, Observation, PatientName
 from p2pmed.medical.care.pathways.comparing import Done, How, compare
 from p2pmed.medical.care.pathways.plan import read_plan
-from p2pmed.medical.care.pathways.words import progress
+from p2pmed.medical.care.pathways.records import done_of
+from p2pmed.medical.care.pathways.words import deviating, progress
 from p2pmed.testing import local_network
 
 LOINC = "http://loinc.org"
@@ -178,6 +179,11 @@ async def test_a_patient_is_followed(tmp_path: Path) -> None:
         with pytest.raises(ConfigError, match="no step"):
             await node.pathways.skip(patient, PLAN["url"], "hands", "none")
         assert (await node.pathways.remove(PLAN["url"])).pathways == ()
+        (lost,) = (await node.pathways.check(patient)).pathways
+        assert (lost.title, lost.loaded, lost.steps) == (PLAN["title"], False, ())
+        titles = (await node.pathways.deviations()).not_loaded
+        (line,) = deviating({"people": [], "closed": 0, "not_loaded": titles})
+        assert "Diabetes, first year is not loaded" in line
 
 
 def test_people_read_a_line_for_each_step() -> None:
@@ -190,3 +196,86 @@ def test_people_read_a_line_for_each_step() -> None:
         "  Sugar: done late by 1 day, 2026-03-10",
         "  went another way: Sugar",
     ]
+
+
+def stands(actions: list[dict[str, Any]], *records: dict[str, Any]) -> tuple[str, tuple[str, ...]]:
+    """How each step stands after a year, and what is named at loading. Records have a ``day``."""
+    plan = read_plan(json.dumps({**PLAN, "action": actions}).encode(), "plan")
+    code = {"coding": [{"system": LOINC, "code": "1"}]}
+    found = (
+        done_of({"code": code, **each}, bytes([at]), BEGUN + timedelta(each.get("day", 1)))
+        for at, each in enumerate(records)
+    )
+    compared = compare(plan, BEGUN, filter(None, found), date(2027, 2, 1))
+    return " ".join(each.how.name.lower() for each in compared), plan.unsupported
+
+
+RESULT = {"resourceType": "Observation", "status": "final", "id": "r"}
+REPORT = {"resourceType": "DiagnosticReport", "status": "final"}
+ORDER = {"resourceType": "MedicationRequest", "status": "active", "intent": "order"}
+
+
+@pytest.mark.parametrize(
+    ("records", "expected"),
+    [
+        ([ORDER | {"resourceType": "ServiceRequest"}], "missed missed"),
+        ([ORDER | {"intent": "proposal"}, ORDER | {"doNotPerform": True}], "missed missed"),
+        ([RESULT | {"status": "registered"}], "missed missed"),
+        ([RESULT | {"status": "entered-in-error"}], "missed missed"),
+        ([RESULT | {"dataAbsentReason": {"text": "spilt"}}], "missed missed"),
+        ([ORDER], "done missed"),
+        ([RESULT, REPORT], "done missed"),
+        ([RESULT, RESULT], "done missed"),
+        ([RESULT, REPORT | {"day": 3, "result": [{"reference": "Observation/r"}]}], "done missed"),
+        ([RESULT, REPORT | {"day": 180}], "done done"),
+    ],
+)
+def test_only_what_has_happened_counts_and_once(
+    records: list[dict[str, Any]], expected: str
+) -> None:
+    """An order is no test, and a result with its report is one."""
+    first = step("first", "1", timingRange=between(0, 4, "wk"))
+    second = step("second", "1", timingRange=between(24, 28, "wk"))
+    assert stands([first, second], *records) == (expected, ())
+
+
+MONTHLY = {"period": 1, "periodUnit": "mo"}
+
+
+@pytest.mark.parametrize(
+    ("action", "expected"),
+    [
+        ({"timingRange": between(8, 9, "wk"), "action": [step("a", "1")]}, "early"),
+        (step("a", "1", timingRange=between(0, 48, "h")), "done"),
+        (step("a", "1", timingTiming={"repeat": MONTHLY | {"count": 3}}), "done missed missed"),
+        (
+            step(
+                "a",
+                "1",
+                timingTiming={"repeat": MONTHLY | {"boundsDuration": {"value": 2, "code": "mo"}}},
+            ),
+            "done missed",
+        ),
+    ],
+)
+def test_times_of_groups_hours_and_repeats_count(action: dict[str, Any], expected: str) -> None:
+    """One result, on the day after the pathway began."""
+    assert stands([action], RESULT) == (expected, ())
+
+
+@pytest.mark.parametrize(
+    "time",
+    [
+        {"timingAge": {"value": 6, "code": "wk"}},
+        {"timingPeriod": {"start": "2026-03-01"}},
+        {"timingTiming": {"repeat": MONTHLY}},
+        {"timingTiming": {"repeat": MONTHLY | {"count": 3, "dayOfWeek": ["mon"]}}},
+        {"dynamicValue": [{"path": "timingDateTime"}]},
+        {"timingDuration": {"value": 1, "code": "moons"}, "action": [step("b", "1")]},
+    ],
+)
+def test_a_time_that_is_not_understood_is_named(time: dict[str, Any]) -> None:
+    """Its step is neither due nor missing."""
+    how, (named,) = stands([step("a", "1", **time)])
+    assert how == "maybe"
+    assert named.startswith("A: a time is not understood")

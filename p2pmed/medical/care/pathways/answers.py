@@ -50,6 +50,8 @@ class Followed(Discreet, kw_only=True):
     steps: tuple[Compared, ...]
     deviations: tuple[str, ...]
     """Titles of the steps where care went another way."""
+    loaded: bool = True
+    """If not, this device lacks the pathway, and nothing is known of its steps."""
 
 
 class Progress(Discreet):
@@ -75,3 +77,5 @@ class Deviations(Discreet, kw_only=True):
     people: tuple[Deviating, ...]
     closed: int
     """Patients whose records are closed here, or some of them."""
+    not_loaded: tuple[str, ...] = ()
+    """Titles of pathways that patients are on and this device lacks: they were not compared."""

@@ -46,6 +46,10 @@ class Done(Value, kw_only=True):
     """The form that it answers."""
     reason: str | None = None
     """Why it was not done; ``None`` if it was."""
+    kind: str = ""
+    """Its resource type."""
+    links: frozenset[str] = frozenset()
+    """References to itself, and to the orders and results that it belongs to."""
 
 
 class Compared(Value, kw_only=True):
@@ -77,15 +81,34 @@ def _is_of(step: Step, done: Done) -> bool:
     return any((each.system, each.code) in done.codes for each in step.codes)
 
 
-def compare(plan: Plan, begun: date, records: Iterable[Done], today: date) -> tuple[Compared, ...]:
-    """Every step, in the pathway's order. A record counts for one step: the first that it fits."""
+def _records_of(plan: Plan, begun: date, records: Iterable[Done]) -> dict[str, Done]:
+    """The record of each step that has one: the first that fits and is not used up."""
     left = sorted((each for each in records if each.day >= begun), key=lambda each: each.day)
-    records_of: dict[str, Done] = {}
+    found: dict[str, Done] = {}
     for step in plan.steps:
-        fits = next((each for each in left if _is_of(step, each)), None)
-        if fits is not None:
-            left.remove(fits)
-            records_of[step.id] = fits
+        start = found[step.after].day if step.after in found else None if step.after else begun
+        since = step.wait.from_day(start)[0] if step.wait and start else begun
+        used = {each.day for each in found.values() if _is_of(step, each)}
+        fitting = [each for each in left if _is_of(step, each)]
+        # What was written twice on one day is not also a later step, done too early.
+        first = next((each for each in fitting if each.day >= since or each.day not in used), None)
+        if first is not None:
+            found[step.id] = first
+            same = {each.kind: each for each in reversed(fitting) if _is_same(first, each)}
+            for each in (first, *same.values()):
+                left.remove(each)
+    return found
+
+
+def _is_same(one: Done, other: Done) -> bool:
+    """Whether two records tell of one thing, as a result and its report do."""
+    is_alike = one.kind != other.kind and (one.reason is None) is (other.reason is None)
+    return is_alike and (one.day == other.day or not one.links.isdisjoint(other.links))
+
+
+def compare(plan: Plan, begun: date, records: Iterable[Done], today: date) -> tuple[Compared, ...]:
+    """Every step, in the pathway's order. A thing that was done counts for one step."""
+    records_of = _records_of(plan, begun, records)
     days = {name: record.day for name, record in records_of.items()}
     found: dict[str, Compared] = {}
     for step in plan.steps:
@@ -103,7 +126,7 @@ def compare(plan: Plan, begun: date, records: Iterable[Done], today: date) -> tu
             days=by,
             reason=(done.reason or "") if done else "",
             record=done.id if done else None,
-            only_if=step.only_if,
+            only_if=step.only_if or ("its time is not understood" if step.time_unknown else ""),
         )
     return tuple(_instead(plan.steps, found))
 
@@ -127,7 +150,7 @@ def _how(
         return How.DONE, 0
     if not step.codes and not step.form:
         return How.UNKNOWN, 0
-    if step.only_if or step.optional:
+    if step.only_if or step.optional or step.time_unknown:
         return How.MAYBE, 0
     if until and today > until:
         return How.MISSED, (today - until).days

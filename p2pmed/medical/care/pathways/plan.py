@@ -7,22 +7,28 @@ formal language is shown in words, and its step is nobody's omission.
 from __future__ import annotations
 
 import calendar
+import math
 from collections.abc import Iterator, Mapping
 from datetime import date, timedelta
 from typing import Any, Final
 
+import msgspec
+
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
-from p2pmed.values import Value, field
+from p2pmed.values import Value, field, replace
 
 __all__ = ["Plan", "Step", "Wait", "read_plan"]
 
 UNITS: Final = {
-    "d": 1, "day": 1, "days": 1, "wk": 7, "week": 7, "weeks": 7, "h": 0, "hour": 0, "hours": 0,
-    "min": 0, "mo": -1, "month": -1, "months": -1, "a": -12, "year": -12, "years": -12,
+    "d": 1, "day": 1, "days": 1, "wk": 7, "week": 7, "weeks": 7,
+    "mo": -1, "month": -1, "months": -1, "a": -12, "year": -12, "years": -12,
 }  # fmt: skip
 """Days; or, below zero, months."""
+IN_A_DAY: Final = {"h": 24, "hour": 24, "hours": 24, "min": 24 * 60}
+TIMES_MAX: Final = 120
+"""Of a step that repeats."""
 AFTER: Final = ("after", "after-start", "after-end")
 STEPS_MAX: Final = 500
 DAYS_MAX: Final = 150 * 366
@@ -66,6 +72,20 @@ class _Condition(_Element):
     expression: _Expression | None = None
 
 
+class _Repeat(_Element, forbid_unknown_fields=True):
+    """All that is understood of a step that repeats."""
+
+    count: int | None = None
+    frequency: int = 1
+    period: float = 0
+    period_unit: str = ""
+    bounds_duration: _Quantity | None = None
+
+
+class _Dynamic(_Element):
+    path: str = ""
+
+
 class _Action(_Element):
     id: str = ""
     prefix: str = ""
@@ -77,6 +97,13 @@ class _Action(_Element):
     related_action: tuple[_Related, ...] = ()
     timing_duration: _Quantity | None = None
     timing_range: _Range | None = None
+    timing_timing: dict[str, Any] | None = None
+    timing_age: Any = None
+    timing_period: Any = None
+    timing_date_time: Any = None
+    trigger: Any = None
+    dynamic_value: tuple[_Dynamic, ...] = ()
+    cardinality_behavior: str = ""
     selection_behavior: str = ""
     required_behavior: str = ""
     definition_canonical: str = ""
@@ -122,6 +149,17 @@ class Step(Value, kw_only=True):
     optional: bool
     choice: str
     """Steps of one choice stand for each other; empty: it stands alone."""
+    time_unknown: bool = False
+    """It has a time that is not understood, so nobody can say that it is due."""
+
+
+class _Time(Value):
+    """When an action is due, once for each time that it repeats."""
+
+    after: str = ""
+    waits: tuple[Wait, ...] = ()
+    is_unknown: bool = False
+    """It has a time, of which nothing is understood."""
 
 
 class Plan(Value, kw_only=True):
@@ -152,9 +190,10 @@ def read_plan(raw: bytes, name: str) -> Plan:
     if plan.resource_type != "PlanDefinition" or not plan.url:
         raise ConfigError(f"{name}: no PlanDefinition with a url")
     unsupported: dict[str, None] = {}
-    steps = list(_steps(plan.action, "", "", "", unsupported))
-    if not steps or len(steps) > STEPS_MAX:
+    leaves = frozenset(_leaves(plan.action, ""))
+    if not leaves or len(leaves) > STEPS_MAX:
         raise ConfigError(f"{name}: action: it needs 1 to {STEPS_MAX} steps")
+    steps = list(_Reader(leaves, unsupported).steps(plan.action, "", "", "", _Time()))
     known = {step.id for step in steps}
     if len(known) < len(steps):
         raise ConfigError(f"{name}: action.id: two steps have the same")
@@ -172,33 +211,139 @@ def read_plan(raw: bytes, name: str) -> Plan:
     )
 
 
-def _steps(
-    actions: tuple[_Action, ...],
-    group: str,
-    choice: str,
-    only_if: str,
-    unsupported: dict[str, None],
-) -> Iterator[Step]:
+def _leaves(actions: tuple[_Action, ...], group: str) -> Iterator[str]:
+    """Ids of the actions that are no groups."""
     for number, action in enumerate(actions, 1):
         name = action.id or f"{group}{number}"
-        title = action.title or action.text_equivalent or action.description or name
-        said = "; ".join(filter(None, [only_if, *_conditions(action)]))
-        if action.action:
-            several = action.selection_behavior not in ("", "all", "all-or-none")
-            within = name if several else choice
-            yield from _steps(action.action, f"{name}.", within, said, unsupported)
-            continue
-        after, wait = _when(action, title, unsupported)
-        yield Step(
-            id=name,
-            title=title,
-            codes=tuple(each for concept in action.code for each in concept.coding),
-            form=_form(action.definition_canonical),
-            after=after,
+        yield from _leaves(action.action, f"{name}.") if action.action else (name,)
+
+
+class _Reader:
+    """Makes steps of actions, and notes what it does not understand."""
+
+    def __init__(self, leaves: frozenset[str], unsupported: dict[str, None]) -> None:
+        self._leaves = leaves
+        self._unsupported = unsupported
+
+    def steps(
+        self, actions: tuple[_Action, ...], group: str, choice: str, only_if: str, above: _Time
+    ) -> Iterator[Step]:
+        """An action without a time has that of its group."""
+        for number, action in enumerate(actions, 1):
+            name = action.id or f"{group}{number}"
+            title = action.title or action.text_equivalent or action.description or name
+            said = "; ".join(filter(None, [only_if, *_conditions(action)]))
+            time = self._time(action, title, above)
+            if action.action:
+                several = action.selection_behavior not in ("", "all", "all-or-none")
+                yield from self.steps(
+                    action.action, f"{name}.", name if several else choice, said, time
+                )
+                continue
+            step = Step(
+                id=name,
+                title=title,
+                codes=tuple(each for concept in action.code for each in concept.coding),
+                form=_form(action.definition_canonical),
+                after=time.after,
+                wait=time.waits[0] if time.waits else None,
+                only_if=said,
+                optional=action.required_behavior == "could",
+                choice=choice,
+                time_unknown=time.is_unknown,
+            )
+            yield from _repeated(step, time.waits) if time.waits[1:] else (step,)
+
+    def _time(self, action: _Action, title: str, above: _Time) -> _Time:
+        left = list(_other_times(action))
+        own = _Time()
+        for related in action.related_action:
+            is_lost = bool(action.action) and related.action_id not in self._leaves
+            if related.relationship not in AFTER:
+                self._unsupported[f"{title}: {related.relationship} another step"] = None
+            elif own.after or is_lost:
+                left.append("relatedAction")
+            else:
+                waits = _waits(related.offset_duration, related.offset_range, action, left)
+                own = _Time(related.action_id, waits or (Wait((0, 1), None),))
+        if own.after:
+            has_both = action.timing_duration or action.timing_range or action.timing_timing
+            left += ["timing beside relatedAction"] if has_both else []
+        elif action.timing_timing is not None:
+            own = _Time("", _repeats(action.timing_timing))
+            left += [] if own.waits else ["timingTiming"]
+        else:
+            own = _Time("", _waits(action.timing_duration, action.timing_range, action, left))
+        if own.waits and not own.after and (above.waits or above.is_unknown):
+            left.append("timing within a group that has its own")
+        for what in left:
+            self._unsupported[f"{title}: a time is not understood: {what}"] = None
+        if own.waits or above.waits:
+            return own if own.waits else above
+        return _Time(is_unknown=bool(left) or above.is_unknown)
+
+
+def _other_times(action: _Action) -> Iterator[str]:
+    """Elements that say when, and are not understood."""
+    said = {
+        "timingAge": action.timing_age,
+        "timingPeriod": action.timing_period,
+        "timingDateTime": action.timing_date_time,
+        "trigger": action.trigger,
+        "cardinalityBehavior": action.cardinality_behavior == "multiple"
+        and not action.timing_timing,
+        "dynamicValue": any(
+            word in each.path
+            for each in action.dynamic_value
+            for word in ("timing", "occurrence", "scheduled")
+        ),
+        "condition": any(each.kind in ("start", "stop") for each in action.condition),
+    }
+    return (name for name, value in said.items() if value)
+
+
+def _waits(
+    duration: _Quantity | None, between: _Range | None, action: _Action, left: list[str]
+) -> tuple[Wait, ...]:
+    """A step's time that cannot be read refuses the pathway; a group's is added to ``left``."""
+    try:
+        wait = _wait(duration, between)
+    except ConfigError:
+        if not action.action:
+            raise
+        left.append("timing")
+        return ()
+    return (wait,) if wait else ()
+
+
+def _repeats(timing: Mapping[str, Any]) -> tuple[Wait, ...]:
+    """Once in each period, so often or so long; nothing if it says anything else."""
+    try:
+        repeat = msgspec.convert(timing.get("repeat"), _Repeat)
+        every, unit = _amount(_Quantity(value=repeat.period, code=repeat.period_unit))
+        counts = [] if repeat.count is None else [repeat.count]
+        if repeat.bounds_duration and every:
+            long, its = _amount(repeat.bounds_duration)
+            counts.append(math.ceil(long * its / (every * unit)) if its * unit > 0 else 0)
+        count = min(counts, default=0)
+        _amount(_Quantity(value=repeat.period * count, code=repeat.period_unit))
+    except (msgspec.ValidationError, ConfigError, OverflowError):
+        return ()
+    is_whole = every * unit == round(every * unit) != 0
+    if repeat.frequency != 1 or not is_whole or count > TIMES_MAX or "event" in timing:
+        return ()
+    return tuple(Wait((at * every, unit), ((at + 1) * every, unit)) for at in range(count))
+
+
+def _repeated(step: Step, waits: tuple[Wait, ...]) -> Iterator[Step]:
+    """A step for each time. The last keeps the id, so what comes after it comes after all."""
+    for number, wait in enumerate(waits, 1):
+        yield replace(
+            step,
+            id=step.id if number == len(waits) else f"{step.id}#{number}",
+            title=f"{step.title} ({number}/{len(waits)})",
             wait=wait,
-            only_if=said,
-            optional=action.required_behavior == "could",
-            choice=choice,
+            choice=step.choice and f"{step.choice}#{number}",
         )
 
 
@@ -210,16 +355,6 @@ def _conditions(action: _Action) -> Iterator[str]:
     for each in action.condition:
         if each.expression is not None and each.kind == "applicability":
             yield each.expression.description or each.expression.expression
-
-
-def _when(action: _Action, title: str, unsupported: dict[str, None]) -> tuple[str, Wait | None]:
-    for related in action.related_action:
-        if related.relationship not in AFTER:
-            unsupported[f"{title}: {related.relationship} another step"] = None
-            continue
-        wait = _wait(related.offset_duration, related.offset_range)
-        return related.action_id, wait or Wait((0, 1), None)
-    return "", _wait(action.timing_duration, action.timing_range)
 
 
 def _wait(duration: _Quantity | None, between: _Range | None) -> Wait | None:
@@ -234,6 +369,8 @@ def _wait(duration: _Quantity | None, between: _Range | None) -> Wait | None:
 
 def _amount(quantity: _Quantity) -> tuple[float, int]:
     unit = quantity.code or quantity.unit
+    if unit in IN_A_DAY and quantity.value is not None:
+        return _amount(_Quantity(value=quantity.value / IN_A_DAY[unit], code="d"))
     size = UNITS.get(unit)
     if size is None or quantity.value is None or not 0 <= quantity.value <= 10_000:
         raise ConfigError(f"a time is not understood: {quantity.value} {unit}"[:200])

@@ -24,7 +24,8 @@ from p2pmed.medical.care.pathways.answers import (
     Progress,
 )
 from p2pmed.medical.care.pathways.comparing import Done, compare
-from p2pmed.medical.care.pathways.plan import Plan, Step, codings_of, read_plan
+from p2pmed.medical.care.pathways.plan import Plan, Step, read_plan
+from p2pmed.medical.care.pathways.records import done_of
 from p2pmed.medical.care.terminology import (
     FILE_BYTES_MAX,
     Resource,
@@ -52,7 +53,6 @@ if TYPE_CHECKING:
 __all__ = ["Pathways"]
 
 PLAN: Final = "PlanDefinition"
-NOT_DONE: Final = frozenset({"not-done", "not-taken", "cancelled", "entered-in-error"})
 
 PathwayName: TypeAlias = Annotated[str, Says(help="the pathway: its address or title")]
 
@@ -173,15 +173,17 @@ class Pathways:
 
         In a large home the first answer takes minutes, because all records are read.
         """
-        found, seen = [], set[bytes]()
+        found, seen, missing = [], set[bytes](), set[str]()
         for patient in await self._begun_by():
             names = person_of(self._node.state(), patient)
             if names[0] not in seen:
                 seen.add(names[0])
-                found += await self._deviating(patient, names)
+                found += await self._deviating(patient, names, missing)
         lacking = self._node.resources.table.lacking
         found.sort(key=lambda each: (each.title, each.name, each.patient))
-        return Deviations(people=tuple(found), closed=len(lacking))
+        return Deviations(
+            people=tuple(found), closed=len(lacking), not_loaded=tuple(sorted(missing))
+        )
 
     async def _begun_by(self) -> list[bytes]:
         """Patients who are on any pathway."""
@@ -192,12 +194,16 @@ class Pathways:
         rows = index.table.rows(index.table.find(asked) or ())
         return list(dict.fromkeys(row.patient for row in rows))
 
-    async def _deviating(self, patient: bytes, names: Sequence[bytes]) -> list[Deviating]:
+    async def _deviating(
+        self, patient: bytes, names: Sequence[bytes], missing: set[str]
+    ) -> list[Deviating]:
+        """Adds to ``missing`` the patient's pathways that are not loaded."""
         timelines, people = self._node.timelines, self._node.people
         entries = [entry for name in names for entry in timelines.entries(name)]
         async with self._node.reads.searched(entries):
             raw = people.read(people.versions(patient))
             followed = await self.followed(await timelines.of(patient, person=True, purpose=None))
+        missing.update(each.title for each in followed if not each.loaded)
         return [
             Deviating(
                 patient=patient,
@@ -221,23 +227,20 @@ class Pathways:
         done = list(self._done(records))
         today = EPOCH + timedelta(self._node.desk.days.this_day())
         return tuple(
-            _followed(plans[url], since, done, today) for url, since in begun if url in plans
+            _followed(plans[url], since, done, today)
+            if url in plans
+            else Followed(
+                title=title, url=url, since=str(since), steps=(), deviations=(), loaded=False
+            )
+            for url, title, since in begun
         )
 
     def _done(self, records: Iterable[tuple[TimelineItem, Mapping[str, Any]]]) -> Iterator[Done]:
         days = self._node.desk.days
         for item, resource in records:
             when = item.recorded_ms if item.occurred_ms is None else item.occurred_ms
-            said = resource.get("statusReason") or resource.get("reasonCode") or {}
-            concept = said[0] if isinstance(said, list) and said else said
-            text = str(concept.get("text", "")) if isinstance(concept, Mapping) else ""
-            yield Done(
-                id=item.id,
-                day=EPOCH + timedelta(days.begun(when)),
-                codes=tuple(codings_of(resource)),
-                form=str(resource.get("questionnaire", "")),
-                reason=text if resource.get("status") in NOT_DONE else None,
-            )
+            if done := done_of(resource, item.id, EPOCH + timedelta(days.begun(when))):
+                yield done
 
 
 def _told(plan: Plan) -> Pathway:
@@ -261,8 +264,8 @@ def _step(plan: Plan, name: str) -> Step:
 
 def _begun(
     records: Iterable[tuple[TimelineItem, Mapping[str, Any]]],
-) -> Iterator[tuple[str, date]]:
-    """Pathways that somebody put the patient on, and since when."""
+) -> Iterator[tuple[str, str, date]]:
+    """Pathways that somebody put the patient on: address, title, and since when."""
     for item, resource in records:
         if item.kind == "CarePlan" and resource.get("status") == "active":
             start = str(resource.get("period", {}).get("start", ""))[:10]
@@ -271,7 +274,7 @@ def _begun(
             except ValueError:
                 continue
             for url in resource.get("instantiatesCanonical", ()):
-                yield str(url).partition("|")[0], since
+                yield str(url).partition("|")[0], str(resource.get("title") or url), since
 
 
 def _followed(plan: Plan, since: date, done: Iterable[Done], today: date) -> Followed:

@@ -51,11 +51,17 @@ def _line(step: Mapping[str, Any]) -> str:
     )
 
 
+def _not_loaded(title: str) -> str:
+    return say("The pathway {0} is not loaded here, so its steps are not checked.", title)
+
+
 def progress(answer: Mapping[str, Any]) -> list[str]:
     """Every step of each pathway, and where care went another way."""
     lines = []
     for each in answer["pathways"]:
         lines += [say("{0} since {1}", each["title"], each["since"]), *map(_line, each["steps"])]
+        if not each.get("loaded", True):
+            lines.append(_not_loaded(each["title"]))
         if each["deviations"]:
             lines.append(say("  went another way: {0}", joined(", ", map(say, each["deviations"]))))
     return lines or [say("not on any pathway")]
@@ -74,6 +80,7 @@ def deviating(answer: Mapping[str, Any]) -> list[str]:
         )
         for each in answer["people"]
     ]
+    lines += map(_not_loaded, answer.get("not_loaded", ()))
     if answer["closed"]:
         closed = say_count(answer["closed"], "patient")
         lines.append(
