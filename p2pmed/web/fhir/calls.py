@@ -40,14 +40,17 @@ class _Parameter(Discreet, kw_only=True):
     valueUri: str | None = None  # noqa: N815
     valueUrl: str | None = None  # noqa: N815
     valueCoding: dict[str, str | bool] | None = None  # noqa: N815
+    valueCodeableConcept: msgspec.Raw = msgspec.Raw(b"")  # noqa: N815
 
     @property
     def value(self) -> str | None:
-        """The simple value, as an address spells it."""
+        """The simple value, as an address spells it; a concept as JSON."""
         told = (self.valueString, self.valueDate, self.valueInstant, self.valueCode)
         for value in (*told, self.valueUri, self.valueUrl):
             if value is not None:
                 return value
+        if concept := bytes(self.valueCodeableConcept):
+            return concept.decode(errors="replace")
         if self.valueBoolean is not None:
             return str(self.valueBoolean).lower()
         return None if self.valueInteger is None else str(self.valueInteger)

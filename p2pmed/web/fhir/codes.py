@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
+from p2pmed.medical.fhir.json import typed
 from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.values import Value
 from p2pmed.web.fhir.calls import Called
 
 if TYPE_CHECKING:
@@ -70,15 +73,15 @@ class CodeOperations:
         return msgspec.json.encode(told)
 
     async def validate(self, called: Called) -> bytes:
-        """Whether a code is one of its system, or belongs to a value set."""
-        values = called.values
+        """Whether a code is one of its system, or belongs to a value set; of a concept, any."""
         within = _needed(called, "url") if called.type == "ValueSet" else ""
-        found = await self._node.codes.validate(
-            _needed(called, "code"),
-            system=_system(called),
-            within=within,
-            display=values.get("display", ""),
-        )
+        every = [
+            await self._node.codes.validate(
+                each.code, system=each.system, within=within, display=each.display
+            )
+            for each in _asked(called)
+        ]
+        found = next((each for each in every if each.result), every[0])
         words = {"message": found.message, "display": found.display}
         return _parameters({"result": found.result, **words})
 
@@ -105,6 +108,23 @@ def _needed(called: Called, name: str) -> str:
     if not called.values.get(name):
         raise ConfigError(f"{name}: needed")
     return called.values[name]
+
+
+class _Concept(Value):
+    coding: tuple[Coding, ...] = ()
+
+
+def _asked(called: Called) -> list[Coding]:
+    """The codes that ``$validate-code`` is asked about; at least one."""
+    system, values = _system(called), called.values
+    if "codeableConcept" not in values:
+        code = _needed(called, "code")
+        return [Coding(system=system, code=code, display=values.get("display", ""))]
+    every = typed(values["codeableConcept"].encode(), _Concept, "codeableConcept").coding
+    found = [each for each in every if each.code and system in ("", each.system)]
+    if not 0 < len(found) <= COUNT_MAX:
+        raise ConfigError("codeableConcept.coding: needed")
+    return found
 
 
 def _system(called: Called) -> str:

@@ -299,3 +299,52 @@ async def test_a_release_is_newer_than_its_ballot(codes: Codes, pack: Any) -> No
         await codes.load(str(pack(drafts, name=version)))
         found = await codes.lookup("1", system="http://clinic.example/drafts")
         assert found.display == versions[newest]
+
+
+async def test_a_code_that_stands_twice_is_one_or_refused(clinic: Any, pack: Any) -> None:
+    """Under two parents it is below both; with two names it is nobody's guess."""
+    codes, twice = Codes(clinic), {"code": "x", "display": "Other"}
+    parents = [{"code": name, "concept": [twice]} for name in "ab"]
+    await codes.load(str(pack(system(*parents))))
+    assert [each.code for each in (await codes.lookup("x")).above] == ["a", "b"]
+    with pytest.raises(ConfigError, match="x stands twice"):
+        await codes.load(str(pack(system(twice, twice | {"display": "Cholera"}))))
+
+
+async def test_deep_and_wide_value_sets_are_worked_out(clinic: Any, pack: Any) -> None:
+    """Twelve within each other, and one of 600 parts; case counts only where the system says."""
+    below = {"system": ILLS, "filter": [{"property": "concept", "op": "is-a", "value": "A00"}]}
+    but = [{"system": ILLS, "concept": [{"code": "A00.1"}]}]
+    parts = [[below] + [{"valueSet": [f"urn:set:{n - 1}"]}] * bool(n) for n in range(12)]
+    parts.append([{"system": "urn:other", "concept": [{"code": str(n)}]} for n in range(600)])
+    sets = [
+        {
+            "resourceType": "ValueSet",
+            "url": f"urn:set:{n}",
+            "compose": {"include": each, "exclude": but},
+        }
+        for n, each in enumerate(parts)
+    ]
+    codes = Codes(clinic)
+    await codes.load(str(pack(system(*ILL, caseSensitive=False), *sets)))
+    assert [each.code for each in (await codes.expand("urn:set:11")).codes] == ["A00", "A00.9"]
+    assert (await codes.expand("urn:set:12")).total == 600
+    assert (await codes.validate("a00.9", within="urn:set:11")).result
+    assert not (await codes.validate("a00.1", within="urn:set:11")).result
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ({"version": "2018-08-12"}, {"version": "4.0.0"}),
+        ({"version": "2.9", "date": "2019-11-01"}, {"version": "2.0.0", "date": "2019-12-01"}),
+        ({"version": "2.9", "date": "2026-01-01"}, {"version": "2.10", "date": "2025-01-01"}),
+    ],
+)
+async def test_versions_of_two_numberings_go_by_date(
+    clinic: Any, pack: Any, old: dict[str, str], new: dict[str, str]
+) -> None:
+    """HL7 numbered its code systems anew after R4. Within one numbering the number counts."""
+    codes = Codes(clinic)
+    await codes.load(str(pack(system(*ILL) | new, system(*ILL) | old)))
+    assert (await codes.lookup("A00")).version == new["version"]

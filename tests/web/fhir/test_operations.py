@@ -127,6 +127,10 @@ async def test_codes_are_looked_up_as_the_standard_has_it(fhir: Any, tmp_path: P
     sent = {"resourceType": "Parameters", "parameter": [{"name": "coding", "valueCoding": coding}]}
     told = await fhir.ask("POST", "CodeSystem/$validate-code", json=sent)
     assert told["parameter"][0] == {"name": "result", "valueBoolean": False}
+    concept = {"coding": [coding, coding | {"code": "H1"}]}
+    sent["parameter"] = [{"name": "codeableConcept", "valueCodeableConcept": concept}]
+    told = await fhir.ask("POST", "CodeSystem/$validate-code", json=sent)
+    assert told["parameter"][0] == {"name": "result", "valueBoolean": True}
     told = await fhir.ask("GET", f"ValueSet/$expand?url={HERBS['url']}&filter=tea")
     assert [each["code"] for each in told["expansion"]["contains"]] == ["H1"]
     told = await fhir.ask("GET", f"ValueSet/$expand?url={HERBS['url']}&filter=tea&offset=1")

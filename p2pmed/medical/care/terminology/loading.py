@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from hashlib import sha256
 from typing import Any, Final, Literal, TypeAlias
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical.care.terminology.resources import (
     CodeSystem,
     Concept,
@@ -104,14 +105,26 @@ def remove(rows: Rows, work: Work) -> None:
 # --- concepts --------------------------------------------------------------------------------
 
 
-def _walk(system: CodeSystem) -> Iterator[tuple[Concept, int]]:
-    """Every concept, each before those below it, with its parent's place; 0 for none."""
+def _walk(system: CodeSystem, again: list[tuple[int, int]]) -> Iterator[tuple[Concept, int]]:
+    """Every concept, each before those below it, with its parent's place; 0 for none.
+
+    A code that stands twice is one concept: its further parent and its place are added to
+    ``again``. Raises ``ConfigError`` if it has two meanings.
+    """
     waiting = [(concept, 0) for concept in reversed(system.concept)]
-    place = 0
+    seen: dict[str, tuple[int, str]] = {}
     while waiting:
         concept, parent = waiting.pop()
-        place += 1
-        yield concept, parent
+        is_new = concept.code not in seen
+        place, display = seen.setdefault(concept.code, (len(seen) + 1, concept.display))
+        if is_new:
+            yield concept, parent
+        elif concept.display and searchable(display) != searchable(concept.display):
+            raise ConfigError(
+                f"{system.url}: the code {concept.code[:64]} stands twice, with different names"
+            )
+        elif parent not in (0, place):
+            again.append((parent, place))
         waiting += ((each, place) for each in reversed(concept.concept))
 
 
@@ -119,12 +132,16 @@ def _put_concepts(rows: Rows, work: int, system: CodeSystem) -> None:
     first = rows.execute("SELECT coalesce(max(id), 0) FROM concept").fetchone()[0]
     roles, language, count = system.roles, system.language, 0
     batch: list[tuple[int, Concept, int]] = []
-    for count, (concept, parent) in enumerate(_walk(system), 1):
+    again: list[tuple[int, int]] = []
+    for count, (concept, parent) in enumerate(_walk(system, again), 1):
         batch.append((first + count, concept, first + parent if parent else 0))
         if len(batch) == BATCH:
             _put_batch(rows, work, batch, roles, language)
             batch = []
     _put_batch(rows, work, batch, roles, language)
+    rows.executemany(
+        "INSERT OR IGNORE INTO below VALUES (?, ?)", ((first + a, first + b) for a, b in again)
+    )
     rows.execute("UPDATE work SET concepts = ? WHERE id = ?", (count, work))
     _put_hierarchy(rows, work, roles)
     rows.execute(
@@ -268,14 +285,26 @@ def _drop(rows: Rows, work: int) -> None:
 
 
 def _mark_newest(rows: Rows, type_: str, url: str) -> None:
-    """Which version is meant where none is named: the highest."""
+    """Which version is meant where none is named: the highest.
+
+    Versions that are numbered in different ways, as 2018-08-12, 2.9 and 4.0.0 are, go by their
+    ``date``; without one, numbers come after dates, as with HL7.
+    """
     held = rows.execute(
-        "SELECT version, id FROM work WHERE type = ? AND url = ?", (type_, url)
+        "SELECT version, id, json_extract(body, '$.date') FROM work WHERE type = ? AND url = ?",
+        (type_, url),
     ).fetchall()
     rows.execute("UPDATE work SET newest = 0 WHERE type = ? AND url = ?", (type_, url))
     if held:
-        newest = max(held, key=lambda row: (_order(row[0]), row[1]))[1]
+        held.sort(key=lambda row: (bool(row[0]), not _is_day(row[0]), _order(row[0]), row[1]))
+        best = list({(_is_day(row[0]), row[0].count(".")): row for row in held}.values())
+        is_dated = all(row[2] for row in best)
+        newest = max(best, key=lambda row: (str(row[2]) if is_dated else "", held.index(row)))[1]
         rows.execute("UPDATE work SET newest = 1 WHERE id = ?", (newest,))
+
+
+def _is_day(version: str) -> bool:
+    return bool(re.fullmatch(r"\d{4}-\d\d-\d\d", version))
 
 
 def _order(version: str) -> list[tuple[int, int, str]]:

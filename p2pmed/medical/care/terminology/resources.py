@@ -108,6 +108,7 @@ class Resource(_Element):
     version: str = ""
     name: str = ""
     title: str = ""
+    date: str = ""
     copyright: str = ""
     language: str = ""
 

@@ -24,6 +24,10 @@ __all__ = ["Query", "find_work", "given_set", "members", "system_of"]
 
 DEPTH_MAX: Final = 16
 """Value sets within value sets."""
+PARTS_MAX: Final = 2_000
+"""Inclusions and exclusions of a value set, with those of all sets within it."""
+JOINED_MAX: Final = 200
+"""SQLite joins at most 500 queries at once."""
 _SUBTREE: Final = (
     "WITH RECURSIVE tree (id) AS (SELECT id FROM concept WHERE work = ? AND code = ?"
     " UNION SELECT child FROM below JOIN tree ON parent = tree.id) SELECT id FROM tree"
@@ -112,15 +116,47 @@ def members(rows: Rows, work: Work, *, only: Iterable[str] | None = None) -> Que
     codes = None if only is None else json.dumps(list(only))
     if work.type == "CodeSystem":
         return _system(rows, work, (), codes)
-    return _Definition(rows, codes).of(work, ())
+    return _Definition(rows, codes).whole(work)
 
 
 class _Definition:
-    """Works out one value set and those that it is made of."""
+    """Works out one value set and those that it is made of.
+
+    Each part is a named table of one ``WITH``: SQLite's parser takes only a few queries within
+    each other.
+    """
 
     def __init__(self, rows: Rows, codes: str | None) -> None:
         self._rows = rows
         self._codes = codes
+        self._tables: list[Query] = []
+
+    def whole(self, work: Work) -> Query:
+        last = self._table(self.of(work, ()))
+        tables = ", ".join(f"part{at} AS ({each.text})" for at, each in enumerate(self._tables))
+        values = tuple(value for each in self._tables for value in each.values)
+        return Query(f"WITH {tables} SELECT * FROM {last}", values)
+
+    def _table(self, query: Query) -> str:
+        """The name by which later parts read a query."""
+        if len(self._tables) >= PARTS_MAX:
+            raise ConfigError(f"the value set has more than {PARTS_MAX} parts")
+        self._tables.append(query)
+        return f"part{len(self._tables) - 1}"
+
+    def _joined(self, parts: Sequence[Include], within: tuple[str, ...]) -> str:
+        """The table of all members of some parts, in their order."""
+        each = [
+            f"SELECT system, code, place + {number << 48} AS place, display"
+            f" FROM {self._table(self._part(part, within))}"
+            for number, part in enumerate(parts)
+        ]
+        tables = [
+            self._table(Query(" UNION ALL ".join(each[at : at + JOINED_MAX])))
+            for at in range(0, len(each), JOINED_MAX)
+        ]
+        joined = " UNION ALL ".join(f"SELECT * FROM {name}" for name in tables)
+        return self._table(Query(joined)) if tables[1:] else tables[0]
 
     def of(self, work: Work, within: tuple[str, ...]) -> Query:
         if work.url in within or len(within) > DEPTH_MAX:
@@ -140,47 +176,30 @@ class _Definition:
         return self._enumerated(json.dumps(rows))
 
     def _composed(self, compose: Compose, within: tuple[str, ...]) -> Query:
-        included = [self._part(part, within) for part in compose.include]
-        excluded = [self._part(part, within) for part in compose.exclude]
-        if not included:
+        if not compose.include:
             return self._enumerated("[]")
-        text = " UNION ALL ".join(
-            f"SELECT system, code, place + {number << 48} AS place, display FROM ({part.text})"
-            for number, part in enumerate(included)
-        )
-        values = [value for part in included for value in part.values]
-        for part in excluded:
-            text = (
-                f"SELECT * FROM ({text}) WHERE (system, code) NOT IN"
-                f" (SELECT system, code FROM ({part.text}))"
-            )
-            values += part.values
+        text = f"SELECT * FROM {self._joined(compose.include, within)} AS every WHERE 1"
+        if compose.exclude:
+            excluded = self._joined(compose.exclude, within)
+            text += f" AND (system, code) NOT IN (SELECT system, code FROM {excluded})"
         if compose.inactive is False:
-            text = (
-                f"SELECT * FROM ({text}) AS every WHERE NOT EXISTS (SELECT 1 FROM concept"
-                " JOIN work ON work.id = concept.work WHERE url = system AND newest"
-                " AND concept.code = every.code AND inactive)"
+            text += (
+                " AND NOT EXISTS (SELECT 1 FROM concept JOIN work ON work.id = concept.work"
+                " WHERE url = system AND newest AND concept.code = every.code AND inactive)"
             )
-        return Query(text, tuple(values))
+        return Query(text)
 
     def _part(self, part: Include, within: tuple[str, ...]) -> Query:
         """An inclusion: its system's concepts that are in every value set that it names."""
-        found: Query | None = None
-        if part.system:
-            found = self._of_system(part)
-        for name in part.value_set:
-            inner = self.of(find_work(self._rows, "ValueSet", name), within)
-            if found is None:
-                found = inner
-                continue
-            found = Query(
-                f"SELECT * FROM ({found.text}) WHERE (system, code) IN"
-                f" (SELECT system, code FROM ({inner.text}))",
-                (*found.values, *inner.values),
-            )
-        if found is None:
+        found = [self._of_system(part)] if part.system else []
+        found += [self.of(find_work(self._rows, "ValueSet", it), within) for it in part.value_set]
+        if not found:
             raise ConfigError("a part of the value set names neither a system nor a value set")
-        return found
+        if len(found) == 1:
+            return found[0]
+        first, *others = map(self._table, found)
+        inside = (f"(system, code) IN (SELECT system, code FROM {name})" for name in others)
+        return Query(f"SELECT * FROM {first} WHERE {' AND '.join(inside)}")
 
     def _of_system(self, part: Include) -> Query:
         work = system_of(self._rows, part.system, part.version)
