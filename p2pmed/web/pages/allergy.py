@@ -11,6 +11,7 @@ from p2pmed.medical import AllergyIntolerance, Coding
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
 from p2pmed.medical.record.typed_fields import SNOMED_CT
+from p2pmed.web.pages.prescribe import open_despite
 from p2pmed.web.pages.site import Site
 
 __all__ = ["add_allergy"]
@@ -40,7 +41,9 @@ def add_allergy(site: Site) -> None:
         except InvalidTransaction as error:
             return await _form(site, request, to, reaction, str(error).partition(": ")[2])
         await site.node.patients.add(record)
-        raise web.HTTPSeeOther(f"/p/{handle}")
+        prescribes = any(each.name == "prescription" for each in site.node.offered())
+        clash = prescribes and await open_despite(site.node, patient)
+        raise web.HTTPSeeOther(f"/p/{handle}/prescribe" if clash else f"/p/{handle}")
 
     site.add("/p/{handle}/allergy", asked, changes=answered)
 

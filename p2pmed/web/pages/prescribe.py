@@ -17,14 +17,16 @@ from markupsafe import Markup
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
-from p2pmed.medical.care.prescriptions.precautions import Against
+from p2pmed.medical.care.prescriptions.checks import COMPARE
+from p2pmed.medical.care.prescriptions.precautions import Against, allergic_to
 from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.care.prescriptions.showing import OVER
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_prescribing"]
+__all__ = ["add_prescribing", "open_despite"]
 
 FIELDS: Final = (
     *("medicine", "dose", "times", "days", "unit", "quantity", "directions", "repeats"),
@@ -115,8 +117,19 @@ async def _form(
         units=tuple(Unit),
         signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
         pharmacies=_pharmacies(site.node),
+        despite=await open_despite(site.node, person.patient),
         known=site.node.prescriptions.unfinished(patient=person.patient).prescriptions,
     )
+
+
+async def open_despite(node: Node, patient: bytes) -> tuple[str, ...]:
+    """The patient's prescriptions that can still be filled, with each allergy against them."""
+    lines = node.prescriptions.unfinished(patient=patient).prescriptions
+    told = []
+    for medicine in dict.fromkeys(each.medicine for each in lines if each.state not in OVER):
+        found = await allergic_to(node, patient, medicine)
+        told += [f"{medicine}: {each.text}" for each in found if COMPARE not in each.text]
+    return tuple(told)
 
 
 def _pharmacies(node: Node) -> dict[str, str]:

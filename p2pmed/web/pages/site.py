@@ -27,6 +27,7 @@ from p2pmed.node.node import Node
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
+from p2pmed.web.pages.once import Once, SentBefore, with_tokens
 from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desk_of, place_named
 from p2pmed.web.pages.visitors import Visitors
@@ -90,6 +91,7 @@ class Site:
         self.handles = Handles(node.sessions)
         self.functions = (*functions(), *node.functions)
         self._folders = template_folders(self.functions)
+        self._once = Once(node)
         self._app = app
         app.router.add_get("/static/{name}", self.file)
         app.router.add_get("/signin", self._signin)
@@ -128,7 +130,7 @@ class Site:
                 self.node.sessions.touch()
                 try:
                     with self.node.sessions.serving(), self.node.sessions.hurrying():
-                        return await asked(request)
+                        return await self._served_once(request, asked)
                 except Locked:
                     raise web.HTTPSeeOther("/signin") from None
                 except P2pmedError as error:
@@ -165,7 +167,7 @@ class Site:
             "place_named": partial(place_named, self.node),
         }
         text = self._templates(request).get_template(template).render(known | words)
-        return web.Response(text=text, status=status, content_type="text/html")
+        return web.Response(text=with_tokens(text), status=status, content_type="text/html")
 
     async def person(self, request: web.Request, *, strip: bool = False) -> Person:
         """The patient whom the address names, ``{handle}``. Raises ``UnknownHandle``.
@@ -186,6 +188,14 @@ class Site:
     def _offered(self) -> frozenset[str]:
         return frozenset(each.name for each in self.node.offered())
 
+    async def _served_once(self, request: web.Request, page: Page) -> web.StreamResponse:
+        try:
+            return await self._once.serve(request, page)
+        except SentBefore as again:
+            if again.led_to:
+                raise web.HTTPSeeOther(again.led_to) from None
+            return self.show(request, "sent.html")
+
     def _for_staff(self, page: Page, late: Page | None = None, *, of: str = "") -> Page:
         async def served(request: web.Request) -> web.StreamResponse:
             if not self.visitors.knows(request):
@@ -200,7 +210,7 @@ class Site:
                     raise not_offered(of)
                 unnamed = self.node.reads.unnamed() if of in NAMELESS else nullcontext()
                 with self.node.sessions.serving(), self.node.sessions.hurrying(), unnamed:
-                    return await page(request)
+                    return await self._served_once(request, page)
             except Locked:
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}") from None
             except P2pmedError as error:

@@ -6,6 +6,7 @@ and is deleted when the request ends.
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path, PurePosixPath, PureWindowsPath
@@ -17,6 +18,7 @@ from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
 from p2pmed.values import Discreet
+from p2pmed.web.pages.once import FIELD, claim
 
 __all__ = ["BYTES_MAX", "Sent", "parts", "sent"]
 
@@ -36,9 +38,10 @@ class Sent(Discreet, kw_only=True):
 async def parts(request: web.Request, bytes_max: int) -> AsyncIterator[tuple[str, str, bytes]]:
     """Each part of a form: its field, its file's name, and its content.
 
-    Raises ``ConfigError`` as soon as a form is larger than ``bytes_max``.
+    Raises ``ConfigError`` as soon as a form is larger than ``bytes_max``, and after the last part
+    ``SentBefore``: read them all before anything is done.
     """
-    total = 0
+    total, contents, has_token = 0, hashlib.sha256(), False
     async for part in await request.multipart():
         if not isinstance(part, BodyPartReader):
             continue
@@ -49,7 +52,14 @@ async def parts(request: web.Request, bytes_max: int) -> AsyncIterator[tuple[str
             if total > bytes_max:
                 megabytes = bytes_max // 1024**2
                 raise ConfigError("the file is too large", hint=f"at most {megabytes} MB")
-        yield part.name or "", part.filename or "", bytes(raw)
+        contents.update(repr((part.name, len(raw))).encode())
+        contents.update(raw)
+        if part.name == FIELD:
+            has_token = True
+        else:
+            yield part.name or "", part.filename or "", bytes(raw)
+    if has_token:
+        await claim(contents.digest())
 
 
 @asynccontextmanager

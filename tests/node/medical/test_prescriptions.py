@@ -16,6 +16,8 @@ from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
 from p2pmed.medical.care.prescriptions.rows import State
 from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.table_file import example
+from p2pmed.medical.care.visits.asked import After
+from p2pmed.medical.finding import day_text
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import open_node
 from p2pmed.testing import local_network, until
@@ -437,3 +439,12 @@ async def test_an_allergy_recorded_since_is_heeded_at_the_counter(opened_at: Any
     with pytest.raises(ConfigError, match=r"DO NOT GIVE IT: .*Allergic to Metronidazole"):
         await rx.give(issued.number, 1, because="asked the doctor")
     assert rx.show(issued.number).given == 2
+
+
+async def test_weeks_to_the_next_visit_count_from_the_visit(opened_at: Any) -> None:
+    """Also where the visit is entered ten days later."""
+    clinic = await opened_at("clinic")
+    patient, days = await registered(clinic), clinic.desk.days
+    at, day = days.begins_ms(days.this_day() - 10), days.this_day()
+    said = await clinic.visits.record(patient, note="well", at=at, next_visit=After(day + 28))
+    assert said.planned == day_text(day + 18)

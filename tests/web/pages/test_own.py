@@ -171,7 +171,7 @@ async def test_a_question_is_answered(clinic: Any) -> None:
     await clinic.post("/signin", person="keeper", words=PASSPHRASE, to="/today")
     today = (await clinic.get("/today")).partition("Patients ask")[2]
     assert "Tablets &lt;before&gt; food?" in today
-    hidden = dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]+)"', today)[:2])
+    hidden = dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]+)"', today)[:3])
     _, _, today = await clinic.post("/today", answer="After food.", **hidden)
     assert "Patients ask" not in today
     assert "After food." in await clinic.get(await clinic.find("Wang Mei"))

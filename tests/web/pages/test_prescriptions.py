@@ -166,3 +166,15 @@ async def test_prescribe_and_fill_in_a_browser(clinic: Any, browser: Any, width:
     await browser.press("[value=give]")
     assert "Handed out." in await browser.text("[role=status]")
     assert await faults(browser) == []
+
+
+async def test_a_new_allergy_shows_the_open_prescriptions_against_it(clinic: Any) -> None:
+    """Whoever records it is led to them, and the counter has no button to hand them out."""
+    at = await _patient(clinic, allergic=False)
+    _, _, sheet = await clinic.post(at, medicine="Metronidazole 400 mg", dose="1", days="5")
+    _, path, page = await clinic.post(at.replace("prescribe", "allergy"), to="metronidazole")
+    assert path == at
+    assert "Metronidazole 400 mg: Allergic to metronidazole" in page
+    _, _, page = await clinic.post("/dispense", code=_number(sheet), act="give", empty="on")
+    assert "DO NOT GIVE IT: Allergic to metronidazole" in page
+    assert "Hand it out" not in page

@@ -43,7 +43,7 @@ from p2pmed.medical.care.prescriptions.questions import (
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.showing import shown
-from p2pmed.medical.care.prescriptions.substitutes import substitute
+from p2pmed.medical.care.prescriptions.substitutes import Substitute, substitute
 from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
@@ -138,13 +138,7 @@ class Counter:
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
             raise ConfigError("packs: too many at once")
-        alone = not await self._may_give_all(found)
-        if alone:
-            try:
-                refuse_alone(self._desk, found, other, wanted, pack, box_empty=box_empty)
-            except ConfigError:
-                await self._let_go(found)
-                raise
+        alone = await self._is_alone(found, other, wanted, pack, box_empty=box_empty)
         as_given = replace(found, prescribed=other.prescribed)
         packs = await self._hand_out(as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
@@ -160,6 +154,19 @@ class Counter:
             unchecked=unchecked,
             dose=how_taken(other.prescribed),
         )
+
+    async def _is_alone(
+        self, found: Found, other: Substitute, wanted: int, pack: int, *, box_empty: bool
+    ) -> bool:
+        """Whether this place is cut off. Raises ``ConfigError`` if it may not give so much then."""
+        if await self._may_give_all(found):
+            return False
+        try:
+            refuse_alone(self._desk, found, other, wanted, pack, box_empty=box_empty)
+        except ConfigError:
+            await self._let_go(found)
+            raise
+        return True
 
     def _written(
         self, found: Found, quantity: int, *, medicine: str, reason: str, packs: tuple[str, ...]

@@ -20,7 +20,7 @@ from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.sealed import Place
 
-__all__ = ["handed_of", "line", "shown", "unfinished"]
+__all__ = ["OVER", "handed_of", "line", "shown", "unfinished"]
 
 OVER: Final = frozenset({State.FILLED, State.CLOSED, State.CANCELLED, State.EXPIRED})
 LISTED_MAX: Final = 200

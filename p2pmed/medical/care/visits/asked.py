@@ -10,8 +10,9 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import calendar_day
 from p2pmed.medical.function import Says
+from p2pmed.values import replace
 
-__all__ = ["After", "CallResult", "ComingDay", "Ended", "NextVisit", "Then"]
+__all__ = ["After", "AfterVisit", "CallResult", "ComingDay", "Ended", "NextVisit", "Then"]
 
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)
 _DAYS: Final = {"d": 1, "w": 7, "m": 28}
@@ -70,11 +71,16 @@ def _later(desk: Desk, text: str) -> int:
     """``28``, ``4w`` or a date as a day."""
     if match := _AFTER.fullmatch(text.strip()):
         days = int(match[1]) * _DAYS[(match[2] or "d")[0].lower()]
-        return After(desk.days.this_day() + days)
+        return desk.days.this_day() + days
     try:
         return calendar_day(desk.days, text, "date")
     except ConfigError as error:
         raise ConfigError(str(error), hint="write 4w, 28, or 2027-03-31") from None
+
+
+def _after(desk: Desk, text: str) -> int:
+    day = _later(desk, text)
+    return After(day) if _AFTER.fullmatch(text.strip()) else day
 
 
 _SAID: Final = Says(metavar="WHEN", help="4w for weeks, 28d for days, or 2027-03-31", find=_later)
@@ -82,3 +88,5 @@ ComingDay: TypeAlias = Annotated[int, _SAID]
 """A day to come, counted from 1970."""
 NextVisit: TypeAlias = Annotated[int | None, _SAID]
 """The same, if there is one."""
+AfterVisit: TypeAlias = Annotated[int | None, replace(_SAID, find=_after)]
+"""The same, where weeks count from a visit that may be an earlier one."""

@@ -16,7 +16,7 @@ from p2pmed.medical.care.prescriptions.precautions import given_despite
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import Corrected, Measured, Recorded
-from p2pmed.medical.care.visits.asked import After, ComingDay, Ended, NextVisit
+from p2pmed.medical.care.visits.asked import After, AfterVisit, ComingDay, Ended
 from p2pmed.medical.care.visits.before import Standing
 from p2pmed.medical.care.visits.danger import OUTCOME, PREGNANT, Danger, find_danger, signs_in
 from p2pmed.medical.care.visits.facts import What
@@ -182,7 +182,7 @@ class Visits(WithheldEntries):
         packs: Packs = (),
         takes: Annotated[Texts, Says(option="take", help="a medicine from elsewhere")] = (),
         last_period: LastPeriod = None,
-        next_visit: Annotated[NextVisit, Says(name="next")] = None,
+        next_visit: Annotated[AfterVisit, Says(name="next")] = None,
         done: Annotated[Ended | None, Says(help="what became of a danger sign")] = None,
         sure: Sure = False,
         at: When = None,
