@@ -206,12 +206,13 @@ def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
             return read_code(Path(value))
         case "bytes":
             return read_given(Path(value), FILE_BYTES_MAX, "such file").hex()
-        case "json":
+        case "json" if "sheet" not in row or value.lstrip().startswith("{"):
             return _json(value)
-        case "table":
-            from p2pmed.medical.saved_tables import TABLE_BYTES_MAX, table_text
+        case "table" | "json":
+            from p2pmed.medical.saved_tables import TABLE_BYTES_MAX, json_or_sheet, table_text
 
-            return table_text(read_given(Path(value), TABLE_BYTES_MAX, "such file"), value)
+            text = table_text(read_given(Path(value), TABLE_BYTES_MAX, "such file"), value)
+            return json_or_sheet(text, value) if "sheet" in row else text
     return read_resource(Path(value))
 
 

@@ -44,6 +44,8 @@ class Says(Value, kw_only=True):
     a file on the node's own machine, by its path, or a ``new`` one that is written there; a PIN or
     passphrase, typed unseen; a patient's card (``card``, ``card_pin``); or people who sign by their
     key files (``person_files``, ``person_passphrases``)."""
+    sheet: bool = False
+    """Of ``json``: the file may be a spreadsheet instead, which is brought as ``{"csv": text}``."""
     roles: type[Enum] | None = None
     """Of ``people``: for what they sign (``person_roles``). Each is then a pair with the role."""
     file: str = ""

@@ -21,7 +21,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["NEXT_SHEET", "TABLE_BYTES_MAX", "read_json", "table_text"]
+__all__ = ["NEXT_SHEET", "TABLE_BYTES_MAX", "json_or_sheet", "read_json", "table_text"]
 
 TABLE_BYTES_MAX: Final = 8_000_000
 NEXT_SHEET: Final = "=== next sheet ===\n"
@@ -110,6 +110,11 @@ def _cell(value: object) -> str:
     if isinstance(value, time):
         return value.isoformat("seconds")
     return " ".join(str(value).split())
+
+
+def json_or_sheet(text: str, what: str) -> Any:
+    """JSON, or ``{"csv": text}`` for any other text. Raises ``ConfigError``."""
+    return read_json(text, what) if text.lstrip().startswith(("{", "[")) else {"csv": text}
 
 
 def read_json(text: str, what: str) -> Any:

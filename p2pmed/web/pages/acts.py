@@ -14,7 +14,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.medical.function import Act, Function, Parameter
-from p2pmed.medical.saved_tables import read_json, table_text
+from p2pmed.medical.saved_tables import json_or_sheet, read_json, table_text
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions
 from p2pmed.node.operations import Arguments, carry_out
@@ -129,7 +129,7 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
         for each in shown:
             if each.is_document and each.name in form.files:
                 file = form.files[each.name]
-                read = table_text if each.says.form == "table" else saved_text
+                read = table_text if each.says.form == "table" or each.says.sheet else saved_text
                 given[each.name] = read(file.read_bytes(), file.name)
         if passed_over(act, given):
             raise ConfigError("choose one of the answers")
@@ -190,5 +190,5 @@ def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
         case "lines" if parameter.many:
             return [line.strip() for line in text.splitlines() if line.strip()]
         case "lines" if parameter.says.form == "json" and text.strip():
-            return read_json(text, parameter.name)
+            return (json_or_sheet if parameter.says.sheet else read_json)(text, parameter.name)
     return text.strip() or None

@@ -7,6 +7,7 @@ from typing import ClassVar
 from p2pmed.medical.answers import Written
 from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.care.prescriptions.rows import State
+from p2pmed.medical.table_files import LeftOut
 from p2pmed.values import Discreet, Value
 
 __all__ = [
@@ -168,3 +169,4 @@ class Published(Written, kw_only=True):
     """For which nobody answers."""
     undefined: tuple[str, ...] = ()
     """Groups and medicines that rows refer to, and that have no row."""
+    left_out: LeftOut | None = None

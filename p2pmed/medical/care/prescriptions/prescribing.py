@@ -38,7 +38,7 @@ from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.service import Counter, Prescription
 from p2pmed.medical.care.prescriptions.sheet import Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, unfinished
-from p2pmed.medical.care.prescriptions.table_file import example, read_table, undefined
+from p2pmed.medical.care.prescriptions.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.care.prescriptions.tables import substances
 from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
@@ -53,6 +53,7 @@ from p2pmed.medical.record.access.medicine_names import (
     with_card,
 )
 from p2pmed.medical.record.sealed import Place
+from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.mesh.membership import member
 from p2pmed.values import replace
 
@@ -289,7 +290,11 @@ class Prescriptions(Counter):
         self,
         table: Annotated[
             dict[str, Any] | None,
-            Says(form="json", help="a table of medicines; without one, the example for practice"),
+            Says(
+                form="json",
+                sheet=True,
+                help="a table of medicines; without one, the example for practice",
+            ),
         ] = None,
     ) -> Published:
         """Publish what prescriptions are checked against: allergies, doses, interactions.
@@ -309,13 +314,15 @@ class Prescriptions(Counter):
                 hint="whoever answers for medicines here writes or confirms it",
             )
         known = substances(self._desk.state())
-        body = read_table(table if table is not None else example(), known)
+        rows, left_out = from_sheet(table if table is not None else example(), SHEET)
+        body = read_table(rows, known)
         unconfirmed = sum(not each.confirmed_by for each in body.substances)
         return Published(
             receipt=await self._desk.submit(body),
             substances=len(body.substances),
             unconfirmed=unconfirmed,
             undefined=undefined(body, known),
+            left_out=left_out,
         )
 
     def patient_named(self, name: bytes) -> dict[str, str]:

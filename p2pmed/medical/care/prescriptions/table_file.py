@@ -1,4 +1,4 @@
-"""Tables of medicines as a JSON file that a pharmacist can write: in kilograms and milligrams."""
+"""Tables of medicines as a pharmacist writes them, in JSON or a spreadsheet: in kg and mg."""
 
 from __future__ import annotations
 
@@ -21,8 +21,9 @@ from p2pmed.medical.care.prescriptions.tables import (
 )
 from p2pmed.medical.finding import built
 from p2pmed.medical.json_tables import Fields
+from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
 
-__all__ = ["example", "read_table", "undefined"]
+__all__ = ["SHEET", "example", "read_table", "undefined"]
 
 NEARLY: Final = 0.85
 """How alike two names are if one is a slip for the other."""
@@ -153,3 +154,37 @@ def _level(row: Fields) -> Level:
     if level is None:
         raise ConfigError(f"{row.where}: a level is one of {', '.join(LEVELS)}")
     return level
+
+
+def _of_lines(lines: Lines) -> dict[str, Any]:
+    """A medicine may have several lines, each with a dose, one warning, or both."""
+    found: dict[str, dict[str, Any]] = {}
+    for where, row in lines:
+        whole = found.setdefault(_code(row.pop("code", "")), {})
+        add_once(whole, moved(row, ("names", "groups", "source", "confirmed_by")), where)
+        if dose := moved(row, FIELDS["doses"]):
+            whole.setdefault("doses", []).append(dose)
+        kinds = [kind for column, kind in _WARNINGS.items() if column in row]
+        row = {"to" if name == "related_to" else name: cell for name, cell in row.items()}
+        if row and (len(kinds) != 1 or set(row) - FIELDS[kinds[0]]):
+            raise ConfigError(f"{where}: a warning has exactly one of {', '.join(_WARNINGS)}")
+        if row:
+            whole.setdefault(kinds[0], []).append(row)
+    return {"substances": [{"code": code, **whole} for code, whole in found.items()]}
+
+
+_WARNINGS: Final = {
+    "related_to": "related",
+    "with": "together",
+    "weeks_from": "unborn",
+    "under": "kidneys",
+}
+SHEET: Final = Sheet(
+    columns=(
+        *("code", "names", "groups", *sorted(FIELDS["doses"]), *_WARNINGS),
+        *("level", "effect", "instead", "what", "confirmed_by"),
+    ),
+    needed=("code",),
+    table=_of_lines,
+    lists=("names", "groups"),
+)

@@ -7,6 +7,7 @@ from typing import Any
 
 from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.columns import columns, verdict_lines
+from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say
 
 __all__ = ["ended", "gave", "held", "issued", "listed", "printed", "published", "shown"]
@@ -126,7 +127,7 @@ def ended(answer: Mapping[str, Any]) -> list[str]:
 
 def published(answer: Mapping[str, Any]) -> list[str]:
     """How much, and whether anybody answers for it."""
-    lines = [say("{0} medicines and groups", answer["substances"])]
+    lines = [say("{0} medicines and groups", answer["substances"]), *left_out_lines(answer)]
     if answer.get("undefined"):
         named = ", ".join(answer["undefined"])
         lines.append(say("CAREFUL: these have no row, so no check finds them by name: {0}", named))

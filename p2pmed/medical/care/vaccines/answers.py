@@ -8,6 +8,7 @@ from typing import ClassVar
 
 from p2pmed.medical.answers import Written
 from p2pmed.medical.care.vaccines.engine import Verdict
+from p2pmed.medical.table_files import LeftOut
 from p2pmed.values import Discreet, Value
 
 __all__ = [
@@ -163,6 +164,7 @@ class Published(Written, kw_only=True):
     since: str
     unconfirmed: int
     """For which nobody answers."""
+    left_out: LeftOut | None = None
 
 
 class TakenOut(Written, kw_only=True):

@@ -11,10 +11,11 @@ from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import Published
 from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
-from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
+from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, who_schedule
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
+from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.mesh.membership import member
 
 __all__ = ["VaccineStore"]
@@ -57,7 +58,11 @@ class VaccineStore:
         self,
         table: Annotated[
             dict[str, Any] | None,
-            Says(form="json", help="ages and intervals; without one, those of the WHO's summary"),
+            Says(
+                form="json",
+                sheet=True,
+                help="ages and intervals; without one, those of the WHO's summary",
+            ),
         ] = None,
         *,
         confirmed_by: Annotated[str, Says(help="who answers for it here", limit=160)] = "",
@@ -79,8 +84,9 @@ class VaccineStore:
                 "the mesh goes by older rules, which do not know vaccination schedules yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
             )
+        rows, left_out = from_sheet(table if table is not None else who_schedule(), SHEET)
         body = read_schedule(
-            table if table is not None else who_schedule(),
+            rows,
             since=self._desk.days.this_day() if since is None else since,
             confirmed_by=confirmed_by,
         )
@@ -89,4 +95,5 @@ class VaccineStore:
             vaccines=len(body.vaccines),
             since=day_text(body.since),
             unconfirmed=sum(not each.confirmed_by for each in body.vaccines),
+            left_out=left_out,
         )

@@ -1,4 +1,4 @@
-"""A vaccination schedule as a JSON file that a health office can write: ``6w``, ``9m``, ``4y``."""
+"""A vaccination schedule as a health office writes it, in JSON or a spreadsheet: ``6w``, ``9m``."""
 
 from __future__ import annotations
 
@@ -12,8 +12,9 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.care.vaccines.schedule import Course, DoseRule, Span, Vaccine, VaccineSchedule
 from p2pmed.medical.finding import built
 from p2pmed.medical.json_tables import Fields
+from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
 
-__all__ = ["read_schedule", "span_of", "who_schedule"]
+__all__ = ["SHEET", "read_schedule", "span_of", "who_schedule"]
 
 PART: Final = re.compile(r"(\d{1,4})([hdwmy])")
 AGES: Final = (
@@ -111,3 +112,35 @@ def _hours(text: Any, where: str) -> int:
     if match is None or match[2] not in "hd":
         raise ConfigError(f"{where}: open: how long is an open vial kept?", hint="write 6h or 28d")
     return int(match[1]) * (24 if match[2] == "d" else 1)
+
+
+def _of_lines(lines: Lines) -> dict[str, Any]:
+    """A line for each dose; dose 1 begins a course."""
+    found: dict[str, dict[str, Any]] = {}
+    for where, row in lines:
+        whole = found.setdefault(row.pop("code", ""), {"courses": []})
+        add_once(whole, moved(row, FIELDS["vaccine"]), where)
+        number, courses = row.pop("dose", 0), whole["courses"]
+        if number == 1:
+            courses.append({"doses": []})
+        elif not number and not row:  # a vaccine that is recorded, and never due
+            continue
+        if not courses or number != len(courses[-1]["doses"]) + 1:
+            raise ConfigError(f"{where}: the doses of a course are numbered 1, 2, 3")
+        course = moved(row, ("from_age", "course_products"))
+        add_once(courses[-1], {k.removeprefix("course_"): v for k, v in course.items()}, where)
+        courses[-1]["doses"].append(row)
+    return {"vaccines": [{"code": code, **whole} for code, whole in found.items()]}
+
+
+SHEET: Final = Sheet(
+    columns=(
+        *("code", "name", "products", "live", "zero_age", "open", "girls", "confirmed_by"),
+        *("from_age", "course_products", "dose", *AGES, "grace_days", "optional"),
+    ),
+    needed=("code", "dose"),
+    table=_of_lines,
+    lists=("products", "course_products"),
+    flags=("live", "girls", "optional"),
+    counts=("dose", "grace_days"),
+)

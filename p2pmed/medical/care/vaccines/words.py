@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from p2pmed.medical.columns import columns, verdict_lines
+from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say, say_count
 
 __all__ = [
@@ -37,7 +38,7 @@ def published(answer: Mapping[str, Any]) -> list[str]:
     """How many vaccines, from when on, and whether somebody answers for them."""
     told = say("{0}, from {1}", say_count(answer["vaccines"], "vaccine"), answer["since"])
     unconfirmed = answer["unconfirmed"]
-    return [say("published: {0}", told)] + (
+    return [say("published: {0}", told), *left_out_lines(answer)] + (
         [
             say(
                 "CAREFUL: nobody has confirmed {0} of them for this country (--confirmed-by)",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from p2pmed.medical.answers import Written
+from p2pmed.medical.table_files import LeftOut
 from p2pmed.values import Moment, Value
 
 __all__ = [
@@ -25,6 +26,7 @@ class PublishedLimits(Written, kw_only=True):
 
     limits: int
     source: str
+    left_out: LeftOut | None = None
 
 
 class Beyond(Value, kw_only=True):

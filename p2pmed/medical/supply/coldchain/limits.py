@@ -18,6 +18,7 @@ import msgspec
 from p2pmed.errors import ConfigError
 from p2pmed.kinds.fields import Code
 from p2pmed.medical.json_tables import Fields
+from p2pmed.medical.sheet_tables import Lines, Sheet
 from p2pmed.medical.supply.products import Degrees, hundredths
 from p2pmed.medical.supply.products.table_file import keeping_of
 from p2pmed.values import Value
@@ -25,6 +26,7 @@ from p2pmed.wire.codec import Wire
 
 __all__ = [
     "LIMITS_MAX",
+    "SHEET",
     "Effect",
     "Limit",
     "Phase",
@@ -155,3 +157,18 @@ def _limit(row: Any, number: int) -> Limit:
         return msgspec.convert([given[each.name] for each in msgspec.structs.fields(Limit)], Limit)
     except msgspec.ValidationError as error:
         raise ConfigError(f"{where}: {error}") from None
+
+
+def _of_lines(lines: Lines) -> dict[str, Any]:
+    sources = dict.fromkeys(row.pop("source") for _, row in lines if "source" in row)
+    return {"source": "; ".join(sources), "limits": [row for _, row in lines]}
+
+
+SHEET: Final = Sheet(
+    columns=Limit.__struct_fields__,
+    needed=tuple(sorted(NEEDED)),
+    table=_of_lines,
+    lists=("kinds", "except_kinds", "evidence"),
+    flags=("above", "in_all"),
+    counts=("minutes",),
+)

@@ -14,10 +14,11 @@ from p2pmed.medical.asked import ReasonCode, When, reason_code
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import built, moment_ms
 from p2pmed.medical.function import Says, act
+from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.medical.supply.coldchain import words
 from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
 from p2pmed.medical.supply.coldchain.budgets import WARM_TOO_LONG, here, spent
-from p2pmed.medical.supply.coldchain.limits import Phase, read_limits, who
+from p2pmed.medical.supply.coldchain.limits import SHEET, Phase, read_limits, who
 from p2pmed.medical.supply.coldchain.log_columns import Unit
 from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
 from p2pmed.medical.supply.coldchain.reading import (
@@ -256,14 +257,17 @@ class ColdChain:
         self,
         table: Annotated[
             dict[str, Any] | None,
-            Says(form="json", help="a table of limits; without one, those of the WHO"),
+            Says(form="json", sheet=True, help="a table of limits; without one, those of the WHO"),
         ] = None,
     ) -> PublishedLimits:
         """Publish the limits by which readings hold or warn.
 
         An authority, a county or a regulator does that, and answers for it.
         """
-        found = read_limits(table if table is not None else who())
+        rows, left_out = from_sheet(table if table is not None else who(), SHEET)
+        found = read_limits(rows)
         body = built(lambda: ColdLimits(limits=found.limits, source=found.source))
         receipt = await self._desk.submit(body)
-        return PublishedLimits(receipt=receipt, limits=len(found.limits), source=found.source)
+        return PublishedLimits(
+            receipt=receipt, limits=len(found.limits), source=found.source, left_out=left_out
+        )

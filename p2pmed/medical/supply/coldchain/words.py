@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.medical.columns import columns, moment, verdict_lines
+from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say, say_code, say_count
 
 __all__ = [
@@ -137,6 +138,7 @@ def published(answer: Mapping[str, Any]) -> list[str]:
     """Limits, and where they are from."""
     return [
         say("{0}: {1}", say_count(answer["limits"], "limit"), answer["source"]),
+        *left_out_lines(answer),
         *verdict_lines(answer),
     ]
 
