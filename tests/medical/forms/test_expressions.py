@@ -15,6 +15,7 @@ from p2pmed.medical.care.forms.questionnaire import read_form
 from p2pmed.medical.care.forms.reading import Clock, options_of, shown
 from p2pmed.medical.care.forms.support import check_form, lacking
 from p2pmed.medical.record.calendars import Calendar
+from p2pmed.values import replace
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30", "09:15:00")
 CORE = "http://hl7.org/fhir/StructureDefinition/"
@@ -206,3 +207,10 @@ def test_answers_that_rule_each_other_out_are_both_marked() -> None:
     ]
     assert [each.item.link_id for each in filled(items, a="8", b="none").faults()] == ["a", "b"]
     assert kept(filled(items, a="8")) == {"a": "8"}
+
+
+@pytest.mark.parametrize("calendar", list(Calendar))
+def test_a_calculated_date_is_the_same_day_in_every_calendar(calendar: Calendar) -> None:
+    """It is not read as if somebody had typed it."""
+    form = filled([result("today() + 280 days", "date")]).form
+    assert kept(fill(form, {}, {}, replace(CLOCK, calendar=calendar))) == {"r": "2027-04-07"}

@@ -148,3 +148,24 @@ async def test_an_empty_form_and_a_foreign_field_are_refused(clinic: Any, patien
         assert status == 400
         assert "Not done" in text
     assert await responses(clinic) == []
+
+
+async def test_a_page_shows_what_was_calculated_and_what_was_not(clinic: Any, patient: str) -> None:
+    """A first value stands in its field, and a result that may be changed is shown."""
+
+    def item(link: str, name: str, text: str) -> dict[str, Any]:
+        value = {"language": "text/fhirpath", "expression": text}
+        extension = {"url": f"sdc-questionnaire-{name}Expression", "valueExpression": value}
+        return {"linkId": link, "type": "integer", "extension": [extension]}
+
+    items = [
+        item("first", "initial", "40 + 2"),
+        item("total", "calculated", "700 + 77"),
+        item("dose", "calculated", "1 'kg' + 1 'Cel'"),
+    ]
+    form = FORM | {"url": "urn:sums", "item": items}
+    await clinic.node.forms.take(json.dumps(form).encode(), "sums.json")
+    text = await clinic.get(f"{patient}/form/urn:sums")
+    assert 'value="42"' in text
+    assert '<b class="big">777' in text
+    assert "not calculated: the units do not fit each other" in text

@@ -38,7 +38,8 @@ from p2pmed.medical.care.forms.reading import (
     shown,
 )
 from p2pmed.medical.fhir.json import spelled
-from p2pmed.values import Mutable, Value, field
+from p2pmed.medical.record.calendars import Calendar
+from p2pmed.values import Mutable, Value, field, replace
 
 __all__ = ["Asked", "Filled", "Offer", "fill"]
 
@@ -76,6 +77,8 @@ class Asked(Mutable):
     answers: tuple[Member, ...] = ()
     fault: str = ""
     is_asked: bool = True
+    is_contradicted: bool = False
+    """Its answer rules out another question, whose answer rules it out."""
     unknown: str = ""
     """Why its answer could not be calculated."""
     unsure: str = ""
@@ -153,12 +156,14 @@ class Filled(Mutable):
     def notes(self) -> list[str]:
         """What was not calculated, and answers that are not kept, each beginning with its item."""
         notes = [f"{each.item.link_id}: {each.note}" for each in self.every() if each.note]
+        return list(dict.fromkeys([*notes, *self._not_kept()]))
+
+    def _not_kept(self) -> Iterator[str]:
         for each in self.given:
             if not each.is_asked:
-                notes.append(f"{each.item.link_id}: not asked with these answers, so not kept")
+                yield f"{each.item.link_id}: not asked with these answers, so not kept"
             elif not each.item.is_question or (each.is_calculated and each.item.read_only):
-                notes.append(f"{each.item.link_id}: takes no answer, so the one given is not kept")
-        return list(dict.fromkeys(notes))
+                yield f"{each.item.link_id}: takes no answer, so the one given is not kept"
 
     def response(self) -> dict[str, Any]:
         """As a FHIR QuestionnaireResponse, numbers as they were written."""
@@ -319,6 +324,8 @@ def _written(value: Any) -> str:
 def _missing(asked: Asked) -> str:
     """Why an item is not answered enough; empty if it is."""
     item = asked.item
+    if asked.is_contradicted:
+        return "this and another answer rule each other out: leave one of them empty"
     if not asked.is_asked or item.type == "display" or (asked.is_fixed and item.is_question):
         return ""
     is_needed = item.required and not asked.is_unsure and not asked.is_hidden
@@ -347,7 +354,8 @@ class _Calculation:
 
     def __init__(self, filled: Filled, clock: Clock, patient: Mapping[str, Any]) -> None:
         self._filled = filled
-        self._clock = clock
+        self._clock = replace(clock, calendar=Calendar.GREGORIAN)  # FHIRPath has no other
+        self._is_gregorian = clock.calendar is Calendar.GREGORIAN
         self._patient = _read(json.dumps(patient))
         self._every = list(filled.every())
         self._given = set(map(id, filled.given))
@@ -371,7 +379,13 @@ class _Calculation:
             is_fresh = each.is_fixed or (seen is not None and each.name not in seen)
             if is_fresh and not each.typed and (expression := each.item.calculates(INITIAL)):
                 self._work_out(each, expression)
-                each.unknown = each.unknown if each.is_fixed else ""  # people can answer it
+                if each.is_fixed:
+                    continue
+                each.unknown = each.fault = ""  # people can answer it
+                # A date in a field would be read again, in the clinic's calendar.
+                is_date = each.item.type in ("date", "dateTime")
+                if not each.is_calculated and (self._is_gregorian or not is_date):
+                    each.typed = tuple(map(shown, each.answers))
 
     def settle(self) -> None:
         """Until nothing changes. If that does not end, answers rule each other out, which is their
@@ -399,7 +413,7 @@ class _Calculation:
         if not turning:
             raise ConfigError("the form's conditions and calculations turn in a circle")
         for each in turning:
-            each.fault = "this and another answer rule each other out: leave one of them empty"
+            each.is_contradicted = True
             for owner in _owners(each):
                 owner.is_asked = True
 

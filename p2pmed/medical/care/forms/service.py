@@ -35,7 +35,7 @@ from p2pmed.medical.care.forms.extraction import extracted
 from p2pmed.medical.care.forms.filling import Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import Item, Questionnaire, read_form
 from p2pmed.medical.care.forms.reading import Clock, options_of
-from p2pmed.medical.care.forms.support import check_form, lacking
+from p2pmed.medical.care.forms.support import check_form, lacking, unweighed
 from p2pmed.medical.care.terminology import (
     FILE_BYTES_MAX,
     Coding,
@@ -171,7 +171,7 @@ class Forms:
     async def _told(self, form: Questionnaire) -> Form:
         lacks = await asyncio.to_thread(list, lacking(form))
         if await asyncio.to_thread(_is_scored, form):
-            lacks += _unweighed(await self._offers(form, {}))
+            lacks += unweighed(await self._offers(form, {}))
         for item in form.every():
             if item.answer_value_set:
                 try:
@@ -339,17 +339,6 @@ def _expressions(form: Questionnaire) -> Iterator[str]:
 def _is_scored(form: Questionnaire) -> bool:
     """Whether it asks what chosen answers count for."""
     return any(names_in(each, "function") & {"ordinal", "weight"} for each in _expressions(form))
-
-
-def _unweighed(offers: Mapping[str, Offer]) -> Iterator[str]:
-    """Of a form with a score: questions with answers that have no weight. Those without any weight
-    are taken to be no part of the score, unless no question has one.
-    """
-    has_any = any(each.weight is not None for offer in offers.values() for each in offer.options)
-    for link, offer in offers.items():
-        without = [each.text for each in offer.options if each.weight is None]
-        if without and (len(without) < len(offer.options) or not has_any):
-            yield f"{link}: no score is given if it needs the answer {without[0]}: it has no weight"
 
 
 def _typed(answers: Any, link: str) -> list[str]:

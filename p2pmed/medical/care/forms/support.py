@@ -7,17 +7,17 @@ not work are named, item by item, and the form is taken.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.conditions import OPERATORS
 from p2pmed.medical.care.forms.expressions import check_expression, names_in
 from p2pmed.medical.care.forms.extraction import check_extraction, unused_definitions
-from p2pmed.medical.care.forms.filling import ASKED_IF, CALCULATED, INITIAL
+from p2pmed.medical.care.forms.filling import ASKED_IF, CALCULATED, INITIAL, Offer
 from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Item, Questionnaire
 
-__all__ = ["ITEMS_MAX", "TYPES", "VARIABLES", "check_form", "lacking"]
+__all__ = ["ITEMS_MAX", "TYPES", "VARIABLES", "check_form", "lacking", "unweighed"]
 
 ITEMS_MAX: Final = 2_000
 EXPRESSIONS_MAX: Final = 200_000
@@ -124,6 +124,17 @@ def lacking(form: Questionnaire) -> Iterator[str]:
         if needed := unknown & _asked_by(item):
             name = item.link_id or "a text"
             yield f"{name}: asked whether it applies or not: {min(needed)} is not calculated"
+
+
+def unweighed(offers: Mapping[str, Offer]) -> Iterator[str]:
+    """Of a form with a score: questions with answers that have no weight. Those without any weight
+    are taken to be no part of the score, unless no question has one.
+    """
+    has_any = any(each.weight is not None for offer in offers.values() for each in offer.options)
+    for link, offer in offers.items():
+        without = [each.text for each in offer.options if each.weight is None]
+        if without and (len(without) < len(offer.options) or not has_any):
+            yield f"{link}: no score is given if it needs the answer {without[0]}: it has no weight"
 
 
 def _scoped(
