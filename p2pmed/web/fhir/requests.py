@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from email.utils import formatdate
 from typing import Any, Final
-from urllib.parse import parse_qsl
+from urllib.parse import urlencode
 
 import msgspec
 from aiohttp import web
 
 from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import QUERY_CHARS_MAX, pairs_of
+from p2pmed.medical.fhir.rest.changes import check_size
 from p2pmed.medical.fhir.rest.given import instant
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
+from p2pmed.medical.fhir.rest.parameters import RESULT
 from p2pmed.node.tokens import FHIR_WRITE, Token
 from p2pmed.values import Discreet
 from p2pmed.web.fhir.store import Given
@@ -36,6 +39,8 @@ __all__ = [
 ROOT: Final = "/fhir"
 BODY_BYTES_MAX: Final = 64 * 1024 * 1024
 """A patient's whole life in one transaction is some megabytes."""
+SINGLE_BYTES_MAX: Final = 16 * 1024 * 1024
+"""Of every other request: one resource may hold a document or a picture."""
 JSON: Final = "application/fhir+json"
 TAKEN: Final = ("json", "*/*", "application/*", "text/event-stream")
 """One of these in ``Accept`` takes what is given here."""
@@ -70,8 +75,13 @@ class Asked(Discreet, kw_only=True):
 
     @property
     def match(self) -> str:
-        """The version that a change was made from, or nothing."""
-        return version_of(self.headers.get("If-Match", ""))
+        """The entity tags of the versions that a change may replace, or nothing."""
+        return str(self.headers.get("If-Match", ""))
+
+    @property
+    def condition(self) -> str:
+        """The search in the address, without what only says how the answer looks."""
+        return urlencode([(name, value) for name, value in self.pairs if name not in RESULT])
 
 
 def path_of(request: web.Request) -> tuple[str, ...]:
@@ -102,13 +112,16 @@ async def read_asked(request: web.Request, token: Token) -> Asked:
     wants = request.query.get("_format", accepts)
     if wants and not any(each in wants for each in TAKEN):
         raise RestError(406, "only JSON is spoken here", hint=f"Accept: {JSON}")
-    query, body = request.rel_url.raw_query_string, await _body(request)
-    pairs = parse_qsl(query, keep_blank_values=True)
-    if request.content_type == "application/x-www-form-urlencoded":
-        pairs += parse_qsl(body.decode("utf-8", "replace"), keep_blank_values=True)
+    path, query = path_of(request), request.rel_url.raw_query_string
+    is_form = request.content_type == "application/x-www-form-urlencoded" and only_reads(path)
+    limit = BODY_BYTES_MAX if not path and token.allows(FHIR_WRITE) else SINGLE_BYTES_MAX
+    body = await _body(request, QUERY_CHARS_MAX if is_form else limit)
+    if path:
+        check_size(body)
+    pairs = pairs_of(query) + (pairs_of(body.decode("utf-8", "replace")) if is_form else [])
     return Asked(
         method=request.method,
-        path=path_of(request),
+        path=path,
         query=query,
         pairs=tuple(pairs),
         headers=request.headers,
@@ -121,13 +134,13 @@ async def read_asked(request: web.Request, token: Token) -> Asked:
     )
 
 
-async def _body(request: web.Request) -> bytes:
-    """The body, which may be longer than those of other requests to this server."""
+async def _body(request: web.Request, limit: int) -> bytes:
+    """The body, unpacked. Raises ``RestError`` as soon as it has more than ``limit`` bytes."""
     found = bytearray()
     async for piece in request.content.iter_chunked(1 << 16):
         found += piece
-        if len(found) > BODY_BYTES_MAX:
-            raise RestError(413, f"more than {BODY_BYTES_MAX} bytes", hint="send it in parts")
+        if len(found) > limit:
+            raise RestError(413, f"more than {limit} bytes", hint="send it in parts")
     return bytes(found)
 
 

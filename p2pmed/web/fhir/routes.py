@@ -7,10 +7,10 @@ too many, and names with nothing behind them.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import parse_qsl
 
 import msgspec
 from aiohttp import web
@@ -18,6 +18,7 @@ from aiohttp import web
 from p2pmed import __version__
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import pairs_of
 from p2pmed.medical.fhir.rest.capability import DEFINITIONS, capability
 from p2pmed.medical.fhir.rest.changes import Change, read_changes
 from p2pmed.medical.fhir.rest.given import instant
@@ -78,6 +79,17 @@ def add_fhir(app: web.Application, node: Node) -> None:
     app.router.add_route("*", ROOT + "{tail:.*}", server.handle)
 
 
+def _must_heed_conditions(asked: Asked) -> None:
+    """Refuse a change with a condition that would not be looked at. Raises ``RestError``."""
+    creates = asked.method == "POST"
+    unheeded = ["If-None-Match", "If-Unmodified-Since", "If-Match" if creates else "If-None-Exist"]
+    found = [name for name in unheeded if asked.headers.get(name)]
+    if asked.condition and (len(asked.path) > 1 or asked.headers.get("If-None-Exist")):
+        found.append("search")
+    if found:
+        raise RestError(400, f"{found[0]}: this condition is not known for {asked.method}")
+
+
 class _Server:
     """Answers each request below ``/fhir``."""
 
@@ -85,7 +97,7 @@ class _Server:
         self._node = node
         self._store = Store(node)
         self._searching = Searching(node, self._store)
-        self._writing = Writing(node, self._store, self._searching.find)
+        self._writing = Writing(node, self._store, self._searching)
         self._operations = Operations(node, self._store, self._searching, self._writing)
         self._definitions = Definitions(node)
         self.subscriptions = Subscriptions(node, self._store)
@@ -157,6 +169,8 @@ class _Server:
         handler = self._route(asked.method, kind, rest)
         if handler is None:
             raise RestError(405, f"{kind}: nothing is done at this address in this way")
+        if asked.method not in READS and not only_reads(path):
+            _must_heed_conditions(asked)
         return await handler(asked)
 
     @staticmethod
@@ -246,7 +260,7 @@ class _Server:
 
     async def _create(self, asked: Asked) -> Answer:
         # One client puts the condition into the address.
-        unless = asked.headers.get("If-None-Exist", "") or asked.query
+        unless = asked.headers.get("If-None-Exist", "") or asked.condition
         found, new = await self._writing.create(asked.path[0], asked.body, asked.base, unless)
         return one(found, asked.base, status=201 if new else 200, asked=asked)
 
@@ -259,7 +273,12 @@ class _Server:
 
     async def _update_found(self, asked: Asked) -> Answer:
         found, new = await self._writing.update_found(
-            asked.path[0], asked.body, asked.base, asked.query, patch=asked.method == "PATCH"
+            asked.path[0],
+            asked.body,
+            asked.base,
+            asked.query,
+            asked.match,
+            patch=asked.method == "PATCH",
         )
         return one(found, asked.base, status=201 if new else 200, asked=asked)
 
@@ -280,6 +299,7 @@ class _Server:
             responses = {number: {"response": told} for number, told in written.items()}
         for change in changes:
             if change.number not in responses:
+                await asyncio.sleep(0)  # a long batch must not hold the loop
                 responses[change.number] = await self._entry(asked, change)
         told = [responses[change.number] for change in changes]
         return json_answer(sets.written(f"{kind}-response", told))
@@ -293,7 +313,7 @@ class _Server:
             method=change.method,
             path=tuple(filter(None, address.split("/"))),
             query=query,
-            pairs=tuple(parse_qsl(query, keep_blank_values=True)),
+            pairs=tuple(pairs_of(query)),
             headers={name: value for name, value in headers.items() if value},
             body=change.raw,
             request=None,

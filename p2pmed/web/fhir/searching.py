@@ -14,12 +14,18 @@ from array import array
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
-from urllib.parse import parse_qsl, urlencode
+from urllib.parse import urlencode
 
 import msgspec
 
 from p2pmed.medical.fhir.rest import sets
-from p2pmed.medical.fhir.rest.asking import Condition, Include, Search, read_search_asked
+from p2pmed.medical.fhir.rest.asking import (
+    Condition,
+    Include,
+    Search,
+    read_condition,
+    read_search_asked,
+)
 from p2pmed.medical.fhir.rest.given import shortened
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import Parameter, parameters, types
@@ -71,15 +77,16 @@ class Searching:
         self._open: OrderedDict[str, Open] = OrderedDict()
         node.sessions.at_lock.append(self._open.clear)  # what was asked for may be a name
 
-    async def find(self, kind: str, asked: str) -> list[Row]:
-        """What a search finds, spelled as in an address; for conditions of a change."""
-        pairs = parse_qsl(asked.removeprefix(kind).removeprefix("?"))
-        search = read_search_asked(kind, pairs)
+    async def find(
+        self, kind: str, asked: str, base: str = "", *, withdrawn: bool = False
+    ) -> list[Row]:
+        """What a change's condition finds; with ``withdrawn``, also what was entered in error."""
+        search = read_condition(kind, asked, withdrawn=withdrawn)
         if not search.conditions:
             raise RestError(412, f"{kind}: the condition names nothing to search by")
         await self._ready(search)
         table = self._store.index.table
-        found = table.find(self._question(search, ""))
+        found = table.find(self._question(search, base))
         if found is None:
             raise RestError(412, f"{kind}: very many fit", code="multiple-matches")
         return list(table.rows(found))

@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
 from p2pmed.medical.fhir.rest.given import Version, as_withdrawn, given
+from p2pmed.medical.fhir.rest.naming import without_names
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.records import all_versions
+from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.node.resources.index_table import Row
 from p2pmed.node.resources.record import How, chains, marks_of
 from p2pmed.values import Discreet
@@ -163,8 +164,14 @@ class Store:
             id=row.id,
             version=row.version,
             updated_ms=row.updated_ms,
-            raw=given(raw, version, self.index.table.led(row.type, row.id)),
+            raw=given(self._as_sent(row, raw), version, self.index.table.led(row.type, row.id)),
         )
+
+    def _as_sent(self, row: Row, raw: bytes) -> bytes:
+        """Without the names that this node added; elsewhere nothing else says what is meant."""
+        bare = without_names(raw)
+        kept = record_row(self._node.state(), row.record) if bare is not raw else None
+        return bare if kept and kept.author == self._node.key else raw
 
     async def history(self, kind: str, name: str) -> list[Given]:
         """All versions of a resource, the newest first. Raises ``RestError``."""
@@ -187,7 +194,7 @@ class Store:
         for record, updated, raw, marks in told:
             marks = row.marks if record == row.version else marks
             version = Version(type=kind, id=name, version=record, updated_ms=updated, marks=marks)
-            raw = given(raw, version, led) if raw else b""
+            raw = given(self._as_sent(row, raw), version, led) if raw else b""
             found.append(Given(type=kind, id=name, version=record, updated_ms=updated, raw=raw))
         return sorted(found, key=lambda each: each.updated_ms, reverse=True)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -20,6 +21,7 @@ from p2pmed.medical.fhir.references import Links, Place, read_search
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
 from p2pmed.medical.fhir.rest.changes import Change, frame, in_order, refuse_doubles
 from p2pmed.medical.fhir.rest.given import instant, led_to, references
+from p2pmed.medical.fhir.rest.naming import THINGS
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.patient.importing.subjects import check_days, check_entries
@@ -85,11 +87,11 @@ class Transactions:
         written = [change for change in in_order(changes) if change.method not in ("GET", "HEAD")]
         async with self._writing.one_by_one:
             steps = {}
-            for number, change in enumerate(written, 1):
-                if number % STEPS_A_SLICE == 0:
-                    await asyncio.sleep(0)  # a long life must not hold the loop
+            for change in written:
+                await asyncio.sleep(0)  # a long life must not hold the loop
                 steps[change.number] = await self._step(change, base)
-            steps = await self._linked(steps)
+            _refuse_twice(steps)
+            steps = await self._named(await self._linked(steps, base))
             plan = Plan(steps=steps, links=_links(steps))
             await self._subjects(plan)
             await self._draft(plan)
@@ -103,22 +105,26 @@ class Transactions:
         kind, _, rest = change.url.partition("?")
         kind, _, name = kind.strip("/").partition("/")
         try:
+            if rest and (name or change.method == "DELETE"):
+                raise RestError(400, f"search: this condition is not known for {change.method}")
             if change.method == "DELETE":
                 row = await self._writing.deletable(kind, name, change.match)
                 return Step(change=change, row=row)
-            unless = change.unless or rest
-            row = await self._writing.only(kind, unless) if unless and not name else None
+            unless, row, raw = change.unless or rest, None, change.raw
+            if unless:
+                row = await self._writing.found(kind, unless, base, change.match)
             if change.method == "POST" and row:
                 return Step(change=change, row=row)
+            if meant := row.id if row else name:
+                row = await self._writing.changeable(kind, meant, change.match)
             if change.method == "PATCH":
-                raise RestError(400, "PATCH: not within a transaction", code="not-supported")
-            resource = self._writing.checked(kind, change.raw, base, f"{change.path}.resource")
-            if name:
-                row = await self._writing.changeable(kind, name, change.match)
-                if resource.id != name:
-                    raise InvalidTransaction("resource.id: not the id of the address")
+                if row is None:
+                    raise RestError(404, f"{kind}: there is none that fits")
+                raw = await self._writing.patched(row, raw)
+            resource = self._writing.checked(kind, raw, base, f"{change.path}.resource")
+            if name and resource.id != name:
+                raise InvalidTransaction("resource.id: not the id of the address")
             if row:
-                row = await self._writing.changeable(kind, row.id, change.match)
                 if (said := await self._writing.changed(row, resource)) is None:
                     return Step(change=change, row=row)
                 resource = said
@@ -130,7 +136,7 @@ class Transactions:
             raise RestError(status, f"{change.path}.{error}", hint=error.hint) from None
         return Step(change=change, resource=resource, row=row)
 
-    async def _linked(self, steps: Mapping[int, Step]) -> dict[int, Step]:
+    async def _linked(self, steps: Mapping[int, Step], base: str) -> dict[int, Step]:
         """The same, references led to what is there already: by a search, or by an entry that found
         what it would have written.
         """
@@ -149,7 +155,7 @@ class Transactions:
             for name in written:
                 if asked := read_search(name):
                     if name not in known:
-                        row = await self._writing.only(asked[0], name)
+                        row = await self._writing.only(asked[0], name, base, withdrawn=False)
                         if row is None:
                             text = f"{step.change.path}.resource: a reference finds nothing"
                             raise RestError(412, text, hint="write what it refers to first")
@@ -159,6 +165,26 @@ class Transactions:
             if led:
                 resource = replace(resource, raw=led_to(resource.raw, led))
             found[number] = replace(step, resource=resource)
+        return found
+
+    async def _named(self, steps: dict[int, Step]) -> dict[int, Step]:
+        """The same, with the names of the drugs and devices that resources refer to."""
+        links, listed = _links(steps), list(steps.values())
+        changed = {f"{step.row.type}/{step.row.id}": step for step in listed if step.row}
+
+        def beside(index: int, reference: str) -> bytes | None:
+            to = links.find(reference, index)
+            step = listed[to] if isinstance(to, int) else changed.get(reference)
+            thing = step.resource if step else None
+            return thing.raw if thing and thing.type in THINGS else None
+
+        found = dict(steps)
+        for index, step in enumerate(listed):
+            if index % STEPS_A_SLICE == 0:
+                await asyncio.sleep(0)
+            if step.resource:
+                resource = await self._writing.named(step.resource, partial(beside, index))
+                found[step.change.number] = replace(step, resource=resource)
         return found
 
     async def _subjects(self, plan: Plan) -> None:
@@ -274,7 +300,7 @@ class Transactions:
                     beside = led.setdefault(step.subject, {})
                     beside.update(dict.fromkeys((numbers[index], numbers[to])))
         for subject, named in led.items():
-            called = [n for n in named if n in plan.ends and plan.steps[n].change.name]
+            called = [n for n in named if n in plan.ends and plan.steps[n].resource]
             for at in range(0, len(called), FRAME_MAX):
                 yield self._frame(plan, subject, called[at : at + FRAME_MAX])
 
@@ -316,6 +342,16 @@ class Transactions:
             "etag": f'W/"{version}"',
             "lastModified": instant(updated),
         }
+
+
+def _refuse_twice(steps: Mapping[int, Step]) -> None:
+    """Refuse entries whose different conditions found the same resource to change."""
+    seen: dict[str, Change] = {}
+    for step in steps.values():
+        if step.row and step.change.method != "POST":
+            change, other = step.change, seen.setdefault(step.row.id, step.change)
+            if other is not change:
+                raise InvalidTransaction(f"{change.path}: it writes what {other.path} writes")
 
 
 def _links(steps: Mapping[int, Step]) -> Links:

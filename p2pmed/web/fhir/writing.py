@@ -8,7 +8,7 @@ change written under one lock. Implements ``spec/fhir-rest.md``, clauses 9 to 12
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
@@ -18,10 +18,12 @@ from p2pmed.medical.fhir.json import canonical_json, parse, spelled
 from p2pmed.medical.fhir.references import names_of, read_pointer
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.rest.asking import escaped
+from p2pmed.medical.fhir.rest.changes import check_size
 from p2pmed.medical.fhir.rest.given import led_to, references, taken
+from p2pmed.medical.fhir.rest.naming import THINGS, nameless, with_names, without_names
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import types
-from p2pmed.medical.fhir.rest.patching import patched
+from p2pmed.medical.fhir.rest.patching import patched, unwrapped
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_partial
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
@@ -31,28 +33,27 @@ from p2pmed.medical.record.retracting import amendment
 from p2pmed.mesh.membership import member
 from p2pmed.node.resources.index_table import Row
 from p2pmed.node.resources.record import AND_DELETED, DELETED, How, directory_of
+from p2pmed.web.fhir.requests import version_of
+from p2pmed.web.fhir.searching import Searching
 from p2pmed.web.fhir.store import PATIENT, Given, Store
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.node.node import Node
 
-__all__ = ["CHANGED", "Found", "Writing"]
+__all__ = ["CHANGED", "Writing"]
 
 CHANGED: Final = "corrected"
 """The reason of an amendment by PUT."""
-
-Found = Callable[[str, str], Awaitable[list[Row]]]
-"""Finds resources of a type that the requester may read, by a search spelled as in an address."""
 
 
 class Writing:
     """Writes, changes and deletes single resources."""
 
-    def __init__(self, node: Node, store: Store, find: Found) -> None:
+    def __init__(self, node: Node, store: Store, searching: Searching) -> None:
         self._node = node
         self._store = store
-        self._find = find
+        self._find = searching.find
         self.one_by_one: Final = asyncio.Lock()
         """Held from checking a condition until the change is written."""
 
@@ -66,7 +67,7 @@ class Writing:
         """
         resource = self.checked(kind, raw, base)
         async with self.one_by_one:
-            if unless and (row := await self.only(kind, unless)):
+            if unless and (row := await self.only(kind, unless, base)):
                 return await self._store.read(kind, row.id), False
             name, receipt = await self._written(resource)
         await self.must_hold(receipt)
@@ -80,9 +81,12 @@ class Writing:
         receipt = await self._add(resource)
         return receipt.id.hex(), receipt
 
-    async def only(self, kind: str, asked: str) -> Row | None:
-        """The one resource that a search finds, if any. Raises ``RestError`` if there are more."""
-        rows = await self._find(kind, asked)
+    async def only(self, kind: str, asked: str, base: str, *, withdrawn: bool = True) -> Row | None:
+        """The one resource that a search finds, if any. Raises ``RestError`` if there are more.
+
+        What was entered in error counts: else a message that is sent again would bring it back.
+        """
+        rows = await self._find(kind, asked, base, withdrawn=withdrawn)
         if len(rows) > 1:
             raise RestError(412, f"{kind}: {len(rows)} fit", code="multiple-matches")
         return rows[0] if rows else None
@@ -92,6 +96,7 @@ class Writing:
 
         Raises ``RestError`` or ``InvalidTransaction`` that names the element.
         """
+        check_size(raw)
         resource = read_resource(raw, path)
         if resource.type != kind:
             raise InvalidTransaction(f"resourceType: it is a {resource.type}, sent as a {kind}")
@@ -105,7 +110,33 @@ class Writing:
         own = {name: name.removeprefix(base) for name in references(raw) if name.startswith(base)}
         return read_resource(led_to(raw, own)) if own else resource
 
+    async def named(
+        self, resource: Resource, beside: Callable[[str], bytes | None] = lambda _: None
+    ) -> Resource:
+        """A resource with the name of the drug or device that it refers to; ``beside`` gives what
+        is written together with it.
+        """
+        raw = without_names(resource.raw, only_stale=True)
+        things = {
+            to: thing for to in nameless(raw) if (thing := beside(to) or await self._thing(to))
+        }
+        raw = with_names(raw, things)
+        return resource if raw is resource.raw else read_resource(raw)
+
+    async def _thing(self, reference: str) -> bytes | None:
+        """The drug or device of this server that a reference means, even if it was deleted."""
+        pointer = read_pointer(reference)
+        if pointer is None or pointer.base or pointer.type not in THINGS:
+            return None
+        try:
+            versions = await self._store.history(pointer.type, pointer.id)
+        except RestError:
+            return None
+        meant = reference.partition("/_history/")[2]
+        return next((e.raw for e in versions if e.raw and meant in ("", e.version)), None)
+
     async def _add(self, resource: Resource) -> Receipt:
+        resource = await self.named(resource)
         patient = await self.subject(resource)
         if patient is not None:
             return await self._node.patients.add(resource.raw, patient=patient)
@@ -178,12 +209,13 @@ class Writing:
         row = await self.changeable(kind, name, match)
         before = await self._store.read(kind, name)
         if patch:
-            raw = spelled(patched(parse(before.raw, kind), parse(raw, "document")))
+            raw = await self.patched(row, raw)
         resource = self.checked(kind, raw, base)
         if resource.id != name:
             raise InvalidTransaction(f"{kind}.id: not the id that it is sent to")
         if (said := _changed(before, resource)) is None:
             return None
+        said = await self.named(said)
         if kind == PATIENT:
             return await self._node.patients.correct(row.patient, said.raw)
         if row.patient == directory_of(self._node):  # it is compared with no patient
@@ -191,12 +223,30 @@ class Writing:
             return (await self._node.submit_drafts(drafts))[-1]
         return await self._node.patients.amend(row.record, said.raw, reason=CHANGED)
 
+    async def patched(self, row: Row, raw: bytes) -> bytes:
+        """What holds, with a patch applied. Raises ``InvalidTransaction``."""
+        check_size(raw)
+        patch, before = parse(raw, "document"), await self._store.read(row.type, row.id)
+        if (inner := unwrapped(patch)) is not None:
+            check_size(inner)
+            patch = parse(inner, "document")
+        return spelled(patched(parse(before.raw, row.type), patch))
+
+    async def found(self, kind: str, asked: str, base: str, match: str) -> Row | None:
+        """The one resource that a change by a search is for. Raises ``RestError`` (412) if there
+        are more, or if there is none though ``match`` names a version.
+        """
+        row = await self.only(kind, asked, base)
+        if row is None and match:
+            raise RestError(412, f"{kind}: there is none that fits")
+        return row
+
     async def changed(self, row: Row, resource: Resource) -> Resource | None:
         """What ``resource`` would put in the place of what holds; ``None`` if it says the same."""
         return _changed(await self._store.read(row.type, row.id), resource)
 
     async def update_found(
-        self, kind: str, raw: bytes, base: str, asked: str, *, patch: bool = False
+        self, kind: str, raw: bytes, base: str, asked: str, match: str = "", *, patch: bool = False
     ) -> tuple[Given, bool]:
         """Update the one resource that a search finds, or write a new one, and whether it is new.
 
@@ -204,7 +254,7 @@ class Writing:
         """
         resource = None if patch else self.checked(kind, raw, base)
         async with self.one_by_one:
-            row = await self.only(kind, asked)
+            row = await self.found(kind, asked, base, match)
             name, receipt = row.id if row else "", None
             if row is None:
                 if resource is None:
@@ -215,7 +265,7 @@ class Writing:
                     if resource.id not in (None, name):
                         raise RestError(400, f"{kind}.id: the search finds one of another id")
                     raw = spelled({**parse(resource.raw, kind), "id": name})
-                receipt = await self._updated(kind, name, raw, base, patch=patch)
+                receipt = await self._updated(kind, name, raw, base, match, patch=patch)
         return await self._now(kind, name, receipt), row is None
 
     async def delete(self, kind: str, name: str, match: str = "") -> None:
@@ -263,7 +313,7 @@ class Writing:
         row = await self._store.row(kind, name)
         if row.how is How.DELETED:
             raise RestError(410, f"{kind}: this was deleted")
-        if match and match != row.version:
+        if match and not _matches(match, row.version):
             raise RestError(412, f"{kind}: another version holds now", hint="read it again")
         kept = record_row(self._node.state(), row.record)
         me = member(self._node.state(), self._node.key)
@@ -282,6 +332,11 @@ class Writing:
         refused: Sequence[Any] = [each for each in receipts if not each.verdict.applied]
         if refused:
             raise RestError(422, refused[0].meaning, code="business-rule")
+
+
+def _matches(tags: str, version: str) -> bool:
+    """Whether ``If-Match`` allows a version: it is a list of entity tags, or ``*``."""
+    return tags.strip() == "*" or version in map(version_of, tags.split(","))
 
 
 def _changed(before: Given, resource: Resource) -> Resource | None:

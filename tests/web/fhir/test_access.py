@@ -157,7 +157,7 @@ async def test_what_two_corrected_apart_says_so_until_one_is_taken_back() -> Non
         conflict = b'"code":"conflict"'
         assert conflict in (await store.read("Observation", name)).raw
         assert conflict in (await store.history("Observation", name))[0].raw
-        writing = Writing(one, store, Searching(one, store).find)
+        writing = Writing(one, store, Searching(one, store))
         further = {**said, "id": name, "status": "final", "note": [{"text": "weighed again"}]}
         given = await writing.update("Observation", name, json.dumps(further).encode(), "x")
         assert conflict in given.raw

@@ -51,6 +51,8 @@ FOUND = {
     "Observation?value-quantity=5||mg": "o2",
     "Observation?subject:Patient.family=mull": "o1 o2 o3 o4",
     "Observation?patient.gender=male": "",
+    "Observation?subject.name=mull": "o1 o2 o3 o4",
+    "Observation?encounter.class=AMB": "",
     "Observation?subject=http://other.example/fhir/Patient/a": "",
     "Patient?birthdate=1980-05": "a c",
     "Patient?birthdate=ge1980-05-02&birthdate=lt1980-05-03": "a b c",
@@ -76,7 +78,8 @@ REFUSED = {
     "Patient?family:zzz=x": "http.family",
     "Patient?birthdate=23.May.2009": "http.birthdate",
     "Patient?_sort=zzz": "http._sort",
-    "Observation?subject.family=x": "http.subject",
+    "Observation?subject.organization.name=x": "http.subject",
+    "Patient?_lastupdated=2020": "http._lastupdated",
     "Patient?_include=Patient:name": "http._include",
 }
 

@@ -10,19 +10,23 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from typing import Final
+from urllib.parse import parse_qsl
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.fhir.rest.parameters import RESULT, Parameter, by_element, parameters
+from p2pmed.medical.fhir.rest.parameters import RESULT, Parameter, by_element, parameters, types
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.values import Discreet, Value
+from p2pmed.values import Discreet, Value, replace
 
 __all__ = [
     "COUNT",
     "COUNT_MAX",
+    "QUERY_CHARS_MAX",
     "Condition",
     "Include",
     "Search",
     "escaped",
+    "pairs_of",
+    "read_condition",
     "read_search_asked",
     "unescaped",
 ]
@@ -33,8 +37,10 @@ COUNT_MAX: Final = 200
 VALUES_MAX: Final = 500
 """Of one search, all parameters together."""
 CHAIN_MAX: Final = 3
-FILTERS: Final = frozenset({"_text", "_content", "_filter", "_query", "_list", "_type"})
-"""Names with a low line that narrow a search; others that nobody knows only shape the answer."""
+QUERY_CHARS_MAX: Final = 256 * 1024
+"""Of a search as it is spelled in an address or a form."""
+HARMLESS: Final = frozenset({"_", "_totalMethod", "_containedType"})
+"""Names that clients add, and that change no match."""
 MODIFIERS: Final = {
     "token": ("not", "missing"),
     "string": ("exact", "contains", "missing"),
@@ -59,6 +65,8 @@ class Condition(Discreet, kw_only=True):
     """In a chain: the type that the reference leads to."""
     then: Condition | None = None
     """In a chain: what holds of that resource."""
+    others: tuple[tuple[str, Condition], ...] = ()
+    """In a chain that names no type: further types, each with what may hold of it instead."""
     of: str = ""
     """With ``_has``: the type that refers to the one that is searched for, by ``parameter``."""
 
@@ -98,6 +106,30 @@ class Search(Discreet, kw_only=True):
     """The parameters that were understood, for the link to the search itself."""
     ignored: tuple[str, ...] = ()
     """Names that narrow nothing here, though they were meant to."""
+    withdrawn: bool = False
+    """What was entered in error is found, too."""
+
+
+def pairs_of(query: str) -> list[tuple[str, str]]:
+    """The names and values of a query. Raises ``InvalidTransaction`` if it is too long."""
+    if len(query) > QUERY_CHARS_MAX:
+        raise InvalidTransaction(f"more than {QUERY_CHARS_MAX} bytes", hint="ask in parts")
+    return parse_qsl(query, keep_blank_values=True)
+
+
+def read_condition(kind: str, asked: str, *, withdrawn: bool) -> Search:
+    """The condition of a change: a query, ``Type?query``, or a whole address.
+
+    Raises ``InvalidTransaction`` if any part of it would not count, even one without a value.
+    """
+    pairs = pairs_of(re.sub(rf"^(?:(?:[^?=]*/)?{re.escape(kind)}/?)?\?", "", asked))
+    search = read_search_asked(kind, pairs)
+    for name, value in pairs:
+        if not value and name not in RESULT and name not in HARMLESS:
+            if name.partition(":")[0] not in parameters(kind):
+                raise _unknown(kind, name)
+            raise InvalidTransaction(f"{name.partition(':')[0]}: it has no value")
+    return replace(search, withdrawn=withdrawn)
 
 
 def read_search_asked(
@@ -122,17 +154,15 @@ def read_search_asked(
             if head == "_sort" and modifier in ("asc", "desc"):  # as it was before R3
                 value = f"-{value}" if modifier == "desc" else value
             shape[head] = f"{shape[head]},{value}" if head == "_sort" and head in shape else value
-        elif not value:
+        elif not value or name in HARMLESS or (name, value) == ("_contained", "false"):
             continue
         elif condition := _condition(kind, name, value):
             conditions.append(condition)
-        elif not name.startswith("_") or head in FILTERS:
-            if not lenient:
-                raise _unknown(kind, name)
+        elif lenient:
             ignored.append(name)
             continue
         else:
-            continue
+            raise _unknown(kind, name)
         used.append((name, value))
     return Search(
         type=kind,
@@ -200,16 +230,22 @@ def _chain(
     """``subject:Patient.name``, or ``patient.name``."""
     if parameter.kind != "reference":
         raise InvalidTransaction(f"{parameter.name}: it is no reference, and leads nowhere")
-    if not through and len(parameter.targets) != 1:
+    head = re.split(r"[:.]", rest, maxsplit=1)[0]
+    targets = (through,) if through else parameter.targets or types()
+    fitting = [each for each in targets if head in parameters(each)] or targets
+    if len(fitting) > 1 and ("." in rest or head == "_has"):  # the ways would multiply
         raise InvalidTransaction(
             f"{parameter.name}: it leads to several types",
-            hint=f"say to which: {parameter.name}:Patient.{rest[:32]}",
+            hint=f"say to which: {parameter.name}:{fitting[0]}.{rest[:32]}",
         )
-    through = through or parameter.targets[0]
-    then = _condition(through, rest, value, depth + 1)
-    if then is None:
-        raise _unknown(through, rest)
-    return Condition(parameter=parameter, through=through, then=then)
+    ways = []
+    for kind in fitting:
+        then = _condition(kind, rest, value, depth + 1)
+        if then is None:
+            raise _unknown(kind, rest)
+        ways.append((kind, then))
+    (through, first), *others = ways
+    return Condition(parameter=parameter, through=through, then=first, others=tuple(others))
 
 
 def _include(name: str, value: str, *, again: bool) -> Include:

@@ -13,13 +13,26 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import typed
+from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.values import Discreet, field
 
-__all__ = ["ENTRIES_MAX", "Change", "frame", "in_order", "read_changes", "refuse_doubles"]
+__all__ = [
+    "ENTRIES_MAX",
+    "Change",
+    "check_size",
+    "frame",
+    "in_order",
+    "read_changes",
+    "refuse_doubles",
+]
 
 ENTRIES_MAX: Final = 2_000
 """Of one transaction: it is written at once."""
+VALUES_MAX: Final = 100_000
+"""Of one resource, or of whatever else is sent by itself."""
+BUNDLE_VALUES_MAX: Final = 1_000_000
+FRAME_BYTES_MAX: Final = 2 * 1024 * 1024
 ORDER: Final = ("DELETE", "POST", "PUT", "PATCH", "GET", "HEAD")
 BUNDLES: Final = ("batch", "transaction")
 
@@ -36,6 +49,7 @@ class Change(Discreet, kw_only=True):
     raw: bytes = b""
     unless: str = ""
     match: str = ""
+    """Its ``ifMatch``, as it was sent."""
 
     @property
     def path(self) -> str:
@@ -53,6 +67,7 @@ class _Request(Discreet):
     url: str = ""
     ifNoneExist: str = ""  # noqa: N815 (FHIR's own names)
     ifMatch: str = ""  # noqa: N815
+    ifNoneMatch: str = ""  # noqa: N815
 
 
 class _Entry(Discreet):
@@ -67,16 +82,35 @@ class _Bundle(Discreet):
     entry: list[_Entry] = field(default_factory=list)
 
 
+def check_size(raw: bytes, limit: int = VALUES_MAX) -> None:
+    """Refuse JSON of very many values before it is read: each takes time and memory, however short
+    it is. They are counted by their commas and braces. Raises ``RestError``.
+    """
+    if len(raw) > limit and raw.count(b",") + raw.count(b"{") + raw.count(b"[") > limit:
+        raise RestError(413, f"resource: more than {limit} values", hint="send it in parts")
+
+
 def read_changes(raw: bytes, base: str) -> tuple[str, list[Change]]:
     """``batch`` or ``transaction``, and its entries; ``base`` is the server's own address.
 
     Raises ``InvalidTransaction`` that names the entry.
     """
+    check_size(raw, BUNDLE_VALUES_MAX)
     bundle = typed(raw, _Bundle, "")
     if bundle.resourceType != "Bundle" or bundle.type not in BUNDLES:
         raise InvalidTransaction("Bundle.type: only a batch or a transaction is carried out")
     if len(bundle.entry) > ENTRIES_MAX:
         raise InvalidTransaction(f"entry: more than {ENTRIES_MAX}", hint="send it in parts")
+    if len(raw) - sum(len(entry.resource) for entry in bundle.entry) > FRAME_BYTES_MAX:
+        raise InvalidTransaction(
+            f"document: more than {FRAME_BYTES_MAX} bytes beside the resources",
+            hint="send it in parts",
+        )
+    for number, entry in enumerate(bundle.entry):
+        try:
+            check_size(bytes(entry.resource))
+        except RestError as error:
+            raise RestError(error.status, f"entry[{number}].{error}", hint=error.hint) from None
     check_resource(raw, "Bundle", entries=False)
     changes = []
     for number, entry in enumerate(bundle.entry):
@@ -84,6 +118,10 @@ def read_changes(raw: bytes, base: str) -> tuple[str, list[Change]]:
         if request.method not in ORDER or not request.url:
             raise InvalidTransaction(
                 f"entry[{number}].request: missing, or without a method or an address"
+            )
+        if name := _unheeded(request):
+            raise InvalidTransaction(
+                f"entry[{number}].request.{name}: this condition is not known for {request.method}"
             )
         changes.append(
             Change(
@@ -97,6 +135,19 @@ def read_changes(raw: bytes, base: str) -> tuple[str, list[Change]]:
             )
         )
     return bundle.type, changes
+
+
+def _unheeded(request: _Request) -> str:
+    """The element of a change with a condition that would not be looked at, if there is one."""
+    if request.method in ("GET", "HEAD"):
+        return ""
+    creates = request.method == "POST"
+    found = {
+        "ifNoneMatch": request.ifNoneMatch,
+        "ifMatch": creates and request.ifMatch,
+        "ifNoneExist": (not creates or "?" in request.url) and request.ifNoneExist,
+    }
+    return next((name for name, value in found.items() if value), "")
 
 
 def in_order(changes: Iterable[Change]) -> list[Change]:
@@ -118,6 +169,7 @@ def refuse_doubles(changes: Sequence[Change]) -> None:
 
 def frame(names: Sequence[str]) -> tuple[str, ...]:
     """The text around resources that are called ``names``, as a Bundle's skeleton keeps it."""
-    heads = [f'{{"fullUrl":{msgspec.json.encode(name).decode()},"resource":' for name in names]
+    urls = [f'"fullUrl":{msgspec.json.encode(name).decode()},' if name else "" for name in names]
+    heads = [f'{{{url}"resource":' for url in urls]
     first = f'{{"resourceType":"Bundle","type":"collection","entry":[{heads[0]}'
     return first, *(f"}},{head}" for head in heads[1:]), "}]}"

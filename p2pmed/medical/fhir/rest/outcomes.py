@@ -82,4 +82,9 @@ def outcome_of(error: P2pmedError, within: str = "") -> dict[str, Any]:
         place, code = within, "structure"
     elif place and within and not place.startswith(within):
         place = f"{within}.{place}"
-    return outcome(text, code=code, hint=error.hint, at=place)
+    hint = error.hint
+    if "--same-person" in hint:  # a program has no such flag
+        hint = (
+            "if it is the same person, refer to the patient by `reference` alone, without `display`"
+        )
+    return outcome(text, code=code, hint=hint, at=place)

@@ -48,6 +48,7 @@ _COMMON: Final = (
     ("_tag", "token", "meta.tag"),
     ("_security", "token", "meta.security"),
     ("_profile", "uri", "meta.profile"),
+    ("_source", "uri", "meta.source"),
 )
 SYSTEMS: Final = frozenset({"_id", "_lastUpdated"})
 """Parameters whose values the server gives."""

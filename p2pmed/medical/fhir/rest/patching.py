@@ -6,15 +6,18 @@ digits. A step that does not fit refuses the whole patch.
 
 from __future__ import annotations
 
+from base64 import b64decode
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
 
-__all__ = ["patched"]
+__all__ = ["patched", "unwrapped"]
 
 STEPS_MAX: Final = 1_000
+COPIED_MAX: Final = 256 * 1024
+"""By all steps together: each could double the resource."""
 NEEDED: Final = {
     "add": ("path", "value"),
     "replace": ("path", "value"),
@@ -30,6 +33,8 @@ def patched(before: Any, patch: Any) -> Any:
 
     Raises ``InvalidTransaction`` that names the step.
     """
+    if isinstance(patch, Mapping) and patch.get("resourceType") == "Parameters":
+        raise InvalidTransaction("patch: FHIRPath Patch is not known here", hint="JSON Patch")
     if isinstance(patch, Mapping):
         return _merged(before, patch)
     if not isinstance(patch, Sequence) or isinstance(patch, str) or len(patch) > STEPS_MAX:
@@ -37,13 +42,33 @@ def patched(before: Any, patch: Any) -> Any:
             "patch: neither members to change nor steps",
             hint='such as {"active": true}',
         )
-    now = {"": deepcopy(before)}
+    now, copied = {"": deepcopy(before)}, 0
     for number, step in enumerate(patch):
         try:
+            copied += len(str(_at(now, step["from"]))) if step["op"] == "copy" else 0
+            if copied > COPIED_MAX:
+                raise InvalidTransaction(f"patch[{number}]: it copies more than {COPIED_MAX} bytes")
             _take(now, step)
-        except (KeyError, IndexError, ValueError, TypeError):
+        except InvalidTransaction:
+            raise
+        except (KeyError, IndexError, ValueError, TypeError, AttributeError, RecursionError):
             raise InvalidTransaction(f"patch[{number}]: it does not fit the resource") from None
     return now[""]
+
+
+def unwrapped(patch: Any) -> bytes | None:
+    """The patch that a Binary holds, as in a Bundle; ``None`` if ``patch`` is no Binary.
+
+    Raises ``InvalidTransaction``.
+    """
+    if not isinstance(patch, Mapping) or patch.get("resourceType") != "Binary":
+        return None
+    try:
+        return b64decode(patch["data"])
+    except (KeyError, ValueError, TypeError):
+        raise InvalidTransaction(
+            "patch: neither members to change nor steps", hint="JSON Patch"
+        ) from None
 
 
 def _merged(before: Any, change: Any) -> Any:

@@ -53,7 +53,7 @@ class Question:
 
     def _filters(self, without: Condition | None = None) -> str:
         search, asked = self._search, self._asked
-        held = [asked.standing(search.type, search.conditions)]
+        held = [asked.standing(search.type, search.conditions, withdrawn=search.withdrawn)]
         held += [
             asked.held(search.type, each, one=True)
             for each in search.conditions

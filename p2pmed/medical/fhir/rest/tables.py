@@ -53,7 +53,7 @@ CREATE INDEX name_name ON name (name);
 CREATE INDEX name_patient ON name (patient);
 CREATE TABLE looked (patient BLOB PRIMARY KEY, whole INT, lacking INT, until INT) WITHOUT ROWID;
 CREATE TABLE heard (lane BLOB PRIMARY KEY, seq INT) WITHOUT ROWID;
--- An index that was kept with another number is made again: 4.
+-- An index that was kept with another number is made again: 5.
 """
 """``span``: ranges, and texts too, so that either can be had in order; ``how``: 0 it holds, 1 it
 was entered in error, 2 it was deleted; ``led``: where a reference leads that is written otherwise
@@ -127,7 +127,9 @@ class Asked:
         held += [self.held(kind, each) for each in conditions]
         return " AND ".join(held)
 
-    def standing(self, kind: str, conditions: Iterable[Condition]) -> str:
+    def standing(
+        self, kind: str, conditions: Iterable[Condition], *, withdrawn: bool = False
+    ) -> str:
         """What holds of ``r`` whatever is asked for: its type, and that it may be found."""
         held = self.bound("r.type = ?", kind)
         if only := self._only:
@@ -135,9 +137,8 @@ class Asked:
             held += self.bound(f" OR (r.patient = ?{_marks(' AND r.type', only.types)}))",
                                only.directory, *only.types)  # fmt: skip
         names = {each.parameter.name for each in conditions if not each.of}
-        return held + (
-            " AND NOT r.how" if names.isdisjoint(WITHDRAWN_IF_ASKED) else " AND r.how < 2"
-        )
+        withdrawn = withdrawn or not names.isdisjoint(WITHDRAWN_IF_ASKED)
+        return held + (" AND r.how < 2" if withdrawn else " AND NOT r.how")
 
     def held(self, kind: str, asked: Condition, *, one: bool = False) -> str:
         """What one parameter asks of the row ``r``. With ``one`` it is looked up for that row,
@@ -177,10 +178,11 @@ class Asked:
             return f"{head} AND n IN (SELECT r.n FROM resource r WHERE {inner}))"
         if then is not None:
             head = self.bound("SELECT n FROM link WHERE p = ?", parameter.number)
-            inner = self.matching(asked.through, [then])
-            return (
-                f"{head} AND target IN (SELECT r.type || '/' || r.id FROM resource r WHERE {inner})"
+            inner = " UNION ALL ".join(
+                f"SELECT r.type || '/' || r.id FROM resource r WHERE {self.matching(to, [held])}"
+                for to, held in ((asked.through, then), *asked.others)
             )
+            return f"{head} AND target IN ({inner})"
         if parameter.name in SYSTEMS:
             head = self.bound("SELECT n FROM resource WHERE type = ?", kind)
             return f"{head} AND {self._own(asked)}"

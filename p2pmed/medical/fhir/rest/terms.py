@@ -50,6 +50,10 @@ def terms(
     where its patient is who is named by a number only.
     """
     found = Terms([], [], [], [])
+    if members.get("resourceType") == "Patient":  # R4 counts whoever lacks the element as living
+        members = (
+            members if "deceasedDateTime" in members else {"deceasedBoolean": False, **members}
+        )
     for head, path, parameter in _ways(str(members.get("resourceType"))):
         if head not in members:
             continue
@@ -161,6 +165,11 @@ def _amounts(value: Any) -> Iterator[tuple[float, float, str, str]]:
     low, high = (end.get("value") if isinstance(end, dict) else None for end in ends)
     if low is None and high is None:
         return
+    sign = value.get("comparator")
+    if sign in (">", ">=") and low is not None:
+        low, high = math.nextafter(low, math.inf) if sign == ">" else low, None
+    elif sign in ("<", "<=") and high is not None:
+        low, high = None, math.nextafter(high, -math.inf) if sign == "<" else high
     unit = next((end for end in ends if isinstance(end, dict) and end), {})
     code = unit.get("code", unit.get("currency", ""))
     yield (
