@@ -9,12 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
+from p2pmed.errors import ConfigError
 from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.medical.function import Says, act
 from p2pmed.node import staff_words as words
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.envelope import change_start, make_envelope
 from p2pmed.node.safeguards import safeguards_of
+from p2pmed.node.staff_roles import StaffRole, keep_roles, must_keep_one, require, roles_at
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -39,6 +41,8 @@ class Ended(Safeguards, kw_only=True):
     """A person whose keys ended."""
 
     person: bytes
+    tokens: tuple[str, ...] = ()
+    """Programs whose tokens ended with them."""
 
 
 class Everybody(Value):
@@ -63,6 +67,9 @@ NewWords: TypeAlias = Annotated[
         help="the person's new passphrase",
         limit=CHARS_MAX,
     ),
+]
+Roles: TypeAlias = Annotated[
+    tuple[StaffRole, ...], Says(help="what the person does here; left out: all", option="role")
 ]
 Pin: TypeAlias = Annotated[
     str, Says(name="words", form="secret", file="pin-file", help="the PIN", limit=CHARS_MAX)
@@ -105,6 +112,7 @@ class Staff:
     def list(self) -> Everybody:
         """Who may unlock this device."""
         here = self._node.sessions.status()["staff"]
+        roles = roles_at(self._node.sessions.folder)
         return Everybody(
             tuple(
                 {
@@ -115,15 +123,32 @@ class Staff:
                     "pin": file.pin is not None,
                     "default": file.anonymous and file.name == files.DEFAULT_NAME,
                     "unlocked": file.name == here,
+                    "roles": [each.value for each in roles.get(file.name, ())],
                 }
                 for file in self._node.sessions.staff()
             )
         )
 
     @act(example="Aye")
-    async def add(self, name: Name, *, words: NewWords) -> Person:
+    async def add(self, name: Name, *, words: NewWords, roles: Roles = ()) -> Person:
         """Let another person unlock this device."""
-        return Person(await self._node.sessions.add(name, words))
+        home = self._node.sessions.folder
+        person = await self._node.sessions.add(name, words)
+        keep_roles(home, files.file_of(home, person.hex())[0].name, roles)
+        return Person(person)
+
+    @act(example="Aye --role nurse --role pharmacist", words=words.people)
+    def role(self, name: Name, *, roles: Roles = ()) -> Everybody:
+        """Say what a person may do at this device."""
+        self._node.sessions.must_be_open()
+        home = self._node.sessions.folder
+        file, _ = files.file_of(home, name)
+        if file.anonymous or file.name == files.ENVELOPE:
+            raise ConfigError("only a named person has roles")
+        if roles and StaffRole.ADMINISTRATOR not in roles:
+            must_keep_one(home, file.name)
+        keep_roles(home, file.name, roles)
+        return self.list()
 
     @act(typed=False, words=words.safeguards)
     def safeguards(self, name: Name) -> Safeguards:
@@ -145,13 +170,22 @@ class Staff:
     async def reset(self, name: Name, *, words: NewWords) -> Ended:
         """New keys for a person who forgot the passphrase."""
         hanging = self.safeguards(name).safeguards
-        return Ended(hanging, person=await self._node.sessions.reset(name, words))
+        file, _ = files.file_of(self._node.sessions.folder, name)
+        tokens = self._node.tokens.ending_with(file.person)
+        return Ended(hanging, person=await self._node.sessions.reset(name, words), tokens=tokens)
 
     @act(example="Aye", words=words.ended, confirm="safeguards")
     def remove(self, name: Name) -> Ended:
         """No longer let a person unlock this device."""
         hanging = self.safeguards(name).safeguards
-        return Ended(hanging, person=self._node.sessions.remove(name))
+        home = self._node.sessions.folder
+        file, _ = files.file_of(home, name)
+        if roles_at(home):
+            must_keep_one(home, file.name)
+        tokens = self._node.tokens.ending_with(file.person)
+        person = self._node.sessions.remove(name)
+        keep_roles(home, file.name, ())
+        return Ended(hanging, person=person, tokens=tokens)
 
     @act(words=words.session)
     async def passwd(
@@ -162,6 +196,7 @@ class Staff:
     ) -> dict[str, Any]:
         """Change the passphrase of whoever is unlocked."""
         if start:
+            require(self._node.sessions, "staff.reset")
             await change_start(self._node, words)
         else:
             await self._node.sessions.new_words(words)

@@ -30,6 +30,7 @@ def people(answer: Mapping[str, Any]) -> list[str]:
             row["person"][:12],
             say("PIN") if row["pin"] else "",
             say("unlocked") if row["unlocked"] else "",
+            ", ".join(row.get("roles", ())),
         ]
         for row in answer["staff"]
     ]
@@ -50,7 +51,8 @@ def safeguards(answer: Mapping[str, Any]) -> list[str]:
 
 def ended(answer: Mapping[str, Any]) -> list[str]:
     """Whose keys ended, and what with them."""
-    return [say("person  {0}", answer["person"]), *safeguards(answer)]
+    tokens = [say("the token of {0} has ended", name) for name in answer.get("tokens", ())]
+    return [say("person  {0}", answer["person"]), *safeguards(answer), *tokens]
 
 
 def envelope(answer: Mapping[str, Any]) -> list[str]:

@@ -28,6 +28,7 @@ from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.medical.function import Says, act
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
+from p2pmed.node.staff_roles import roles_at
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.values import Value, replace
 
@@ -153,6 +154,8 @@ class Tokens:
     ) -> MadeToken:
         """Let a program use this node; its secret is shown once."""
         sessions, asking = self._node.sessions, _asking.get()
+        if asking is None and roles_at(self._home):
+            sessions.must_be_open()  # or locking would be a way around one's roles
         own = asking.person if asking else sessions.person
         if not staff:  # only the keeper, who has no name, lets a program work without one
             staff = sessions.actor.hex()
@@ -256,6 +259,16 @@ class Tokens:
                 yield
         finally:
             _asking.reset(before)
+
+    def ending_with(self, person: bytes) -> tuple[str, ...]:
+        """Names of the tokens that hold, and end when this person is removed or gets new keys."""
+        try:
+            kept = self._kept()
+        except StorageError:  # none holds, and that keeps nobody from being removed
+            return ()
+        own = {row.digest for row in kept if person.hex() in (row.person, row.maker_key)}
+        ending = (row for row in kept if not own.isdisjoint((row.digest, *row.parents)))
+        return tuple(row.name for row in ending if self._holds(row, kept))
 
     def former_ids(self) -> dict[str, str]:
         """The ``id`` by name, of tokens of versions that bound subscriptions to the name."""

@@ -44,6 +44,7 @@ from p2pmed.node.backup_files import TABLE, add_files, choose_files, put_files
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
+from p2pmed.node.staff_roles import FILE as ROLES
 from p2pmed.node.tokens import FILE as TOKENS
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,
@@ -77,7 +78,7 @@ SUFFIX: Final = ".p2pmed-backup"
 ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
 
 STAFF: Final = "staff"
-SOMETIMES: Final = (ENVELOPE, TOLD, RETIRED_FILE, "request.txt", TOKENS)
+SOMETIMES: Final = (ENVELOPE, TOLD, RETIRED_FILE, "request.txt", TOKENS, ROLES)
 """Files that a home may have, and that nobody else has."""
 MADE: Final = "backed-up"
 """The file of the home that says when."""

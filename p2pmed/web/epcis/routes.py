@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
+from p2pmed.node.staff_roles import require
 from p2pmed.node.tokens import EPCIS_READ, EPCIS_WRITE
 from p2pmed.web.epcis.answers import (
     ROOT,
@@ -71,6 +72,7 @@ class _Server:
                 raise EpcisError(403, f"this token does not allow {needed}")
             asked = await _asked(request, token.id)
             with self._node.tokens.using(token):
+                require(self._node.sessions, "epcis.capture", changes=needed == EPCIS_WRITE)
                 return await self._answer(asked)
         except P2pmedError as error:
             return problem(error)

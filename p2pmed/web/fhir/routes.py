@@ -27,6 +27,7 @@ from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of, st
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.node.resources.record import directory_of
+from p2pmed.node.staff_roles import require
 from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
 from p2pmed.values import replace
 from p2pmed.web.fhir.calls import Called, read_parameters
@@ -67,6 +68,14 @@ __all__ = ["add_fhir"]
 WELL_KNOWN: Final = (".well-known", "smart-configuration")
 AGAIN_S: Final = "10"
 """When to ask again while the index is made."""
+ACTS: Final = {
+    "Patient": "patient.register",
+    "MedicationRequest": "prescription.issue",
+    "MedicationDispense": "prescription.give",
+    "Appointment": "appointment.book",
+    "Claim": "claim.submit",
+}
+"""For staff roles, the act that writing a type stands for; all others are part of a visit."""
 
 log = logging.getLogger("p2pmed.web")
 
@@ -152,6 +161,7 @@ class _Server:
         if not path:
             raise RestError(404, "nothing is asked for", hint=f"GET {asked.base}metadata")
         if path[0] == EXPORT or path[1:2] == (EXPORT,):
+            require(self._node.sessions, "export.fhir")
             return await self._exports.answer(asked)
         self._must_be_allowed(asked, asked.method, path)
         kind, *rest = path
@@ -173,10 +183,13 @@ class _Server:
             _must_heed_conditions(asked)
         return await handler(asked)
 
-    @staticmethod
-    def _must_be_allowed(asked: Asked, method: str, path: tuple[str, ...]) -> None:
-        if method not in READS and not only_reads(path) and not asked.may_write:
+    def _must_be_allowed(self, asked: Asked, method: str, path: tuple[str, ...]) -> None:
+        if method in READS or only_reads(path):
+            return
+        if not asked.may_write:
             raise RestError(403, f"this token does not allow {FHIR_WRITE}")
+        if path[0] != SUBSCRIPTION:
+            require(self._node.sessions, ACTS.get(path[0], "visits.record"))
 
     def _route(
         self, method: str, kind: str, rest: list[str]

@@ -24,7 +24,9 @@ from p2pmed.medical.function import Function
 from p2pmed.medical.record.calendars import Calendar
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.node import Node
+from p2pmed.node.staff_roles import require
 from p2pmed.web.guard import is_ours
+from p2pmed.web.pages.duties import act_of
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import Once, SentBefore, with_tokens
@@ -114,7 +116,7 @@ class Site:
         """
         self._app.router.add_get(path, self._for_staff(page, of=of))
         if changes is not None:
-            self._app.router.add_post(path, self._for_staff(changes, late, of=of))
+            self._app.router.add_post(path, self._for_staff(changes, late, of=of, act=act_of(path)))
 
     def add_for_patients(self, path: str, page: Page, *, changes: Page) -> None:
         """Hang a page at ``path`` for the browser that was handed to patients."""
@@ -196,7 +198,9 @@ class Site:
                 raise web.HTTPSeeOther(again.led_to) from None
             return self.show(request, "sent.html")
 
-    def _for_staff(self, page: Page, late: Page | None = None, *, of: str = "") -> Page:
+    def _for_staff(
+        self, page: Page, late: Page | None = None, *, of: str = "", act: str = ""
+    ) -> Page:
         async def served(request: web.Request) -> web.StreamResponse:
             if not self.visitors.knows(request):
                 if late is not None and is_ours(request) and self.visitors.knew(request):
@@ -210,6 +214,8 @@ class Site:
                     raise not_offered(of)
                 unnamed = self.node.reads.unnamed() if of in NAMELESS else nullcontext()
                 with self.node.sessions.serving(), self.node.sessions.hurrying(), unnamed:
+                    if act:
+                        require(self.node.sessions, act)
                     return await self._served_once(request, page)
             except Locked:
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}") from None

@@ -25,6 +25,7 @@ from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.node.node import Node
+from p2pmed.node.staff_roles import require
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import age
 from p2pmed.web.pages.recalls import recalled_here
@@ -207,6 +208,8 @@ async def _decide(site: Site, form: Mapping[str, str]) -> None:
     """What a row's form says. Raises ``ConfigError``."""
     visits, node = site.node.visits, site.node
     patient = site.handles.patient(form.get("who", ""))
+    if not form.keys().isdisjoint({"seen", "answer", "done", "drop"}):
+        require(node.sessions, "visits.seen")
     match form:
         case {"call": result}:
             until = picked_day(form.get("until", "")) if result == CallResult.COMES else None

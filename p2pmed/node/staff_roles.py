@@ -1,0 +1,121 @@
+"""What each member of staff may do at this device: one table for commands, pages, HTTP and FHIR.
+
+Rule of this file: a person without roles may do everything, as in homes that never had any. Roles
+limit what is changed and what is carried away; whoever may unlock may read. They are this device's
+own (``roles.json``, by name, so they outlast new keys), and no rule of the ledger.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from enum import StrEnum
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.node.home import staff_files
+from p2pmed.storage.files import read_file, replace_file
+
+if TYPE_CHECKING:
+    from p2pmed.node.sessions import Sessions
+
+__all__ = ["FILE", "StaffRole", "allowed", "keep_roles", "must_keep_one", "require", "roles_at"]
+
+FILE: Final = "roles.json"
+
+
+class StaffRole(StrEnum):
+    """A person's work at a device; one person may have several."""
+
+    RECEPTION = "reception"
+    NURSE = "nurse"
+    PRESCRIBER = "prescriber"
+    PHARMACIST = "pharmacist"
+    ADMINISTRATOR = "administrator"
+
+
+Roles = Mapping[str, tuple[StaffRole, ...]]
+"""By a person's name."""
+
+ANYBODY: Final = tuple(StaffRole)
+ADMINISTRATOR: Final = (StaffRole.ADMINISTRATOR,)
+PRESCRIBER: Final = (StaffRole.PRESCRIBER,)
+CARE: Final = (StaffRole.NURSE, *PRESCRIBER)
+DESK: Final = (StaffRole.RECEPTION, *CARE)
+COUNTER: Final = (*CARE, StaffRole.PHARMACIST)
+
+ALWAYS: Final = "export.* bundle.* backup.* audit.* case.export evidence.export staff.*"
+"""Acts that are held against the table though they write no transaction and have no button."""
+TABLE: Final = (
+    (ANYBODY, "session.* staff.list staff.pin staff.passwd"),
+    (PRESCRIBER, "prescription.issue prescription.cancel patient.add patient.amend surgery.plan"),
+    (ADMINISTRATOR, "*.load *.remove *.publish vaccines.schedule emergency.key emergency.review"),
+    (ADMINISTRATOR, "patient.policy patient.facility"),
+    (DESK, "patient.register patient.correct patient.grant patient.revoke patient.delegate"),
+    (DESK, "patient.request patient.passphrase patient.dispute card.* link.* appointment.*"),
+    (DESK, "visits.arrive visits.leave visits.call visits.question visits.plan"),
+    ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "claim.submit claim.withdraw"),
+    (COUNTER, "prescription.* drugs.dispense"),
+    ((*COUNTER, *ADMINISTRATOR), "drugs.* stock.* cold.* supplies.* equipment.* waste.* epcis.*"),
+    ((*COUNTER, *ADMINISTRATOR), "price.*"),
+    (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
+    (CARE, "consult.* surgery.* forms.* pathways.* import.card"),
+)
+"""Who may do which acts; the first row that fits holds. The rest is the administrator's."""
+
+
+def allowed(operation: str, *, changes: bool = True) -> tuple[StaffRole, ...]:
+    """The roles that may do an act, such as ``prescription.issue``."""
+    if not changes and not _fits(operation, ALWAYS):
+        return ANYBODY
+    return next((roles for roles, acts in TABLE if _fits(operation, acts)), ADMINISTRATOR)
+
+
+def _fits(operation: str, patterns: str) -> bool:
+    return any(fnmatchcase(operation, each) for each in patterns.split())
+
+
+def require(sessions: Sessions, operation: str, *, changes: bool = True) -> None:
+    """Raises ``Denied`` unless the person for whom this task works has a role for an act."""
+    needed = allowed(operation, changes=changes)
+    if needed == ANYBODY or not (person := sessions.actor):
+        return
+    if roles := roles_at(sessions.folder):
+        own = next((roles.get(file.name) for file in sessions.staff() if file.person == person), ())
+        if own and set(own).isdisjoint(needed):
+            raise Denied(
+                f"this needs one of these roles: {', '.join(needed)}",
+                hint="ask a colleague; an administrator gives roles with `p2pmed staff role`",
+            )
+
+
+def roles_at(home: Path) -> Roles:
+    """Of everybody who has roles. Raises ``StorageError``."""
+    raw = read_file(home / FILE)
+    try:
+        return {} if raw is None else msgspec.json.decode(raw, type=Roles)
+    except msgspec.DecodeError:
+        raise StorageError(
+            f"{FILE} is damaged", hint="delete it, and give the roles again"
+        ) from None
+
+
+def keep_roles(home: Path, name: str, roles: Collection[StaffRole]) -> None:
+    """Give a person these roles and no others; with none, the person may do everything."""
+    before = roles_at(home)
+    after = {each: held for each, held in before.items() if each != name}
+    if roles:
+        after[name] = tuple(each for each in StaffRole if each in roles)
+    if after != before:
+        replace_file(home / FILE, msgspec.json.encode(after))
+
+
+def must_keep_one(home: Path, without: str) -> None:
+    """Raises ``ConfigError`` unless somebody else may manage the staff."""
+    roles = roles_at(home)
+    names = {file.name for file, _ in staff_files.every_staff(home)} - {staff_files.ENVELOPE}
+    if not any(StaffRole.ADMINISTRATOR in roles.get(name, ANYBODY) for name in names - {without}):
+        raise ConfigError("no administrator would be left", hint="add another one first")

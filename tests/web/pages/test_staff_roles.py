@@ -1,0 +1,89 @@
+"""Staff roles hold alike on pages, generated forms, commands, HTTP and FHIR."""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from typing import Any
+
+import pytest
+
+from p2pmed.errors import ConfigError, Denied, Locked
+from p2pmed.node import staff_roles
+from p2pmed.node.functions import all_functions
+from p2pmed.node.operations import Arguments, operation_of
+from p2pmed.node.staff_roles import StaffRole, allowed
+from p2pmed.web.fhir import routes
+from p2pmed.web.pages import duties
+
+WORDS = "seven other words"
+ACTS = {act.operation: act for function in all_functions() for act in function.acts()}
+
+
+async def _as(clinic: Any, *roles: StaffRole) -> None:
+    await clinic.node.service("staff").add("Ma Aye", words=WORDS, roles=roles)
+    await clinic.post("/signin", person="Ma Aye", words=WORDS, to="/find")
+
+
+def test_the_tables_name_acts_that_exist() -> None:
+    """A misspelt one would leave its act to the wrong role."""
+    patterns = " ".join([staff_roles.ALWAYS, *(acts for _, acts in staff_roles.TABLE)]).split()
+    for each in (*patterns, *duties.ACTS.values(), *routes.ACTS.values()):
+        assert any(fnmatchcase(name, each) for name in ACTS), each
+
+
+@pytest.mark.parametrize("role", StaffRole)
+async def test_every_act_is_refused_to_the_roles_that_lack_it(clinic: Any, role: StaffRole) -> None:
+    """Before any argument is looked at; and no act that writes is open to everybody."""
+    await _as(clinic, role)
+    offered = {act.operation for each in clinic.node.offered() for act in each.acts()}
+    for name, act in ACTS.items():
+        roles = allowed(name, changes=act.writes or bool(act.does))
+        assert not act.writes or set(roles) != set(StaffRole) or name.startswith("claim."), name
+        if role not in roles and (name in offered or name.startswith("staff.")):
+            with pytest.raises(Denied, match="one of these roles"):
+                await operation_of(clinic.node, name)(clinic.node, Arguments({}), lambda told: None)
+
+
+async def test_reception_registers_and_does_not_prescribe(clinic: Any) -> None:
+    """Neither on the page, nor by its form, nor by a token in that person's name."""
+    node = clinic.node
+    await _as(clinic, StaffRole.RECEPTION)
+    own = {"Authorization": f"Bearer {node.tokens.create('desk', staff='Ma Aye').secret}"}
+
+    async def status(path: str, sent: Any) -> int:
+        async with clinic.client.post(path, json=sent, headers=own) as answer:
+            return int(answer.status)
+
+    person = {"resourceType": "Patient", "name": [{"family": "Htun"}]}
+    assert await status("/fhir/Patient", person) == 201
+    path = await clinic.find("Htun")
+    for page in (f"{path}/prescribe", f"{path}/visit", "/acts/prescription.issue"):
+        assert "one of these roles" in (await clinic.post(page, note="x"))[2], page
+    assert "one of these roles" not in (await clinic.post(f"{path}/arrive", reason="Cough"))[2]
+    assert len((await node.visits.today()).waiting) == 1
+    order = {"resourceType": "MedicationRequest"}
+    entry = {"resource": order, "request": {"method": "POST", "url": "MedicationRequest"}}
+    bundle = {"resourceType": "Bundle", "type": "transaction", "entry": [entry]}
+    assert await status("/v1/prescription.issue", {}) == 403
+    assert await status("/fhir/MedicationRequest", order) == 403
+    assert await status("/fhir", bundle) == 403
+    assert await status("/epcis/capture", {}) == 403
+    node.sessions.lock()
+    with pytest.raises(Locked):
+        await node.tokens.make("of nobody")
+
+
+async def test_roles_outlast_new_keys_and_an_administrator_stays(clinic: Any) -> None:
+    """Without roles a person may do everything, as in homes that never had any."""
+    staff = clinic.node.service("staff")
+    await staff.add("Ma Aye", words=WORDS, roles=(StaffRole.NURSE,))
+    await staff.reset("Ma Aye", words=WORDS)
+    assert [each["roles"] for each in staff.list().staff if each["name"] == "Ma Aye"] == [["nurse"]]
+    with pytest.raises(ConfigError, match="no administrator"):
+        staff.remove("keeper")
+    staff.role("Ma Aye")
+    clinic.node.tokens.create("logger")
+    assert staff.remove("keeper").tokens == ("logger",)
+    await clinic.node.sessions.unlock(WORDS, name="Ma Aye")
+    with pytest.raises(ConfigError, match="no administrator"):
+        staff.role("Ma Aye", roles=(StaffRole.NURSE,))
