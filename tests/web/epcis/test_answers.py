@@ -108,6 +108,34 @@ async def test_a_query_is_there_once_it_is_on_the_disk(epcis: Any, monkeypatch: 
     assert await epcis.ask("GET", "queries/ours") == [query]
 
 
+async def test_no_address_is_called_for_a_revoked_token(
+    epcis: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its subscription is dropped instead."""
+    called, dropped = list[bytes](), asyncio.Event()
+
+    async def call(client: Any, wanted: Any, told: bytes) -> bool:
+        called.append(told)
+        dropped.set()
+        return True
+
+    async def drop(self: Any, names: Any) -> None:
+        if names:
+            dropped.set()
+
+    monkeypatch.setattr("p2pmed.web.epcis.subscriptions._call", call)
+    monkeypatch.setattr("p2pmed.web.kept.Kept.drop", drop)
+    own = {"Authorization": f"Bearer {epcis.node.tokens.create('leaving').secret}"}
+    query = {"name": "ours", "query": {"EQ_bizStep": ["receiving"]}}
+    await epcis.ask("POST", "queries", 201, json=query)
+    wanted = {"dest": epcis.url + "told", "signatureToken": "secret", "stream": True}
+    await epcis.ask("POST", "queries/ours/subscriptions", 201, json=wanted, headers=own)
+    epcis.node.tokens.revoke("leaving")
+    await epcis.capture(document(event(1, bizStep="receiving")))
+    await asyncio.wait_for(dropped.wait(), 60)
+    assert not called
+
+
 async def test_a_program_is_told_of_new_events(epcis: Any) -> None:
     """By a signed call, over an open connection, and by a WebSocket."""
     came: asyncio.Queue[Any] = asyncio.Queue()

@@ -26,6 +26,7 @@ from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.medical.record.consent import grants
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment, asdict
 
@@ -73,6 +74,8 @@ class DayLists:
         today = self._node.desk.days.this_day()
         lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
         for patient, rows in self.agenda.rows(today).items():
+            if unread and any(each.row.revoked for each in grants(self._node.state(), patient)):
+                continue  # the revocation may be among what is not read yet
             for row in rows:
                 lists[row.on].append((patient, row))
         lists["came"], lists["sent"], answered = self._referred(today)
