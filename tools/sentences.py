@@ -170,6 +170,10 @@ def warnings() -> Iterator[str]:
     yield from ("CHECK FIRST", "DO NOT PRESCRIBE IT ALONE")
     yield from (
         "dose: no table for this patient, or no strength",
+        "dose: the age is not known",
+        "dose: there is no recent weight",
+        "allergies recorded since it was prescribed",
+        "DO NOT GIVE IT",
         "pregnancy: its table says nothing",
     )
     for allergic in ("Allergic to {0}", "The patient had {0} from {1}"):

@@ -42,7 +42,7 @@ async def test_a_week_in_the_store(opened_at: Any) -> None:
     await stock.receive("gloves", "40", lot="L2", expiry="2020-01")
     with pytest.raises(ConfigError, match="which one") as asked:
         await stock.move("gloves", "10", "ward 2")
-    assert asked.value.hint == "use L2 first"
+    assert asked.value.hint == "use L1 first"  # L2 has expired
     with pytest.raises(UnfitLot, match="It expired on 2020-01-31"):
         await stock.move("gloves", "40", "ward 2", lot="L2")
     old = await stock.move("gloves", "40", "ward 2", lot="L2", happened=True)
@@ -130,7 +130,7 @@ RUBBISH = [
     ("net", "-5", "ward 2", "a whole number"),
     ("net", "5 boxes", "ward 2", "counted in pieces"),
     ("net", "0", "ward 2", "nothing has moved"),
-    ("net", "99999999999", "ward 2", "a whole number"),
+    ("net", "99999999999", "ward 2", "more than can be"),
     ("net", "5", "wardrobe", "no such place"),
     ("net", "5", "store", "it lies there already"),
     ("(01)09506000134352(17)270300", "5", "ward 2", "no name here yet"),
