@@ -21,7 +21,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.cli.output import take_every_character
+from p2pmed.cli.output import harmless, take_every_character
 from p2pmed.cli.parsing import Parser, teller
 from p2pmed.errors import P2pmedError, from_system
 
@@ -249,14 +249,14 @@ def _say_who(parsed: argparse.Namespace, patients: Sequence[bytes]) -> None:
     with suppress(P2pmedError, OSError):
         asked = {"patients": [patient.hex() for patient in patients]}
         for line in people_lines(ask_node(parsed, "patient.who", asked)["patients"]):
-            print(f"        {line}", file=sys.stderr)
+            print(f"        {harmless(line)}", file=sys.stderr)
 
 
 def _fail(text: str, hint: str, *, as_json: bool) -> int:
     if as_json:
-        print(json.dumps({"ok": False, "error": text, "hint": hint}, ensure_ascii=False))
+        print(harmless(json.dumps({"ok": False, "error": text, "hint": hint}, ensure_ascii=False)))
     told = teller() or str
-    print(f"p2pmed: {told(text)}", file=sys.stderr)
+    print(f"p2pmed: {harmless(told(text))}", file=sys.stderr)
     if hint:
-        print(f"        {told(hint)}", file=sys.stderr)
+        print(f"        {harmless(told(hint))}", file=sys.stderr)
     return STATUS_FAILED

@@ -2,19 +2,34 @@
 
 A terminal in Latin-1 or ASCII has no 王. What it lacks is written as JSON writes it (``\\u738b``):
 the command goes on, nothing is lost, and what ``--json`` prints stays JSON.
+What would steer a terminal is written so, too (``harmless``).
 """
 
 from __future__ import annotations
 
 import codecs
 import io
+import re
 import sys
 from contextlib import suppress
 from typing import Final
 
-__all__ = ["take_every_character"]
+__all__ = ["harmless", "take_every_character"]
 
 HANDLER: Final = "p2pmed.escape"
+_STEERING: Final = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066\u2067]")
+"""Control characters but for tab and line feed, and marks that turn the direction of writing.
+The pair that only sets a value apart stays: our own Arabic sentences have it."""
+_FURTHER_LINE: Final = re.compile(r"\n(?! {4})(?=.)")
+
+
+def harmless(line: str, *, document: bool = False) -> str:
+    """A line as it is printed: people's text in it moves no cursor and poses as no line of its own.
+
+    Further lines are indented, unless it is a whole ``document``.
+    """
+    line = _STEERING.sub(lambda found: f"\\u{ord(found[0]):04x}", line.replace("\r\n", "\n"))
+    return line if document else _FURTHER_LINE.sub("\n    ", line)
 
 
 def _escape(error: UnicodeError) -> tuple[str, int]:

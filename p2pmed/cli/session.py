@@ -15,6 +15,7 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from p2pmed.cli.output import harmless
 from p2pmed.cli.parsing import machine_words
 from p2pmed.errors import ConfigError, InUse
 from p2pmed.medical.columns import answer_lines, field_lines, lines_in, verdict_lines
@@ -205,7 +206,7 @@ def confirmed(parsed: argparse.Namespace, told: Sequence[str], question: str) ->
     """
     if not told or not can_be_asked(parsed):
         return True
-    print("\n".join(told), file=sys.stderr)
+    print("\n".join(map(harmless, told)), file=sys.stderr)
     return input(f"{question} [y/N] ").strip().casefold() in ("y", "yes")
 
 
@@ -300,11 +301,11 @@ def show(
     ``then`` tells a person the next step.
     """
     if parsed.json:
-        print(json.dumps(answer, ensure_ascii=False))
+        print(harmless(json.dumps(answer, ensure_ascii=False)))
         return 0
     told, words = answer_lines(answer, lines or field_lines), machine_words()
     for line in lines_in(told, words) if words else told:
-        print(line)
+        print(harmless(line, document=len(told) == 1 and line in answer.values()))
     if then:
         print(f"{'next':<{max(map(len, answer), default=0)}}  {then}")
     return 0

@@ -68,7 +68,7 @@ def _rows(table: Sequence[Sequence[Any]]) -> list[str]:
 
 
 def _aligned(table: Sequence[Sequence[Any]]) -> list[str]:
-    texts = [list(map(str, row)) for row in table]
+    texts = [[*(str(cell).replace("\n", " ") for cell in row[:-1]), str(row[-1])] for row in table]
     widths = [max(map(_width, column)) for column in zip_longest(*texts, fillvalue="")]
     return [_padded(row, widths) for row in texts]
 

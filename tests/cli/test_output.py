@@ -5,11 +5,16 @@ from __future__ import annotations
 import io
 import json
 import sys
+from argparse import Namespace
+from collections.abc import Mapping
+from typing import Any
 
 import pytest
 
 from p2pmed.cli import build_parser
 from p2pmed.cli.output import take_every_character
+from p2pmed.cli.session import show
+from p2pmed.medical.columns import columns
 
 NAME = "Étienne 王小明 🩷"
 
@@ -35,3 +40,19 @@ def test_an_option_that_takes_one_value_keeps_none_of_two(
     assert "--birth-date was given twice" in capsys.readouterr().err
     parsed = parser.parse_args([*register, "--phone", "1", "--phone", "2", "--birth-date=1985"])
     assert (parsed.phones, parsed.birth_date) == (["1", "2"], "1985")
+
+
+def test_people_s_text_stays_text(capsys: pytest.CaptureFixture[str]) -> None:
+    """In a sentence, a table and JSON it moves no cursor, turns nothing and adds no line."""
+    answer = {"sign": "Fits\x1b[2J\x9b\u202e\r\nNobody waits", "name": "ဒေါ်\u200bမြ"}
+
+    def lines(told: Mapping[str, Any]) -> list[str]:
+        rows = [(told["sign"], told["name"]), (told["name"], told["sign"])]
+        return [f"sign: {told['sign']}", *columns(rows, empty="")]
+
+    for as_json in (False, True):
+        show(Namespace(json=as_json), answer, lines=lines)
+        out = capsys.readouterr().out
+        assert not any(each in out for each in ("\x1b", "\x9b", "\u202e", "\r", "\nNobody"))
+        assert answer["name"] in out
+    assert json.loads(out) == answer

@@ -34,6 +34,7 @@ __all__ = [
     "is_resource_type",
     "needed",
     "spellings",
+    "value_set_of",
 ]
 
 NESTED_MAX: Final = 8
@@ -380,6 +381,11 @@ def _complaint(text: str, name: str, path: str) -> InvalidTransaction:
 
 def codes_of(name: str, place: str) -> tuple[str, ...]:
     """The codes that the element at ``place`` of a ``name`` may have; empty if any, or none."""
+    return _table().codes.get(value_set_of(name, place), ())
+
+
+def value_set_of(name: str, place: str) -> str:
+    """The name of the value set that the element at ``place`` of a ``name`` is bound to, if any."""
     table = _table()
     bound = ""
     for step in re.sub(r"\[\d+\]", "", place).split("."):
@@ -394,4 +400,4 @@ def codes_of(name: str, place: str) -> tuple[str, ...]:
             if field == step
         ]
         name, _, bound = spelled[0].partition("=") if spelled else ("", "", "")
-    return table.codes.get(bound, ())
+    return bound

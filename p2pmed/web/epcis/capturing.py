@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, Final
 
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
-from p2pmed.medical.exchange.epcis.documents import Document, read_document
+from p2pmed.medical.exchange.epcis.documents import Document, TooLarge, read_document
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
-from p2pmed.medical.exchange.epcis.service import EVENTS_MAX
 from p2pmed.medical.exchange.epcis.times import written
 from p2pmed.values import Value
 from p2pmed.web.epcis.answers import (
@@ -46,24 +46,27 @@ class Capturing:
         self._node = node
         self._pages = pages
         self._jobs: OrderedDict[str, _Job] = OrderedDict()
+        self._reading = asyncio.Lock()
+        """One document at a time is in memory, and takes a thread."""
 
-    def _read(self, asked: Asked) -> Document:
+    async def _read(self, asked: Asked) -> Document:
         kind = asked.request.content_type
         if kind not in XML and not kind.endswith("json"):
             raise EpcisError(
                 415, "events are sent as JSON or XML", hint="Content-Type: application/json"
             )
-        document = read_document(asked.body, xml=kind in XML)
-        if len(document.events) + len(document.faults) > EVENTS_MAX:
-            raise EpcisError(413, f"more than {EVENTS_MAX} events", hint="send them in parts")
-        return document
+        try:
+            async with self._reading:
+                return await asyncio.to_thread(read_document, asked.body, xml=kind in XML)
+        except TooLarge as fault:
+            raise EpcisError(413, str(fault), hint=fault.hint) from None
 
     async def capture(self, asked: Asked) -> web.Response:
         """Keep a document; what came of it is told at an address of its own."""
         behaviour = asked.headers.get("GS1-Capture-Error-Behaviour", BEHAVIOURS[0])
         if behaviour not in BEHAVIOURS:
             raise EpcisError(400, f"GS1-Capture-Error-Behaviour: {' or '.join(BEHAVIOURS)}")
-        began, document = self._now(), self._read(asked)
+        began, document = self._now(), await self._read(asked)
         if document.faults and (behaviour == "rollback" or not document.events):
             raise document.faults[0]
         errors: list[P2pmedError] = list(document.faults)
@@ -100,7 +103,7 @@ class Capturing:
 
     async def create(self, asked: Asked) -> web.Response:
         """Keep one event, and say where it is."""
-        document = self._read(asked)
+        document = await self._read(asked)
         if document.faults:
             raise document.faults[0]
         if len(document.events) != 1:

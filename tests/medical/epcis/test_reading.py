@@ -58,6 +58,38 @@ def test_what_json_cannot_say_is_no_number(number: bytes) -> None:
     assert "quantity: not a number" in str(fault)
 
 
+EVENT = b"""<ObjectEvent xmlns:%s="https://maker.example/">
+<eventTime>2026-03-01T10:00:00Z</eventTime><eventTimeZoneOffset>+06:30</eventTimeZoneOffset>
+<epcList><epc>urn:epc:id:sgtin:0614141.107346.1</epc></epcList><action>OBSERVE</action>
+<bizStep>urn:epcglobal:cbv:bizstep:storing</bizStep>%s</ObjectEvent>"""
+
+
+def test_an_event_has_one_id_under_any_prefix() -> None:
+    """Also under one that is called like the scheme of an address; fields keep their order."""
+    ids = set()
+    for prefix in (b"maker", b"https", b"urn"):
+        shelves = b"".join(b"<%s:shelf>%d</%s:shelf>" % (prefix, n, prefix) for n in (3, 1, 2))
+        (event,) = read_document(XML % (b"", EVENT % (prefix, shelves)), xml=True).events
+        assert event[f"{prefix.decode()}:shelf"] == ["3", "1", "2"]
+        ids.add(event["eventID"])
+    assert len(ids) == 1
+
+
+def test_what_would_grow_in_memory_is_refused_with_its_bound() -> None:
+    """Many short parts, lists within lists, and what is copied for each element."""
+    default = b'<!DOCTYPE e [<!ATTLIST a b CDATA "c">]>'
+    for raw, words in (
+        (XML % (b"", b"<a/>" * 400_000), "400000 elements"),
+        (XML % (b"", b"<EventList/>"), "too deep"),
+        (XML % (b"", b'<a xmlns="%s"/>' % (b"x" * 257)), "256 characters"),
+        (XML % (default, b""), "entities"),
+        (XML % (b"", b"<ObjectEvent/>" * 2_001), "2000 events"),
+        (b"[" + b"{}," * 500_000 + b"{}]", "1000000 values"),
+    ):
+        with pytest.raises(Fault, match=words):
+            read_document(raw, xml=raw.startswith(b"<"))
+
+
 def test_one_pack_has_one_name() -> None:
     """In links of any shop, with short names, a lot beside the serial, and zeros left out."""
     name = "https://id.gs1.org/01/09506000134352/21/A%2F1"

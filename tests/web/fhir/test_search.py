@@ -103,6 +103,30 @@ async def test_searches_find_what_the_standard_says(fhir: Any) -> None:
         assert len(await fhir.found(f"Observation?{asked}")) == 4, asked
 
 
+async def test_comparators_the_living_and_plain_codes(fhir: Any) -> None:
+    """Below 20 is not 20, who has no ``deceased`` lives, and a plain code has its system."""
+    living = await fhir.patient(gender="female")
+    dead = await fhir.patient(deceasedDateTime="2020")
+    result = {"resourceType": "Observation", "status": "final", "code": {"text": "Viral load"}}
+    result["subject"] = {"reference": f"Patient/{living}"}
+    high, low = [
+        (await fhir.ask("POST", "Observation", 201, json={**result, "valueQuantity": said}))["id"]
+        for said in ({"value": 1000, "comparator": ">"}, {"value": 20, "comparator": "<"})
+    ]
+    for asked, due in {
+        "Observation?value-quantity=gt1000": {high},
+        "Observation?value-quantity=ge20": {high},
+        "Observation?value-quantity=lt20": {low},
+        "Observation?value-quantity=20": set(),
+        "Observation?status=http://hl7.org/fhir/observation-status|final": {high, low},
+        "Observation?status=http://other.example|final": set(),
+        "Patient?gender:not=http://hl7.org/fhir/administrative-gender|female": {dead},
+        "Patient?deceased=false": {living},
+        "Patient?deceased=true": {dead},
+    }.items():
+        assert set(await fhir.found(asked)) == due, asked
+
+
 async def test_each_match_comes_once_whatever_is_written_meanwhile(fhir: Any) -> None:
     """Pages are settled with the first; the total is of all matches, and includes are not in it."""
     patient = await fhir.patient()

@@ -44,9 +44,13 @@ def prefixes(context: Any) -> dict[str, str]:
 
 
 def expanded(name: str, known: Mapping[str, str]) -> tuple[str, str]:
-    """Namespace and local name of an extension; the first is empty if its prefix is unknown."""
+    """Namespace and local name of an extension; the first is empty if its prefix is unknown.
+
+    An address or a URN stays whole, even if a prefix is called like its scheme.
+    """
     prefix, colon, local = name.partition(":")
-    if colon and prefix in known:
+    is_address = local.startswith("//") or (prefix == "urn" and ":" in local)
+    if colon and prefix in known and not is_address:
         return known[prefix], local
     return "", name
 
@@ -60,7 +64,7 @@ def merged(contexts: Iterable[Any]) -> tuple[list[Any], bool]:
         for each in _each(context):
             if isinstance(each, dict):
                 agree &= all(named.get(name, value) == value for name, value in each.items())
-                named = {**each, **named}
+                named |= {name: value for name, value in each.items() if name not in named}
             else:
                 addresses[each] = None
     return [*(addresses or {GS1_CONTEXT: None}), *([named] if named else [])], agree

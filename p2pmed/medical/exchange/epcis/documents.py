@@ -22,8 +22,10 @@ from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
 from p2pmed.values import Value, field
 
 __all__ = [
+    "EVENTS_MAX",
     "MASTER_DATA",
     "Document",
+    "TooLarge",
     "as_json",
     "as_links",
     "events_of",
@@ -38,8 +40,18 @@ __all__ = [
 MASTER_DATA: Final = "EPCISMasterData"
 """What a list of vocabularies is called that is kept like an event."""
 DEPTH_MAX: Final = 32
+EVENTS_MAX: Final = 2_000
+"""Of one document."""
+VALUES_MAX: Final = 1_000_000
+"""Of JSON, counted by its commas and opening brackets before it is read."""
+CONTEXT_BYTES_MAX: Final = 64 * 1024
+"""Of a document's context: each of its events gets a copy."""
 _ENCODER: Final = msgspec.json.Encoder(decimal_format="number")
 _DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
+
+
+class TooLarge(Fault):
+    """A document is beyond a bound."""
 
 
 class Document(Value, kw_only=True):
@@ -71,6 +83,8 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
     """What a program sent: a document, or one event by itself. Raises ``Fault`` if it is neither;
     events of a document that are not as they should be are told beside the others.
     """
+    if not xml and sum(map(raw.count, (b",", b"{", b"["))) > VALUES_MAX:
+        raise TooLarge(f"more than {VALUES_MAX} values", hint="send it in parts")
     document = document_from_xml(raw) if xml else from_json(raw)
     if isinstance(document, dict | list):
         _check_depth(document)
@@ -86,6 +100,10 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
             "epcisBody.queryResults.resultsBody.eventList",
         )
         vocabularies = body
+    if len(body["eventList"]) > EVENTS_MAX:
+        raise TooLarge(f"more than {EVENTS_MAX} events", hint="send them in parts")
+    if len(as_json(document.get(CONTEXT))) > CONTEXT_BYTES_MAX:
+        raise TooLarge(f"more than {CONTEXT_BYTES_MAX} bytes", hint=CONTEXT)
     events, faults = [], []
     for number, event in enumerate(body["eventList"]):
         try:

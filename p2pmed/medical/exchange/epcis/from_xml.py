@@ -46,17 +46,36 @@ NUMBERS: Final = frozenset(
 WORDS: Final = frozenset(
     {"bizStep", "disposition", "set", "unset", "type", "exception", "component", "reason"}
 )
+PARTS_MAX: Final = 400_000
+"""Elements and attributes: each takes time and memory, however short it is."""
+DEPTH_MAX: Final = 64
+NAMESPACE_CHARS_MAX: Final = 256
+"""It is spelled out in the name of each of its elements."""
+SEARCHED: Final = frozenset({"EventList", "Vocabulary", "VocabularyElement"})
+"""Looked for at any depth: one within another would be read once for each."""
 
 
 class _Builder(ElementTree.TreeBuilder):
-    """Notes prefixes."""
+    """Notes prefixes, and refuses elements that lie too deep."""
 
     def __init__(self) -> None:
         super().__init__()
         self.prefixes: dict[str, str] = {}
+        self._open: list[str] = []
 
     def start_ns(self, prefix: str, uri: str) -> None:
         self.prefixes.setdefault(uri, prefix)
+
+    def start(self, tag: str, attributes: dict[str, str], /) -> ElementTree.Element:
+        name = tag.rpartition("}")[2]
+        if len(self._open) >= DEPTH_MAX or (name in SEARCHED and name in self._open):
+            raise Fault("XML: elements lie too deep within each other")
+        self._open.append(name)
+        return super().start(tag, attributes)
+
+    def end(self, tag: str, /) -> ElementTree.Element:
+        self._open.pop()
+        return super().end(tag)
 
 
 def document_from_xml(raw: bytes) -> dict[str, Any]:
@@ -64,7 +83,7 @@ def document_from_xml(raw: bytes) -> dict[str, Any]:
     builder = _Builder()
     parser = ElementTree.XMLParser(target=builder)  # noqa: S314 (without entities)
     try:
-        _refuse_entities(raw)
+        _check_bounds(raw)
         parser.feed(raw)
         root = parser.close()
     except (expat.ExpatError, ElementTree.ParseError, LookupError, ValueError) as error:
@@ -79,13 +98,32 @@ def document_from_xml(raw: bytes) -> dict[str, Any]:
         raise Fault("XML: elements lie too deep within each other") from None
 
 
-def _refuse_entities(raw: bytes) -> None:
-    def found(*declaration: Any) -> None:
+def _check_bounds(raw: bytes) -> None:
+    """Refuse what would be much larger in memory than it is written, before any of it is built."""
+    if raw.count(b"<") - raw.count(b"</") + raw.count(b'="') + raw.count(b"='") > PARTS_MAX:
+        raise _too_many()
+    parts = 0
+
+    def declared(*declaration: Any) -> None:
         raise Fault("XML: entities are not taken")
 
+    def begun(name: str, attributes: dict[str, str]) -> None:
+        nonlocal parts
+        parts += 1 + len(attributes)
+        if parts > PARTS_MAX:
+            raise _too_many()
+        for key, value in attributes.items():
+            if key.startswith("xmlns") and max(len(key), len(value)) > NAMESPACE_CHARS_MAX:
+                raise Fault(f"XML: a namespace of more than {NAMESPACE_CHARS_MAX} characters")
+
     parser = expat.ParserCreate()
-    parser.EntityDeclHandler = found
+    parser.EntityDeclHandler = parser.AttlistDeclHandler = declared
+    parser.StartElementHandler = begun
     parser.Parse(raw, True)
+
+
+def _too_many() -> Fault:
+    return Fault(f"XML: more than {PARTS_MAX} elements and attributes", hint="send it in parts")
 
 
 def _local(element: ElementTree.Element) -> str:
@@ -142,11 +180,12 @@ class _Reader:
             if child.get(f"{SCHEMA_INSTANCE}nil") == "true":
                 continue
             name, value = self._name(str(child.tag)), self._value(child)
-            if name in SEVERAL:
-                said.setdefault(name, []).append(value)
+            if name in SEVERAL and name not in said:
+                said[name] = [value]
             elif name in said:  # an extension that stands there several times
-                before = said[name]
-                said[name] = [*(before if isinstance(before, list) else [before]), value]
+                if not isinstance(said[name], list):
+                    said[name] = [said[name]]
+                said[name].append(value)
             elif value not in ([], ""):
                 said[name] = value
         return said

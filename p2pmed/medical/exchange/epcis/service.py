@@ -18,7 +18,13 @@ from p2pmed.medical.exchange.epcis import words
 from p2pmed.medical.exchange.epcis.acts import Lot, Movements, lot_of
 from p2pmed.medical.exchange.epcis.answers import CapturedEvents, FoundEvents, Seen
 from p2pmed.medical.exchange.epcis.asking import Condition, Query, read_query
-from p2pmed.medical.exchange.epcis.documents import Document, as_json, master_data, read_document
+from p2pmed.medical.exchange.epcis.documents import (
+    EVENTS_MAX,
+    Document,
+    as_json,
+    master_data,
+    read_document,
+)
 from p2pmed.medical.exchange.epcis.index import ABOUT, Index, mark_of
 from p2pmed.medical.exchange.epcis.members import Fault
 from p2pmed.medical.exchange.epcis.rules import (
@@ -40,8 +46,6 @@ if TYPE_CHECKING:
 __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
 
 FILE_BYTES_MAX: Final = 16 * 1024 * 1024
-EVENTS_MAX: Final = 2_000
-"""Of one document."""
 TOLD_MAX: Final = 50
 A_SLICE: Final = 32
 ACTS_AT_ONCE_MAX: Final = 4_096
@@ -81,7 +85,8 @@ class Epcis:
         All or none are kept. Packs that they commission, ship or receive here move in the ledger.
         """
         raw = await self._desk.file(file, FILE_BYTES_MAX)
-        document = read_document(raw, xml=raw.lstrip(b"\xef\xbb\xbf \r\n\t").startswith(b"<"))
+        xml = raw.lstrip(b"\xef\xbb\xbf \r\n\t").startswith(b"<")
+        document = await asyncio.to_thread(read_document, raw, xml=xml)
         if document.faults and not proceed:
             raise document.faults[0]
         faults = [*document.faults, *await self.keep(document, proceed=proceed)]

@@ -53,7 +53,7 @@ CREATE INDEX name_name ON name (name);
 CREATE INDEX name_patient ON name (patient);
 CREATE TABLE looked (patient BLOB PRIMARY KEY, whole INT, lacking INT, until INT) WITHOUT ROWID;
 CREATE TABLE heard (lane BLOB PRIMARY KEY, seq INT) WITHOUT ROWID;
--- An index that was kept with another number is made again: 5.
+-- An index that was kept with another number is made again: 6.
 """
 """``span``: ranges, and texts too, so that either can be had in order; ``how``: 0 it holds, 1 it
 was entered in error, 2 it was deleted; ``led``: where a reference leads that is written otherwise

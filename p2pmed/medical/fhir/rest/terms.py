@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.rest.parameters import SYSTEMS, Parameter, parameters
 from p2pmed.medical.fhir.rest.ranges import Begins, moments
+from p2pmed.medical.fhir.schema import value_set_of
 from p2pmed.values import Discreet
 
 __all__ = ["Terms", "folded", "terms", "values_at"]
@@ -28,6 +29,25 @@ TEXTS: Final = {
     "name": ("family", "given", "prefix", "suffix", "text"),
     "address": ("line", "city", "district", "state", "postalCode", "country", "text"),
 }
+HL7: Final = "http://hl7.org/fhir/"
+TERMINOLOGY: Final = "http://terminology.hl7.org/CodeSystem/"
+CODE_SYSTEMS: Final = {
+    "care-plan-intent": f"{HL7}request-intent",
+    "clinicalimpression-status": f"{HL7}event-status",
+    "immunization-evaluation-status": f"{TERMINOLOGY}medication-admin-status",
+    "immunization-status": f"{HL7}event-status",
+    "medication-admin-status": f"{TERMINOLOGY}medication-admin-status",
+    "medication-statement-status": f"{HL7}CodeSystem/medication-statement-status",
+    "medication-status": f"{HL7}CodeSystem/medication-status",
+    "medicationdispense-status": f"{TERMINOLOGY}medicationdispense-status",
+    "medicationknowledge-status": f"{TERMINOLOGY}medicationknowledge-status",
+    "medicationrequest-intent": f"{HL7}CodeSystem/medicationrequest-intent",
+    "medicationrequest-status": f"{HL7}CodeSystem/medicationrequest-status",
+    "task-intent": f"{HL7}request-intent",
+    "v3-ConfidentialityClassification": f"{TERMINOLOGY}v3-Confidentiality",
+}
+"""The systems of plain codes by their value sets (R4 4.0.1); each other one that is searched by
+has the name of its value set, and so has the intent ``unknown`` of a Task."""
 
 
 class Terms(Discreet):
@@ -50,11 +70,12 @@ def terms(
     where its patient is who is named by a number only.
     """
     found = Terms([], [], [], [])
-    if members.get("resourceType") == "Patient":  # R4 counts whoever lacks the element as living
+    resource = str(members.get("resourceType"))
+    if resource == "Patient":  # R4 counts whoever lacks the element as living
         members = (
             members if "deceasedDateTime" in members else {"deceasedBoolean": False, **members}
         )
-    for head, path, parameter in _ways(str(members.get("resourceType"))):
+    for head, path, parameter in _ways(resource):
         if head not in members:
             continue
         number, kind = parameter.number, parameter.kind
@@ -62,6 +83,8 @@ def terms(
             if kind == "token":
                 told = _died(value) if parameter.name == "deceased" else _tokens(value)
                 found.tokens.extend((number, *each) for each in told)
+                if isinstance(value, str) and (system := _system(resource, path, value)):
+                    found.tokens.append((number, system, value))
             elif kind == "string":
                 found.texts.extend((number, folded(each), each) for each in _texts(value))
             elif kind == "date" and (span := moments(value, begins)):
@@ -90,6 +113,17 @@ def _ways(kind: str) -> list[tuple[str, str, Parameter]]:
         for path in parameter.paths
         if parameter.name not in SYSTEMS
     ]
+
+
+_bound: Final = cache(value_set_of)
+
+
+def _system(kind: str, path: str, code: str) -> str:
+    """The system that a plain code has without saying so; empty if R4 names none."""
+    name = _bound(kind, path.partition("[")[0])
+    if (name, code) == ("task-intent", "unknown"):
+        return HL7 + name
+    return name and CODE_SYSTEMS.get(name, HL7 + name)
 
 
 def values_at(members: Mapping[str, Any], path: str) -> Iterator[Any]:
