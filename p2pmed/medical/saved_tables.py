@@ -57,7 +57,7 @@ def _unreadable(what: str) -> ConfigError:
 def _western(raw: bytes) -> str | None:
     """Windows-1252, if all that is not ASCII is a usual sign or an accent in a Latin word."""
     text = raw.decode("cp1252", "replace")
-    for word in set(re.findall(r"[A-Za-z]*[^\x00-\x7f][A-Za-z\x80-\uffff]*", text)):
+    for word in dict.fromkeys(re.findall(r"[A-Za-z]*[^\x00-\x7f][A-Za-z\x80-\uffff]*", text)):
         others = [char for char in word.lower() if not char.isascii() and char not in _SIGNS]
         is_latin = re.search("[A-Za-z]", word) or len(word) == 1
         if others and not (is_latin and set(others) <= set(_WESTERN)):

@@ -115,6 +115,7 @@ def log(text, **more):
         "Time,Temp °F,Temp °C\n2026-01-01 08:00,40.1,4.5\n2026-01-01 13:00,28.4,-2\n",
         "Time (GMT+2),Temp\n2026-01-01 10:00,4.5\n2026-01-01 15:00,-2\n",
         "Date Time Temp\n01/01/2026 08:00 AM 4.5\n01/01/2026 01:00 PM -2\n",
+        "Time,Temp\n,°F\n2026-01-01 08:00,40.1\n2026-01-01 13:00,28.4\n",
         "Waktu;Nilai\n2026-01-01 08:00;4,5\n2026-01-01 13:00;-2\n",
         "Time,Temp\n2026-01-01,08:00,4.5\n2026-01-01,13:00,-2\n",
         "Time,Temp\n2026-01-01 13:00,-2\nTime,Temp\n2026-01-01 08:00,4.5\n",
@@ -134,6 +135,10 @@ def test_the_head_says_what_is_what(text):
     ("text", "said"),
     [
         ("Time,Fridge °C,Freezer °C\n2026-01-01 08:00,4,-20\n", r"2 \(Fridge °C\), 3 \(Freezer"),
+        ("Time,Ambient temp,Probe\n2026-01-01 08:00,22,-3\n", "which column"),
+        ("Time Humidity Temp (C)\n2026-01-01 08:00 55 -3\n", "which column"),
+        ("Time,A\n2026-01-01 08:00,4\nTime,B\n2026-01-01 08:00,-9\n", "several thermometers"),
+        ("Time,Temp\n2026-01-01 08:00,-3\n2026-01-01 09:00;4\n", "not understood"),
         ("2026-01-01 08:00,55,4\n", "which column"),
         ("Time,Humidity\n2026-01-01 08:00,5\n", "which column"),
         ("Time,Probe,Temp\n2026-01-01 08:00,A,4\n2026-01-01 08:00,B,-9\n", "several thermometers"),

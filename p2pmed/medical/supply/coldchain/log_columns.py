@@ -8,10 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from enum import Enum
+from functools import lru_cache
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.typed_numbers import number_meanings
+from p2pmed.medical.typed_numbers import CHARS_MAX, number_meanings
 
 __all__ = [
     "Unit",
@@ -82,6 +83,11 @@ def unit_question() -> ConfigError:
 
 def temperature(cell: str) -> tuple[int, Unit | None] | None:
     """The hundredths of a degree in a cell, and the unit that stands with them."""
+    return _temperature(cell) if len(cell) <= CHARS_MAX else None
+
+
+@lru_cache(maxsize=2_048)
+def _temperature(cell: str) -> tuple[int, Unit | None] | None:
     found = _DEGREES.fullmatch(cell)
     numbers = number_meanings(_BELOW_ZERO.sub(r"-\1\2", found[1].rstrip("°"))) if found else ()
     if found is None or not numbers:
@@ -126,7 +132,7 @@ def chosen_columns(
             if (_WARMTH.search(name) or units_in(name)) and at not in times
             if not _OTHER.search(name)
         ]
-        named = [at for at in named if not _ROOM.search(head[at])] or named
+        named = [at for at in named if not _ROOM.search(head[at])]
         found = [at for at in filled if at in named or not (named or _OTHER.search(head[at]))]
     probes = {_SAME_PROBE.sub("", head[at].replace("_", " ")).lower() for at in found}
     if len(probes) == 1 and len({head[at] for at in found}) == len(found):

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from datetime import date
+from itertools import zip_longest
 from statistics import median
 from typing import Final
 from unicodedata import normalize
@@ -186,9 +187,7 @@ def _table(text: str) -> _Table | None:
     lines = list(lines_of(text, separator, singly=True))
     stamps = [_stamp(cells, times) for _, cells in lines]
     like = [
-        at
-        for at, (_, cells) in enumerate(lines)
-        if stamps[at] or (_is_timed(cells, times) and _has_number(cells, times))
+        at for at, (_, cells) in enumerate(lines) if stamps[at] or _is_like_reading(cells, times)
     ]
     start = _start(lines, like)
     head = lines[start - 1][1] if start else []
@@ -209,31 +208,52 @@ def _table(text: str) -> _Table | None:
             left_out.append(number)
     left_out += [number for number, cells in lines[like[-1] + 1 :] if _has_number(cells, times)]
     above = "\n".join(separator.join(cells) for _, cells in lines[:start])
-    head = _fitted(head, rows, times, separator)
+    head = _fitted(head and _with_units(head, lines[start][1]), rows, times, separator)
     rows = [(number, (cells + [""] * len(head))[: len(head)]) for number, cells in rows]
     return _Table(head=head, rows=rows, stamps=known, times=times, above=above, left_out=left_out)
 
 
-def _is_timed(cells: Sequence[str], times: range) -> bool:
-    """Whether something like a date or a time stands where the table has them."""
+def _is_like_reading(cells: Sequence[str], times: range) -> bool:
+    """Whether a line has a number, and something like a date or a time where the table has them."""
     cell = " ".join(cells[times.start : times.stop])
-    return bool(re.search(r"\d[:h]\d\d|\A\d+[-/.]\w+[-/.]\d|\A\d{5}[.,]\d|\A#", cell)) and (
-        not re.match(r"[^\W\d][^\d:]*:", cell)  # "Started: 08:00" is no line of the table
-    )
+    if re.match(r"[^\W\d][^\d:]*:", cell):  # "Started: 08:00" is no line of the table
+        return False
+    if re.match(r"\d.*\d:\d\d[^\d:]*[,;|\t]\W*\d", cell):  # with another separator
+        return True
+    is_timed = re.search(r"\d[:h]\d\d|\A\d+[-/.]\w+[-/.]\d|\A\d{5}[.,]\d|\A#", cell)
+    return bool(is_timed) and _has_number(cells, times)
 
 
 def _start(lines: Sequence[Line], like: Sequence[int]) -> int:
-    """Where the table begins: under the head of its middle line, or at the first such line."""
-    heads = [at for at in range(like[len(like) // 2]) if is_head(lines[at][1])]
+    """Where the table begins: under the head of its middle line, or at the first such line.
+
+    A short table above it is one of alarms. Raises ``ConfigError`` if there is a long one.
+    """
+    readings_at = set(like)
+    heads = [
+        at for at in range(like[len(like) // 2]) if at not in readings_at and is_head(lines[at][1])
+    ]
     if not heads:
         return like[0]
-    return next(at for at in heads if lines[at][1] == lines[heads[-1]][1]) + 1
+    head = next(at for at in heads if lines[at][1] == lines[heads[-1]][1])
+    if sum(heads[0] < at < head for at in like) * 4 > len(like):
+        raise ConfigError("this file has several thermometers", hint="keep one in a copy")
+    return head + 1
+
+
+def _with_units(head: list[str], under: Sequence[str]) -> list[str]:
+    """A head with the line under it, if that has only words and names a unit."""
+    if re.search(r"\d", "".join(under)) or not any(map(units_in, under)):
+        return head
+    return [" ".join(pair).strip() for pair in zip_longest(head, under, fillvalue="")]
 
 
 def _fitted(head: list[str], rows: Sequence[Line], times: range, separator: str) -> list[str]:
     """The head, or empty names where there is none. A number beyond the head is refused."""
     widest = max(len(cells) for _, cells in rows)
-    if not head or (separator == " " and len(head) != widest):
+    # Spaces also stand inside names, so such a head counts only if it has a word for each cell.
+    is_aligned = len(head) == widest and all(map(names_time, head[times.start : times.stop]))
+    if not head or (separator == " " and not is_aligned):
         return [""] * widest
     after = head[times.start + 1 :]
     if len(head) == widest - len(times) + 1 and not any(map(names_time, after)):
@@ -296,7 +316,7 @@ def _merged(readings: Sequence[Reading]) -> Iterator[Reading]:
 def _unit(table: _Table, at: int, given: Unit | None) -> Unit:
     """Of a column: by its cells, its head, a column of units, the lines above, or ``given``."""
     values = [each for _, cells in table.rows if (each := temperature(cells[at]))]
-    beside = {cell for _, cells in table.rows for cell in cells[max(at - 1, 0) : at + 2]}
+    beside = dict.fromkeys(c for _, cells in table.rows for c in cells[max(at - 1, 0) : at + 2])
     for units in (
         {unit for _, unit in values if unit},
         units_in(table.head[at]),

@@ -11,7 +11,7 @@ from p2pmed.medical.columns import DECIMALS
 from p2pmed.medical.desk import Days
 from p2pmed.medical.finding import calendar_day
 from p2pmed.medical.supply.prices.rules import ListPrice
-from p2pmed.medical.supply.products.table_file import gtin_in
+from p2pmed.medical.supply.products import gtin_in
 from p2pmed.medical.table_files import read_table
 from p2pmed.medical.typed_numbers import decimal_mark, typed_number
 

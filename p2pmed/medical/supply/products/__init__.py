@@ -25,6 +25,7 @@ from p2pmed.medical.supply.products.rows import (
     products,
 )
 from p2pmed.medical.supply.products.stability import Band, Degrees, hundredths
+from p2pmed.medical.supply.products.table_file import gtin_in, keeping_of
 
 __all__ = [
     "FREEZE_DRIED",
@@ -36,8 +37,10 @@ __all__ = [
     "Band",
     "Degrees",
     "Product",
+    "gtin_in",
     "hundredths",
     "is_maker",
+    "keeping_of",
     "product_of",
     "products",
 ]
