@@ -14,10 +14,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import as_objects, as_text
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.types import CATEGORY_CODES, CATEGORY_OF, SENSITIVE_CODES
-from p2pmed.medical.record.keyring import Category
 
 __all__ = ["LABORATORY_TESTS", "amended_category", "category_of"]
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.types import SENSITIVE_CODES
-from p2pmed.medical.record.keyring import Category
 
 __all__ = [
     "KEPT",

@@ -22,11 +22,11 @@ import msgspec
 from p2pmed.errors import InvalidTransaction
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.categories import category_of
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.names import is_former_name
 from p2pmed.medical.fhir.json import as_text, canonical_json, gunzip_bounded, parse, typed
 from p2pmed.medical.fhir.schema import check_resource, is_resource_type
 from p2pmed.medical.fhir.types import OCCURRED_FIELDS, PATIENT_FIELDS
-from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Discreet
 
 __all__ = [

@@ -14,7 +14,7 @@ from functools import cache
 from typing import Final
 
 from p2pmed.medical.fhir import secrecy_lists as lists
-from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.fhir.category import Category
 
 __all__ = ["hints_at", "is_of_pregnancy", "names_any", "secret_of"]
 

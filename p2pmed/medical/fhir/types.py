@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.fhir.category import Category
 
 __all__ = [
     "ACTOR_FIELDS",

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Sequence
-from enum import StrEnum
 from typing import Annotated, Final, Protocol
 
 import msgspec
 
 from p2pmed.identity import sealing
 from p2pmed.kinds.fields import twice_fault
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.record.locks import LOCKED_BYTES, Lock, join_locked, part_locked
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import Bytes16, Count, Wire
@@ -32,25 +32,6 @@ __all__ = [
     "of_keeper",
     "open_lock",
 ]
-
-
-class Category(StrEnum):
-    """A part of a record that a patient can share separately; the values are in the protocol."""
-
-    DEMOGRAPHICS = "demographics"
-    GENERAL = "general"
-    MEDICATION = "medication"
-    LABORATORY = "laboratory"
-    IMAGING = "imaging"
-    SURGERY = "surgery"
-    IMMUNIZATION = "immunization"
-    REPRODUCTIVE = "reproductive"
-    MENTAL_HEALTH = "mental_health"
-    HIV_STI = "hiv_sti"
-    SUBSTANCE_USE = "substance_use"
-    INSURANCE = "insurance"
-    CONSENT = "consent"
-    """Who may read what: not a part of the record, but what grants and requests are told under."""
 
 
 EVERY_CATEGORY: Final = tuple(each for each in Category if each is not Category.CONSENT)
