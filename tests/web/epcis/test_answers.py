@@ -109,9 +109,7 @@ async def test_a_query_is_there_once_it_is_on_the_disk(epcis: Any, monkeypatch: 
     assert await epcis.ask("GET", "queries/ours") == [query]
 
 
-async def test_no_address_is_called_for_a_revoked_token(
-    epcis: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_no_address_is_called_for_a_revoked_token(epcis: Any, monkeypatch: Any) -> None:
     """Its subscription is dropped instead."""
     called, dropped = list[bytes](), asyncio.Event()
 
