@@ -16,6 +16,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart import age_of, days_of
 from p2pmed.medical.patient.timelines.timeline import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.access.deaths import died
@@ -135,15 +136,14 @@ def age(birth_date: str, today: str) -> tuple[int, str] | None:
 
     ``about`` so many years where only the year of birth is known: it may be one less.
     """
-    parts = [int(part) for part in birth_date.split("-") if part.isdecimal()]
-    now = [int(part) for part in today.split("-")]
-    if not parts:
+    days, day = days_of(birth_date), date.fromisoformat(today)
+    if days is None:
         return None
-    size = len(parts)
-    years = now[0] - parts[0] - (now[1:size] < parts[1:])
-    if years >= 2 or size == 1:
-        return years, "years" if size > 1 else "about"
-    months = 12 * (now[0] - parts[0]) + now[1] - parts[1] - (now[2:size] < parts[2:])
-    if months >= 2 or size == 2:
+    months = age_of(birth_date, day).oldest
+    if len(birth_date) == len("2027"):
+        return months // 12, "about"
+    if months >= 24:
+        return months // 12, "years"
+    if months >= 2 or days[0] != days[1]:
         return months, "months"
-    return (date.fromisoformat(today) - date.fromisoformat(birth_date)).days, "days"
+    return (day - days[0]).days, "days"

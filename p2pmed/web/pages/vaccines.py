@@ -27,6 +27,7 @@ from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.care.vaccines.products import others_of
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.chart import age_of
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.supply.stockbook import Kept, item_of, own_place, shelves, warm_percent
 from p2pmed.node.node import Node
@@ -154,7 +155,7 @@ async def _child(site: Site, request: web.Request, told: Told, typed: Form) -> w
     vaccines, person = site.node.vaccines, await site.person(request, strip=True)
     card = await vaccines.show(person.patient)
     vials = (await vaccines.vials()).vials
-    is_grown = person.age is not None and person.age[1] == "years" and person.age[0] >= GROWN
+    is_grown = age_of(person.birth_date, today(site.node)).youngest >= 12 * GROWN
     today_lines = [
         each for each in card.lines if each.stand in NOW and (each.doses or not is_grown)
     ]

@@ -23,7 +23,7 @@ def child(**members: Any) -> Child:
     dose = dose_of(raw, record=bytes(32), by_device=bytes(32), told=0)
     assert dose is not None
     about = dict.fromkeys(("name", "gender", "phone", "address", "village", "died"), "")
-    return Child(patient=bytes(16), birth=None, doses=(dose,), **about)
+    return Child(patient=bytes(16), birth_date="", born=None, doses=(dose,), **about)
 
 
 def test_a_dose_that_was_too_weak_is_shown_and_does_not_count() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import date, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -351,3 +351,28 @@ async def test_an_expired_lot_is_not_the_one_to_use_first(opened_at: Any) -> Non
     with pytest.raises(ConfigError, match="which one") as asked:
         await clinic.vaccines.open_vial("mr")
     assert asked.value.hint == "use K2 first"
+
+
+async def test_a_child_without_a_day_of_birth_is_advised_and_listed(opened_at: Any) -> None:
+    """Doses are due by the middle of its month or year; one that may be too early is asked."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    day = today(clinic)
+
+    async def registered(birth_date: str) -> bytes:
+        names = (PatientName(text=f"Born {birth_date}"),)
+        who = Demographics(
+            patient=clinic.patients.new_pseudonym(), names=names, birth_date=birth_date
+        )
+        return (await clinic.patients.register(who))[0]
+
+    month, year = (day - timedelta(days=240)).isoformat()[:7], str(day.year - 3)
+    baby, child = await registered(month), await registered(year)
+    listed = {each.patient: each.birth_date for each in (await clinic.vaccines.due()).people}
+    assert listed == {baby: month, child: year}
+    card = await clinic.vaccines.show(baby)
+    assert (card.missing, card.birth_date) == ("", month)
+    assert (await clinic.vaccines.give(baby, "penta", lot="L42")).verdict is Verdict.VALID
+    await clinic.vaccines.elsewhere(child, "bcg", (date(day.year - 3, 1, 2) - EPOCH).days)
+    with pytest.raises(CheckFirst, match="No exact birth date"):
+        await clinic.vaccines.give(await registered(str(day.year)), "penta", lot="L42")

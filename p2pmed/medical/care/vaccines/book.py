@@ -22,6 +22,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.access.people import Life, entries_in
 from p2pmed.medical.record.consent import Purpose
@@ -234,10 +235,12 @@ class VaccineBook:
         ]
         row = patient_row(self._node.state(), patient)
         text = plain(address.get("text")) or ", ".join(map(plain, address.get("line") or ()))
+        born = days_of(who["birth_date"])
         return Child(
             patient=patient,
             name=who["name"],
-            birth=_whole(who["birth_date"]),
+            birth_date=who["birth_date"] if born else "",
+            born=(born[0], max(born[0], min(born[1], today(self._node)))) if born else None,
             gender=who["gender"],
             phone=", ".join(filter(None, phones)),
             address=text,
@@ -264,10 +267,3 @@ async def _in_turns(patients: Iterable[bytes]) -> AsyncIterator[bytes]:
         yield patient
         if number % AT_ONCE == 0:
             await asyncio.sleep(0)
-
-
-def _whole(text: str) -> date | None:
-    try:
-        return date.fromisoformat(text)
-    except ValueError:
-        return None

@@ -88,14 +88,30 @@ class Child(Discreet, kw_only=True):
 
     patient: bytes
     name: str
-    birth: date | None
-    """``None``: nobody knows the day, and no schedule can be followed."""
+    birth_date: str
+    """As it was registered: a day, a month, a year, or empty."""
+    born: tuple[date, date] | None
+    """The first and the last day that it can mean; ``None``: no schedule can be followed."""
     gender: str
     phone: str
     address: str
     village: str
     died: str
     doses: tuple[Dose, ...]
+
+    @property
+    def births(self) -> tuple[date, date] | None:
+        """``born``, but not after the first dose."""
+        if self.born is None or self.born[0] == self.born[1]:
+            return self.born
+        first, last = self.born
+        return first, min([last, *(d.day for d in self.doses if d.day and d.day >= first)])
+
+    @property
+    def birth(self) -> date | None:
+        """The day from which doses are due: the middle, where only a month or a year is known."""
+        days = self.births
+        return None if days is None else days[0] + (days[1] - days[0]) // 2
 
     @property
     def shots(self) -> list[Shot]:

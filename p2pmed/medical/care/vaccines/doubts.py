@@ -22,6 +22,7 @@ from p2pmed.medical.care.vaccines.engine import (
 )
 from p2pmed.medical.care.vaccines.products import Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.values import replace
 
 __all__ = ["CheckFirst", "against", "judged"]
 
@@ -65,6 +66,8 @@ def against(
     dose, following = judged(vaccines, product, child, day)
     if dose is None:
         return
+    if _may_not_fit(vaccines, product, child, day):
+        yield f"No exact birth date: ask whether the age is right for {vaccine.name}."
     own = [
         each
         for each in given_in(child.doses)
@@ -88,3 +91,17 @@ def against(
     if following is not None and following.is_over(day) and following.until is not None:
         last_day = following.until - timedelta(days=1)
         yield f"{vaccine.name} is given until {last_day} at this age."
+
+
+def _may_not_fit(vaccines: Sequence[Vaccine], product: Product, child: Child, day: date) -> bool:
+    """Whether the youngest or the oldest that the child can be is outside the vaccine's ages."""
+    days = child.births
+    if days is None or days[0] == days[1]:
+        return False
+    for birth in days:
+        dose, following = judged(vaccines, product, replace(child, born=(birth, birth)), day)
+        if dose is not None and dose.verdict in (Verdict.TOO_YOUNG, Verdict.ZERO):
+            return True
+        if following is not None and following.is_over(day):
+            return True
+    return False

@@ -100,7 +100,7 @@ class Vaccines(VaccineRecords):
     ) -> Vaccinated:
         """Record a dose that another place gave."""
         found, child, day = self.product(vaccine), await self._child(patient), self._day(on)
-        if child.birth is not None and day < child.birth:
+        if child.born is not None and day < child.born[0]:
             raise ConfigError("on: that is before the birth", hint="compare the two dates")
         made = Immunization(
             patient=patient,

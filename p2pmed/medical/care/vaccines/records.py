@@ -70,7 +70,7 @@ class VaccineRecords(VaccineLists):
             began=began.strip(),
             symptoms=symptoms.strip(),
             person=" ".join(
-                filter(None, (f"born {child.birth}" if child.birth else "", child.gender))
+                filter(None, (f"born {child.birth_date}" if child.birth else "", child.gender))
             ),
             contact=self._place(),
         )

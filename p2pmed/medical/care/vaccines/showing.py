@@ -51,7 +51,7 @@ def card_of(vaccines: Sequence[Vaccine], child: Child, today: date) -> VaccineCa
     return VaccineCard(
         patient=child.patient,
         name=child.name,
-        birth_date=child.birth.isoformat() if child.birth else "",
+        birth_date=child.birth_date,
         lines=lines,
         others=tuple(_told(each) for each in _by_day(child.doses) if each.record not in told),
         missing=missing,
@@ -179,7 +179,7 @@ def _listed(child: Child, found: Sequence[DueVaccine], missing: int) -> ToVaccin
     return ToVaccinate(
         patient=child.patient,
         name=child.name,
-        birth_date=child.birth.isoformat() if child.birth else "",
+        birth_date=child.birth_date,
         phone=child.phone,
         address=child.address,
         village=child.village,

@@ -21,7 +21,7 @@ from p2pmed.medical.patient.chart.pregnancy import (
     pregnancy_of,
 )
 from p2pmed.medical.patient.chart.pregnancy_clues import PERIOD_WORDS, TICK_WORDS, TOLD_IN
-from p2pmed.medical.patient.chart.sources import Source, State
+from p2pmed.medical.patient.chart.sources import Source, State, days_of
 from p2pmed.medical.patient.chart.weight import Weight, weight_of
 from p2pmed.values import Discreet
 
@@ -39,6 +39,7 @@ __all__ = [
     "age_of",
     "chart_of",
     "could_bear",
+    "days_of",
 ]
 
 

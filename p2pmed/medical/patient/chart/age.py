@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from calendar import monthrange
 from datetime import date
 from typing import Final
 
-from p2pmed.medical.patient.chart.sources import first_day
+from p2pmed.medical.patient.chart.sources import days_of
 from p2pmed.values import Discreet
 
 __all__ = ["LIFE_MONTHS", "Age", "age_of"]
@@ -44,14 +43,10 @@ class Age(Discreet, kw_only=True):
 
 def age_of(birth_date: str, today: date) -> Age:
     """Of somebody with this FHIR date of birth, which may be empty."""
-    first = last = first_day(birth_date)
-    if first is None or last is None:
+    days = days_of(birth_date)
+    if days is None:
         return Age()
-    if len(birth_date) == len("2027"):
-        last = first.replace(month=12, day=31)
-    elif len(birth_date) == len("2027-03"):
-        last = first.replace(day=monthrange(first.year, first.month)[1])
-    return Age(youngest=_months(last, today), oldest=_months(first, today))
+    return Age(youngest=_months(days[1], today), oldest=_months(days[0], today))
 
 
 def _months(born: date, today: date) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from calendar import monthrange
 from collections.abc import Mapping
 from datetime import date
 from enum import StrEnum
@@ -11,7 +12,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.resources import occurred_ms
 
-__all__ = ["Source", "State", "first_day", "moment_of"]
+__all__ = ["Source", "State", "days_of", "first_day", "moment_of"]
 
 Source: TypeAlias = tuple[bytes, Mapping[str, Any]]
 """A record's id, empty if it has none yet, and its FHIR resource."""
@@ -35,6 +36,18 @@ def first_day(text: str) -> date | None:
         return date.fromisoformat((text + "-01-01")[:10])
     except ValueError:
         return None
+
+
+def days_of(text: str) -> tuple[date, date] | None:
+    """The first and the last day that a FHIR date can mean; ``None`` if it is no date."""
+    first = first_day(text)
+    if first is None:
+        return None
+    if len(text) == len("2027"):
+        return first, first.replace(month=12, day=31)
+    if len(text) == len("2027-03"):
+        return first, first.replace(day=monthrange(first.year, first.month)[1])
+    return first, first
 
 
 def moment_of(members: Mapping[str, Any]) -> int:

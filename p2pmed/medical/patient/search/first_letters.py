@@ -123,12 +123,12 @@ class FirstLetters:
                 yield patient
 
     async def born_since(self, day: date) -> list[bytes]:
-        """Those who were born on a day or later; waits until all have been read."""
+        """Those who can be born on a day or later; waits until all have been read."""
         while await self.refresh(found=False):
             if self._reading is not None:
                 await asyncio.wait({self._reading}, timeout=PATIENCE_S)
         first = day.isoformat()
-        return [patient for patient, birth in self._births.items() if birth >= first]
+        return [who for who, birth in self._births.items() if birth >= first[: len(birth)]]
 
     async def _begin(self) -> None:
         """Start from the copy, if there is one."""
