@@ -46,7 +46,7 @@ async def test_without_a_schedule_nobody_is_told_that_nothing_is_due(clinic: Any
 
 @BOTH
 async def test_a_birth_known_to_the_month_can_be_completed(clinic: Any) -> None:
-    """Without the day nothing is advised; the page leads to where it is written."""
+    """Without the day the advice is an estimate; the page leads to where it is written."""
     await stocked(clinic)
     who = Demographics(
         patient=clinic.node.patients.new_pseudonym(),
