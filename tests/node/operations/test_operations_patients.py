@@ -234,6 +234,27 @@ async def test_a_name_is_no_number_of_somebody_else(opened: Any) -> None:
         assert await node.desk.patient(digits) == other
 
 
+async def test_among_many_only_those_with_the_name_are_opened(
+    opened: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The list of names proposes them, in any script and spacing, and knows the newest."""
+    monkeypatch.setattr("p2pmed.medical.patient.search.naming.OPENED_AT_ONCE", 1)
+    node = await opened()
+
+    async def register(name: str) -> Any:
+        who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text=name),))
+        return (await node.patients.register(who))[0]
+
+    typed = {"Ma Aye": "maaye", "王小明": "王 小明", "ဒေါ် မြ": "မြ ဒေါ်", "عبد الله": "عبدالله"}
+    people = {name: await register(name) for name in typed}
+    for name, text in typed.items():
+        assert await node.desk.patient(name) == await node.desk.patient(text) == people[name]
+    assert await node.search.called("Testa Quorn") == []
+    await register("Aye Ma")
+    with pytest.raises(ConfigError, match="names 2 patients"):
+        await node.desk.patient("Ma Aye")
+
+
 async def test_a_whole_name_that_is_part_of_another_is_a_question(opened: Any, ask: Any) -> None:
     """Who says Wang may mean the one who has no other name, or Wang Mei."""
     node = await opened()

@@ -21,7 +21,7 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.fhir.display.stored import is_directory
 from p2pmed.medical.record.access.index_file import IndexFile
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.beginnings import begins
+from p2pmed.medical.record.beginnings import asked_beginnings, begins
 from p2pmed.medical.record.terms import birth_as_written, names_as_written
 
 if TYPE_CHECKING:
@@ -122,11 +122,27 @@ class FirstLetters:
             if asked[0] in names and begins(asked, names):
                 yield patient
 
-    async def born_since(self, day: date) -> list[bytes]:
-        """Those who can be born on a day or later; waits until all have been read."""
+    async def _read_all(self) -> None:
         while await self.refresh(found=False):
             if self._reading is not None:
                 await asyncio.wait({self._reading}, timeout=PATIENCE_S)
+
+    async def called(self, text: str) -> list[bytes]:
+        """Whoever has a word of ``text`` in a name, or all of it however it is spaced; waits until
+        all have been read.
+        """
+        await self._read_all()
+        asked = asked_beginnings(text)
+        return [
+            patient
+            for patient, names in self._names.items()
+            if any(f"{each} " in names.replace("\n", " ") + " " for each in asked)
+            or all(each.strip() in names.replace(" ", "") for each in asked)
+        ]
+
+    async def born_since(self, day: date) -> list[bytes]:
+        """Those who can be born on a day or later; waits until all have been read."""
+        await self._read_all()
         first = day.isoformat()
         return [who for who, birth in self._births.items() if birth >= first[: len(birth)]]
 

@@ -9,6 +9,7 @@ a name.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
@@ -36,9 +37,11 @@ HEX: Final = frozenset("0123456789abcdef")
 SHOWN_MAX: Final = 5
 LISTED_MAX: Final = 20
 """Of those who fit, by name: for the person who has to choose."""
+OPENED_AT_ONCE: Final = 64
+"""Of so few patients all names are compared; of more, those that the list of names proposes."""
 LOOKED_THROUGH_MAX: Final = 5_000
-"""Patients of a village, all of whose names are compared: an index may lack the newest. In a
-larger place the index proposes them, or says that there is none.
+"""Patients of a village, for all of whose names a command waits: the mesh's index may lack the
+newest. In a larger place that index proposes them, or says that there is none.
 """
 INDEXED_MAX: Final = 100
 WORD_CHARS_MAX: Final = 7
@@ -131,10 +134,21 @@ async def _by_name(node: Clinic, text: str) -> dict[bytes, _Named]:
         if searched.more:
             raise ConfigError("too many patients are called so", hint=HINT)
         known = [each.patient for each in searched.patients]
-    lives = node.people.lives(known)
+    elif len(known) > OPENED_AT_ONCE:
+        proposed = set(await node.search.called(text))
+        known = [patient for patient in known if patient in proposed]
+    found: dict[bytes, _Named] = {}
+    for at in range(0, len(known), OPENED_AT_ONCE):
+        found |= await _fitting(node, known[at : at + OPENED_AT_ONCE], text)
+    return found
+
+
+async def _fitting(node: Clinic, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
+    lives = node.people.lives(patients)
     found: dict[bytes, _Named] = {}
     async with node.reads.searched(entries_in(lives)):
         for patient, life in lives.items():
+            await asyncio.sleep(0)  # votes must not wait for a name
             raw = node.people.read(life)
             for name in _names(raw):
                 whole = _is_whole(name, text)

@@ -148,6 +148,10 @@ class Search:
             unread=unread,
         )
 
+    async def called(self, text: str) -> list[bytes]:
+        """Who may be called so, of all whom this session may read: only a record can tell."""
+        return await self._letters.called(text)
+
     def _is_admitted(self) -> bool:
         """Whether this device holds newest keys of any index, and was not put out."""
         held = self.keys.held(IndexUse.SEARCH)
