@@ -19,7 +19,15 @@ from p2pmed.web.pages.certificate import drawn
 from p2pmed.web.pages.charts import begins, charts
 from p2pmed.web.pages.curves import curves
 from p2pmed.web.pages.files import send_file, xrays_of
-from p2pmed.web.pages.mending import REASONS, correct, may_mend, numbers_of, take_back
+from p2pmed.web.pages.mending import (
+    REASONS,
+    correct,
+    left_of_visit,
+    may_mend,
+    numbers_of,
+    parts_of_visit,
+    take_back,
+)
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.photos import posted
@@ -136,6 +144,8 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
             raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
         if form.get("act") == "error":
             await take_back(site.node, person, item, form.get("reason", ""))
+            if item.kind == "Encounter" and any(_left(site, person, item)):
+                raise web.HTTPSeeOther(request.path)  # it says what stays
         else:
             answer = await correct(site.node, item, form)
             if answer.questions:
@@ -145,6 +155,16 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
     except P2pmedError as error:
         return await _entry(site, request, found, fault=error)
     raise web.HTTPSeeOther(f"/p/{person.handle}")
+
+
+def _left(site: Site, person: Person, item: TimelineItem) -> tuple[list[TimelineItem], bool, bool]:
+    """What taking back a visit does not reach: entries; whether some are closed to this reader;
+    and whether some wait for the patient's card.
+    """
+    if item.kind != "Encounter":
+        return [], False, False
+    waiting = site.node.visits.withheld(patient=item.patient).entries
+    return left_of_visit(site.node, person, item), person.has_closed, bool(waiting)
 
 
 async def _entry(
@@ -162,6 +182,7 @@ async def _entry(
     texts = list(long_texts(members))
     codes = [text for _, text in texts if text.startswith(PREFIX)]
     files = [] if codes else list(pictures(members))
+    left, closed, waits = _left(site, person, item) if item.retracted else ([], False, False)
     return site.show(
         request,
         "entry.html",
@@ -179,6 +200,10 @@ async def _entry(
         xrays=await xrays_of(site.node, files),
         handle=site.handles.handle,
         may_mend=may_mend(site.node, person, item),
+        parts=story(site.node, person, parts_of_visit(site.node, person, item)),
+        left=story(site.node, person, left),
+        closed=closed,
+        waits=waits,
         numbers=numbers_of(members),
         reasons=REASONS,
         questions=questions,

@@ -276,18 +276,27 @@ class Reception(Patients):
         It stays, marked, and so do its versions, except amendments that others made independently.
         A correction of the patient's own data is taken back alone.
         """
-        state, entry = self._node.state(), self._node.find(record)
-        versions = [record]
-        if entry is not None and not self._node.people.is_about(entry):
-            versions = own_versions(state, record)
-        standing = [
-            each for each in versions if (row := record_row(state, each)) and not row.retracted
-        ]
-        said = [(each, reason) for each in standing or [record]]
-        if withdrawal := await self._node.certificates.withdrawal(record):
-            said.append((record, withdrawal))  # whoever is shown the paper is told
+        return await self.take_back_all(patient, [record], reason=reason, dispute=dispute)
+
+    async def take_back_all(
+        self, patient: bytes, records: Iterable[bytes], *, reason: str, dispute: bytes = b""
+    ) -> Receipt:
+        """As ``take_back``, for one or more records in one submission."""
+        state = self._node.state()
+        said: list[tuple[bytes, str]] = []
+        for record in records:
+            entry, versions = self._node.find(record), [record]
+            if entry is not None and not self._node.people.is_about(entry):
+                versions = own_versions(state, record)
+            standing = [
+                each for each in versions if (row := record_row(state, each)) and not row.retracted
+            ]
+            said += [(each, reason) for each in standing or [record]]
+            if withdrawal := await self._node.certificates.withdrawal(record):
+                said.append((record, withdrawal))  # whoever is shown the paper is told
         drafts = [
-            retraction(self._node, each, patient, reason=why, answers=dispute) for each, why in said
+            retraction(self._node, each, patient, reason=why, answers=dispute)
+            for each, why in dict.fromkeys(said)
         ]
         receipts = await self._node.submit_drafts(drafts)  # all or none
         refused = (receipt for receipt in receipts if not receipt.verdict.applied)
