@@ -60,8 +60,13 @@ def _restore(parsed: argparse.Namespace) -> int:
 
 
 def _restore_lines(answer: Mapping[str, Any]) -> list[str]:
+    again = answer["load_again"]
+    lacking = [f"not in the backup, load it again: {name}" for name in again or ()]
+    if again is None:
+        lacking = ["this older backup holds no forms, pathways or code systems: load yours again"]
     return [
         f"restored to {answer['home']}",
+        *lacking,
         "it starts a new author log and does not vote; when you are sure that no other copy of "
         "it runs: p2pmed mesh resume --help",
     ]

@@ -1,7 +1,7 @@
 """Reference works of one device: a SQLite file beside the records, for public data only.
 
 Rule: nothing of a patient or of the staff is written here, so the file lies in clear. It is no part
-of the ledger and of no backup: whoever lost it loads the same works again. It is made at its first
+of the ledger; ``home/backup_works.py`` says what a backup holds of it. It is made at its first
 use. Work runs in threads, each piece in one transaction; readers do not wait for a writer.
 """
 
@@ -53,7 +53,7 @@ class Library:
     async def write(self, work: Work[T]) -> T:
         """Change the works: all that ``work`` does, or nothing. Raises ``StorageError``."""
         async with self._writing:
-            return await in_thread(self._write, work)
+            return await in_thread(self.write_blocking, work)
 
     def close(self) -> None:
         """Close what is kept open for the next reader."""
@@ -70,7 +70,8 @@ class Library:
                 connection.rollback()
                 self._idle.append(connection)
 
-    def _write(self, work: Work[T]) -> T:
+    def write_blocking(self, work: Work[T]) -> T:
+        """As ``write``, for whoever has no event loop and is the only writer."""
         with self._told("writing the library"):
             connection = self._open()
             try:

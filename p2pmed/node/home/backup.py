@@ -22,6 +22,8 @@ Rules:
 * A backup is its owner's own file. It is still opened as if a stranger had made it: our
   application id, our tables and nothing else, SQLite's whole check, bounded small files.
 * Attachments go with it that nobody else is known to hold (``backup_files.py``).
+* Loaded forms and pathways go with it (``backup_works.py``), in the row ``library``. That is text,
+  which older programs pass over: they can still restore the rest.
 * Whole or not there: temporary name, flush, read back from the medium, rename.
 
 Blocking; whoever has an event loop runs it in a thread.
@@ -41,6 +43,7 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError, DiskFull, StorageError
 from p2pmed.node.backup_files import TABLE, add_files, choose_files, put_files
+from p2pmed.node.home.backup_works import pack_works, unpack_works
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
@@ -78,6 +81,7 @@ SUFFIX: Final = ".p2pmed-backup"
 ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
 
 STAFF: Final = "staff"
+LIBRARY: Final = "library"
 SOMETIMES: Final = (ENVELOPE, TOLD, RETIRED_FILE, "request.txt", TOKENS, ROLES)
 """Files that a home may have, and that nobody else has."""
 MADE: Final = "backed-up"
@@ -131,7 +135,7 @@ def copy_home(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
     ``DiskFull`` or ``StorageError``; nothing of the file is then left.
     """
     refuse_existing(path, force=force)
-    files = _small_files(home)
+    files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: pack_works(home)}
     database = home / DATABASE
     if not database.exists():
         raise ConfigError(f"{home} has never run: there is nothing to back up")
@@ -139,7 +143,7 @@ def copy_home(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
     try:
         with _sqlite("reading the database"), closing(_open_home(database)) as source:
             chosen = choose_files(home, source)
-        _refuse_if_short(path.parent, _size(database) + chosen.bytes)
+        _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
         _make_private(temporary)
         with _sqlite("copying the database", temporary):
             _copy(database, temporary, files, partial(add_files, home, chosen))
@@ -200,7 +204,10 @@ def _open_home(database: Path) -> sqlite3.Connection:
 
 
 def _copy(
-    database: Path, path: Path, files: dict[str, bytes], add: Callable[[sqlite3.Connection], None]
+    database: Path,
+    path: Path,
+    files: dict[str, bytes | str],
+    add: Callable[[sqlite3.Connection], None],
 ) -> None:
     with (
         closing(_open_home(database)) as source,
@@ -274,6 +281,8 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
         _make_private(database)
         with _sqlite("restoring the database"):
             attachments = _put_back(source, database)
+            loaded = _library_of(source)
+        packed = unpack_works(home, loaded or "{}")
         _flush(database)
         _flush(home)
     except BaseException as error:
@@ -286,7 +295,16 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
         "file": str(source),
         "bytes": database.stat().st_size,
         "attachments": attachments,
+        "loaded": len(packed.whole),
+        "load_again": list(packed.again) if loaded else None,
     }
+
+
+def _library_of(source: Path) -> str:
+    """Empty if an older program made the backup: what was loaded then is not known."""
+    with closing(_open_backup(source)) as backup:
+        row = backup.execute("SELECT content FROM home_file WHERE name = ?", (LIBRARY,)).fetchone()
+    return row[0] if row and isinstance(row[0], str) else ""
 
 
 def _open_backup(source: Path) -> sqlite3.Connection:

@@ -1,0 +1,85 @@
+"""What a clinic loaded, in a backup: forms, pathways and value sets whole, the rest by name.
+
+Code systems and maps may be larger than all records, and come in packages that others have too.
+Blocking.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from p2pmed.errors import StorageError
+from p2pmed.medical.care.terminology import Resource, Work, put, works
+from p2pmed.medical.care.terminology.rows import SCHEMA_VERSION
+from p2pmed.node.library import FILE, open_library
+from p2pmed.values import Value
+
+__all__ = ["Packed", "pack_works", "unpack_works"]
+
+WHOLE: Final = ("Questionnaire", "PlanDefinition", "ValueSet")
+"""Types that are one row of the library each; the first are the last to be left out."""
+LETTERS_MAX: Final = 32 * 1024 * 1024
+
+
+class Packed(Value):
+    """The library as a backup holds it."""
+
+    whole: tuple[Work, ...] = ()
+    again: tuple[str, ...] = ()
+    """Packages, or single works, that must be loaded again."""
+
+
+def pack_works(home: Path) -> str:
+    """As JSON. A library that cannot be read is named, and stops no backup of the records."""
+    whole, again, room = list[Work](), dict[str, None](), LETTERS_MAX
+    found = _read(home / FILE) if (home / FILE).exists() else []
+    if found is None:
+        again[FILE] = None
+    for work in sorted(found or (), key=_rank):
+        if work.type in WHOLE and len(work.body) <= room:
+            whole.append(work)
+            room -= len(work.body)
+        else:
+            again[work.package or work.called] = None
+    return msgspec.json.encode(Packed(tuple(whole), tuple(again))).decode()
+
+
+def unpack_works(home: Path, text: str) -> Packed:
+    """Give a restored ``home`` its library. Raises ``StorageError``."""
+    try:
+        packed = msgspec.json.decode(text, type=Packed)
+    except msgspec.DecodeError as error:
+        raise StorageError("the database is damaged") from error
+
+    def write(rows: sqlite3.Connection) -> None:
+        for work in packed.whole:
+            head = Resource(
+                resource_type=work.type,
+                url=work.url,
+                version=work.version,
+                name=work.name,
+                title=work.title,
+            )
+            put(rows, head, work.body.encode(), package=work.package, now_ms=work.loaded)
+
+    if packed.whole:
+        open_library(home).write_blocking(write)
+    return packed
+
+
+def _rank(work: Work) -> tuple[int, int]:
+    return WHOLE.index(work.type) if work.type in WHOLE else len(WHOLE), work.id
+
+
+def _read(path: Path) -> list[Work] | None:
+    try:
+        with closing(sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True)) as rows:
+            version = rows.execute("PRAGMA user_version").fetchone()[0]
+            return list(works(rows)) if version == SCHEMA_VERSION else None if version else []
+    except sqlite3.Error:
+        return None
