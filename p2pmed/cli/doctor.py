@@ -47,6 +47,8 @@ ROOM_FAIL_BYTES: Final = 64 * 1024 * 1024
 ROOM_WARN_BYTES: Final = 512 * 1024 * 1024
 EXPIRES_SOON_MS: Final = 30 * 86_400_000
 CLOCK_BEHIND_MS: Final = 5 * 60_000
+LEAD_WAITED_MS: Final = 86_400_000
+"""A ledger that is no further ahead is not worth a successor."""
 """A wall clock this far before the ledger's time is wrong."""
 BACKUP_DAYS: Final = 7
 SQLITE_FIXED: Final = (3, 51, 3)
@@ -234,10 +236,21 @@ def _clock(patient: Patient) -> Iterator[Line]:
     elif newest is None:
         yield Line("clock", OK, f"{utc_text(now)}; there is no ledger to compare it with")
     elif now + CLOCK_BEHIND_MS < newest:
-        what = f"it says {utc_text(now)}, the ledger was at {utc_text(newest)} already"
-        yield Line("clock", FAIL, what, "set the machine's date and time")
+        what = f"the clock says {utc_text(now)}, the ledger was at {utc_text(newest)} already"
+        check = "ledger" if patient.told["peers"] else "clock"  # neighbours agree with the clock
+        yield Line(check, FAIL, what, _way_back(newest - now))
     else:
         yield Line("clock", OK, f"{utc_text(now)}, after the ledger's {utc_text(newest)}")
+
+
+def _way_back(lead_ms: int) -> str:
+    """Either may be wrong, the clock or the ledger, whose time never falls: a person knows."""
+    if lead_ms <= LEAD_WAITED_MS:
+        return "if this clock is wrong, set it; if it is right, leave it: the ledger waits for it"
+    return (
+        "if this date is wrong, set it; if it is right, leave it: a wrong clock pushed the ledger"
+        " ahead, so found a successor: p2pmed mesh found --successor-of LEDGER"
+    )
 
 
 def _mesh(patient: Patient) -> Iterator[Line]:

@@ -15,12 +15,21 @@ from p2pmed.medical.record.calendars import EPOCH, Calendar
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["ClinicDays", "today"]
+__all__ = ["ClinicDays", "doubts_of_today", "today"]
 
 
 def today(node: Records) -> date:
     """The clinic's day now: by the machine's clock or the ledger's, whichever is later."""
     return _date(max(0, node.opener.now_ms()))
+
+
+def doubts_of_today(node: Records) -> tuple[str, ...]:
+    """A sentence if most neighbours say that today is quite another day; else nothing."""
+    theirs = node.desk.neighbours_ms()
+    if theirs is None or abs(theirs - node.desk.now_ms()) <= DAY_MS:
+        return ()  # a clock that is behind does no harm while the ledger knows the day
+    ours, other = today(node), _date(max(0, theirs))
+    return (f"This machine says that today is {ours}, its neighbours say {other}.",)
 
 
 class ClinicDays:

@@ -148,6 +148,9 @@ class Desk(Protocol):
     def news_ms(self) -> int | None:
         """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
 
+    def neighbours_ms(self) -> int | None:
+        """The time of most neighbours, if this machine's clock is more than a day from it."""
+
     def is_judged_elsewhere(self, device: bytes) -> bool:
         """Whether a device belongs to another mesh, whose ledger decides its transactions."""
 

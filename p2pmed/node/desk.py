@@ -80,6 +80,10 @@ class NodeDesk(Keeping):
         home = self._node.inner.replica.home
         return home.chain.time_ms if home and home.chain.height else None
 
+    def neighbours_ms(self) -> int | None:
+        """By their last pings."""
+        return self._node.inner.replica.spreading.overruling_wall()
+
     def is_judged_elsewhere(self, device: bytes) -> bool:
         """By the last entry of each of its logs."""
         logs = self._node.inner.replica.logs

@@ -33,7 +33,8 @@ class Mark(StrEnum):
     LATE = "late"
     """Recorded more than ``LATE_MS`` after it happened."""
     AHEAD = "dated ahead"
-    """Of something that has happened, on a day after the one on which it was recorded."""
+    """Of something that has happened, on a day after the one on which it was recorded; or, by a
+    wrong clock, on a day that has not come."""
     RETRACTED = "retracted"
     SUPERSEDED = "superseded"
     """A later version took its place."""

@@ -18,6 +18,7 @@ from p2pmed.gossip import events as gossip
 from p2pmed.gossip.admission import Budgets
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.messages import HEADS_MAX, Ping
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.hlc import HybridClock
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import HLC_AHEAD_MS_MAX
@@ -69,6 +70,8 @@ class Spreading:
         """Connected peers whose clock was told to be far ahead."""
         self._walls: dict[bytes, int] = {}
         """Wall clocks of connected peers as their last ping told, less our monotonic clock then."""
+        self._apart: set[bytes] = set()
+        """Connected peers whose last ping was more than a day from our wall clock."""
         self._told = 0
         """Place in the carried ledgers from which the next ping tells."""
 
@@ -132,6 +135,7 @@ class Spreading:
         """It is gone."""
         self._clocks_ahead.discard(peer)
         self._walls.pop(peer, None)
+        self._apart.discard(peer)
         self._admission.urgent.peer_down(peer)
         self._comparing.peer_down(peer)
         self.openings.peer_down(peer)
@@ -187,6 +191,7 @@ class Spreading:
     def _on_clocks(self, turn: Turn, peer: bytes, ping: Ping) -> None:
         self._walls[peer] = ping.wall - self._wall.now()
         wall, *walls = self._all_walls()
+        (self._apart.add if abs(ping.wall - wall) > DAY_MS else self._apart.discard)(peer)
         alike = [each for each in walls if abs(each - wall) <= HLC_AHEAD_MS_MAX]
         if 2 * len(alike) > len(walls):
             self._clock.confirm(wall)
@@ -205,6 +210,20 @@ class Spreading:
         """The median of the own wall clock and those that peers told: one may be years off."""
         walls = sorted(self._all_walls())
         return walls[(len(walls) - 1) // 2]
+
+    def overruling_wall(self) -> int | None:
+        """The time of most peers, two at least, if they agree and ours is over a day from it.
+
+        Only what a ping showed counts: a machine that slept has not heard its peers' clocks go on.
+        """
+        now = self._wall.now()
+        walls = sorted(now + self._walls[peer] for peer in self._apart)
+        for wall in walls:
+            alike = [each for each in walls if 0 <= each - wall <= DAY_MS]
+            if len(alike) > max(1, len(self._walls) // 2):
+                theirs = alike[len(alike) // 2]
+                return theirs if abs(theirs - self._wall.wall_ms()) > DAY_MS else None
+        return None
 
     def _all_walls(self) -> list[int]:
         """What all clocks show now, the own one first."""

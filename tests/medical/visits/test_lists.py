@@ -152,6 +152,13 @@ def test_of_many_facts_the_newest_are_kept():
     assert [each.day for each in kept(many)] == [TODAY, TODAY - 1]
 
 
+def test_what_is_dated_ahead_ousts_nothing_and_is_no_visit():
+    """Two measurements by a wrong clock leave the true one; who missed a visit is still missed."""
+    many = [fact(What.MEASURED, TODAY + at, code="upper") for at in (0, 730, 731)]
+    assert {each.day for each in kept(many, TODAY)} == {TODAY, TODAY + 730, TODAY + 731}
+    assert DayList.MISSED in lists(planned(TODAY - 10), fact(What.VISIT, TODAY + 730))
+
+
 def test_when_somebody_comes_again():
     """Four weeks while it is high, twelve when it was good twice."""
 

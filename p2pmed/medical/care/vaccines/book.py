@@ -108,8 +108,10 @@ class VaccineBook:
                 await self._know(missing[at : at + READ_TOGETHER])
                 if len(missing) > READ_TOGETHER:
                     await self._node.sessions.give_way()
-        known = self._known.get
-        return [child for each in wanted if (child := known(each)) and self._is_one(each)]
+        known, day = self._known.get, today(self._node)
+        return [
+            child.seen_on(day) for each in wanted if (child := known(each)) and self._is_one(each)
+        ]
 
     async def _know(self, patients: Sequence[bytes]) -> None:
         """Read a few; whoever asks about one child need not wait for all the others."""
@@ -131,7 +133,8 @@ class VaccineBook:
     async def child(self, patient: bytes) -> Child | None:
         """One person, whose record somebody here looks at; ``None`` if who it is is closed here."""
         await self._node.catch_up()
-        return (await self._opened([patient], Purpose.TREATMENT)).get(patient)
+        found = (await self._opened([patient], Purpose.TREATMENT)).get(patient)
+        return found.seen_on(today(self._node)) if found else None
 
     def forget_erased(self) -> None:
         """Something is erased: nothing stays in memory of whom it may be."""

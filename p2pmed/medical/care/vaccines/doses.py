@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.typed_fields import CVX, VIAL
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 __all__ = [
     "Child",
@@ -81,6 +81,8 @@ class Dose(Discreet, kw_only=True):
     note: str
     is_weak: bool = False
     """It was given, and does not count: too little of it, or it had been warm."""
+    is_ahead: bool = False
+    """Its day has not come: it does not count until somebody puts the day right."""
 
 
 class Child(Discreet, kw_only=True):
@@ -119,8 +121,16 @@ class Child(Discreet, kw_only=True):
         return [
             Shot(day=each.day, products=each.products, record=each.record)
             for each in given_in(self.doses)
-            if each.day is not None and not each.is_weak
+            if each.day is not None and not each.is_weak and not each.is_ahead
         ]
+
+    def seen_on(self, today: date) -> Child:
+        """The same, with the doses marked whose day has begun nowhere."""
+        last = today + timedelta(days=1)
+        if all(each.day is None or each.day <= last for each in self.doses):
+            return self
+        doses = (replace(each, is_ahead=(each.day or last) > last) for each in self.doses)
+        return replace(self, doses=tuple(doses))
 
     @property
     def has_moved(self) -> bool:

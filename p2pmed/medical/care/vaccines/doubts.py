@@ -63,6 +63,9 @@ def against(
     vaccine = product.line
     if child.died:
         yield "The record says that this person has died."
+    for each in given_in(child.doses):
+        if each.is_ahead and accepts(vaccine, each.products):
+            yield f"A dose of {vaccine.name} is dated {each.day}: ask when it was given."
     dose, following = judged(vaccines, product, child, day)
     if dose is None:
         return

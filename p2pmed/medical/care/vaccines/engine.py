@@ -46,6 +46,8 @@ class Verdict(StrEnum):
     """Less than 28 days after another live vaccine."""
     ZERO = "dose-0"
     EXTRA = "extra"
+    AHEAD = "dated-ahead"
+    """Of a day that has not come: nobody knows when it was given."""
 
 
 class Shot(Discreet, kw_only=True):

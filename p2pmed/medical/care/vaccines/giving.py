@@ -29,7 +29,7 @@ from p2pmed.medical.care.vaccines.products import Product, product_in
 from p2pmed.medical.care.vaccines.records import VaccineRecords
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.visits.before import local_time
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import doubts_of_today, today
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed import Immunization
@@ -71,6 +71,7 @@ class Vaccines(VaccineRecords):
         item, used = (source.item, source.lot) if source else (found.code, lot.strip())
         doubts = (
             *against(self.schedule, product, child, day),
+            *(doubts_of_today(self._node) if day == today(self._node) else ()),
             *_worn(source),
             *(self.lot_doubts(item, used, (day - EPOCH).days) if used else ()),
         )

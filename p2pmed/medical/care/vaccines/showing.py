@@ -17,7 +17,15 @@ from p2pmed.medical.care.vaccines.answers import (
     Village,
 )
 from p2pmed.medical.care.vaccines.doses import Child, Dose
-from p2pmed.medical.care.vaccines.engine import Next, Standing, Verdict, later, missed, standings
+from p2pmed.medical.care.vaccines.engine import (
+    Next,
+    Standing,
+    Verdict,
+    accepts,
+    later,
+    missed,
+    standings,
+)
 from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 
 __all__ = ["Judged", "card_of", "due_list", "line_of", "stand_of"]
@@ -65,7 +73,7 @@ def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:
         each
         for each in _by_day(child.doses)
         if each.record in verdicts
-        or (each.not_given and not each.products.isdisjoint(standing.vaccine.products))
+        or ((each.not_given or each.is_ahead) and accepts(standing.vaccine, each.products))
     ]
     following = standing.next
     return VaccineLine(
@@ -198,7 +206,7 @@ def _told(dose: Dose, verdict: Verdict | None = None, number: int | None = None)
         day=dose.day.isoformat() if dose.day else "",
         name=dose.name,
         lot=dose.lot,
-        verdict=verdict,
+        verdict=Verdict.AHEAD if dose.is_ahead and not dose.not_given else verdict,
         number=number if number is not None else dose.number,
         site=dose.site,
         by=dose.by,

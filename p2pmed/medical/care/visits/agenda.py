@@ -298,7 +298,7 @@ class Agenda:
             if opened[0] == "Immunization":
                 self._vaccinated.note(entry.envelope.subject, opened[1], told)
             found += facts_of(opened[1], record=entry.id, told=told, mine=mine)
-        return kept(found)
+        return kept(found, self._node.desk.days.this_day())
 
     # --- what is known ----------------------------------------------------------------------
 

@@ -14,7 +14,7 @@ from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import BeforeVisit, Measured, Person
 from p2pmed.medical.care.visits.danger import signs_for
 from p2pmed.medical.care.visits.day import DayLists
-from p2pmed.medical.care.visits.facts import Fact, What, when
+from p2pmed.medical.care.visits.facts import Fact, What, until, when
 from p2pmed.medical.care.visits.fields import asked_first
 from p2pmed.medical.care.visits.follow_up import (
     days_until_next,
@@ -26,7 +26,7 @@ from p2pmed.medical.care.visits.lists import EARLY_DAYS
 from p2pmed.medical.care.visits.numbers import Before
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.clinic_time import today
+from p2pmed.medical.clinic_time import doubts_of_today, today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import act
@@ -167,6 +167,12 @@ class BeforeVisits(DayLists):
             if each.name in found
         ]
 
+    def _must_know_the_day(self, at_ms: int | None) -> None:
+        """Raises ``ConfigError`` if nobody typed a day, and the neighbours contradict the clock."""
+        if at_ms is None and (doubts := doubts_of_today(self._node)):
+            hint = "set the date of whichever is wrong; until then, type the day (--at)"
+            raise ConfigError(doubts[0], hint=hint)
+
     async def _standing(
         self, patient: bytes, at_ms: int | None, *, without: bytes = b""
     ) -> Standing:
@@ -186,7 +192,7 @@ class BeforeVisits(DayLists):
         text = local_time(moment)
         day = (date.fromisoformat(text[:10]) - EPOCH).days
         text = text[:10] if at_ms == days.begins_ms(day) else text  # a date was typed, and no hour
-        every = self.agenda.facts([patient]).get(patient, ())
+        every = until(self.agenda.facts([patient]).get(patient, ()), days.this_day())
         facts = tuple(fact for fact in every if fact.record != without)
         mine = [fact for fact in facts if fact.mine]
         came = next((f for f in mine if f.what is What.ARRIVED and f.day == day), None)

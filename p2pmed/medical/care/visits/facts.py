@@ -31,7 +31,7 @@ from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet
 
-__all__ = ["LAST_PERIOD", "SIGN", "TASKS", "Fact", "What", "facts_of", "kept", "when"]
+__all__ = ["LAST_PERIOD", "SIGN", "TASKS", "Fact", "What", "facts_of", "kept", "until", "when"]
 
 SAME: Final = {
     "3141-9": "29463-7",
@@ -153,8 +153,17 @@ def when(fact: Fact) -> tuple[int, int, int]:
     return (fact.day, fact.at, fact.told) if fact.what in DATED else (0, 0, fact.told)
 
 
-def kept(facts: Sequence[Fact]) -> tuple[Fact, ...]:
-    """Those that may still matter, in a fixed order."""
+def until(facts: Sequence[Fact], today: int) -> tuple[Fact, ...]:
+    """Without visits and measurements of a day that has begun nowhere: a wrong clock dated them."""
+    return tuple(each for each in facts if each.what not in DATED or each.day <= today + 1)
+
+
+def kept(facts: Sequence[Fact], today: int | None = None) -> tuple[Fact, ...]:
+    """Those that may still matter, in a fixed order; none dated after ``today`` ousts another."""
+    if today is not None:
+        come = until(facts, today)
+        if len(come) < len(facts):
+            return (*kept(come), *kept([each for each in facts if each not in come]))
     found: list[Fact] = []
     newest_first = sorted(sorted(facts, key=lambda each: each.record), key=when, reverse=True)
     ordered = sorted(newest_first, key=lambda each: (each.what, _shelf(each)))

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from typing import Final
 
-from p2pmed.medical.care.visits.facts import Fact, What, when
+from p2pmed.medical.care.visits.facts import Fact, What, until, when
 from p2pmed.medical.care.visits.privacy import (
     IN_THE_RECORD,
     is_private,
@@ -86,6 +86,7 @@ class Row(Discreet, kw_only=True):
 
 def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     """Where one patient stands today."""
+    facts = until(facts, today)
     yield from _results(facts)
     yield from _asked(facts)
     calls = _of(facts, What.CALLED)

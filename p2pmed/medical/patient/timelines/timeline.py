@@ -220,6 +220,7 @@ class _Reader:
         self, node: Clinic, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
     ) -> None:
         self._returned = returned
+        self._now_ms = node.desk.now_ms()
         self._node = node
         self._state = state
         self._patient = patient
@@ -259,7 +260,7 @@ class _Reader:
             Mark.PROVISIONAL: not final and not forked,
             Mark.LATE: is_late(occurred, recorded) and kind != "Patient",
             Mark.AHEAD: resource is not None
-            and is_ahead(occurred, recorded)
+            and is_ahead(occurred, min(recorded, self._now_ms))
             and has_happened(resource),
             Mark.RETRACTED: row is not None and row.retracted,
             Mark.SUPERSEDED: superseded,

@@ -1,0 +1,90 @@
+"""A clock that is two years ahead: what it dated does not count, and its node says so."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from p2pmed.cli.doctor import _way_back
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.vaccines.doubts import CheckFirst
+from p2pmed.medical.care.vaccines.engine import Verdict
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.record.timeline import Mark
+
+AHEAD_MS = 730 * DAY_MS
+
+
+async def born(clinic: Any) -> bytes:
+    await clinic.vaccines.publish(since=0)
+    who = Demographics(
+        patient=clinic.patients.new_pseudonym(),
+        names=(PatientName(family="Li", given=("Bao",)),),
+        birth_date=(today(clinic) - timedelta(days=120)).isoformat(),
+        gender="male",
+    )
+    patient: bytes = (await clinic.patients.register(who))[0]
+    return patient
+
+
+async def test_a_day_that_has_not_come_is_marked_and_does_not_count(
+    opened_at: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """No last weight and no valid dose, until the day is put right; later records have no mark."""
+    clinic = await opened_at("clinic", "county")
+    child, clock = await born(clinic), type(clinic.desk.clock)
+    await clinic.vaccines.give(child, "penta", lot="P1")
+    with monkeypatch.context() as wrong:
+        later = clinic.desk.now_ms() + AHEAD_MS
+        wrong.setattr(clock, "wall_ms", lambda _: later)
+        second = await clinic.vaccines.give(child, "penta", lot="P2", because="asked")
+        await clinic.visits.record(child, weight="6.0", sure=True)
+    await clinic.visits.record(child, weight="6.4", sure=True)
+    assert [each.text for each in (await clinic.visits.before(child)).measured] == ["6.4 kg"]
+    marked = [i.kind for i in await clinic.timelines.of(child) if Mark.AHEAD in i.marks]
+    assert (marked.count("Immunization"), marked.count("Observation")) == (1, 1)
+
+    async def penta() -> tuple[int, set[Verdict]]:
+        (line,) = [x for x in (await clinic.vaccines.show(child)).lines if x.vaccine == "penta"]
+        return line.dose, {each.verdict for each in line.doses}
+
+    assert await penta() == (2, {Verdict.VALID, Verdict.AHEAD})
+    with pytest.raises(CheckFirst, match="ask when it was given"):
+        await clinic.vaccines.give(child, "penta", lot="P3")
+    await clinic.vaccines.correct(second.receipt.id, on=clinic.desk.days.this_day() - 30)
+    assert await penta() == (3, {Verdict.VALID})
+
+
+@pytest.mark.parametrize(
+    ("apart", "doubted"),
+    [([-730], False), ([-730, -730], True), ([-730, -730, 0, 0], False), ([-730, 9], False)],
+)
+async def test_most_neighbours_stop_a_visit_and_a_dose_until_the_day_is_typed(
+    opened_at: Any, apart: list[int], doubted: bool
+) -> None:
+    """One neighbour, half of them, or two who differ from each other prove nothing."""
+    clinic = await opened_at("clinic", "county")
+    child, spreading, clock = await born(clinic), clinic.inner.replica.spreading, clinic.desk.clock
+    for number, days in enumerate(apart):
+        peer = bytes([number]) * 32
+        spreading._walls[peer] = clock.wall_ms() + days * DAY_MS - clock.now()
+        spreading._apart |= {peer} if days else set()
+    if doubted:
+        with pytest.raises(ConfigError, match="its neighbours say"):
+            await clinic.visits.record(child, pulse="120")
+        with pytest.raises(CheckFirst, match="its neighbours say"):
+            await clinic.vaccines.give(child, "penta", lot="P1")
+    typed = clinic.desk.now_ms() if doubted else None
+    await clinic.visits.record(child, pulse="120", at=typed)
+    await clinic.vaccines.give(child, "penta", lot="P1", because="the day is right" * doubted)
+
+
+def test_doctor_names_the_way_out_of_a_ledger_that_is_ahead() -> None:
+    """It does not tell anybody to set a clock that is right; an hour is waited for."""
+    assert "if it is right, leave it" in _way_back(AHEAD_MS)
+    assert "--successor-of" in _way_back(AHEAD_MS)
+    assert "--successor-of" not in _way_back(3_600_000)
