@@ -41,7 +41,7 @@ SAID_IN = ("cli", "identity", "kinds", "medical", "mesh", "node", "web")
 """Packages whose errors a person may read; those of others are a program's or a peer's."""
 TELLING = (
     *("/doubts.py", "/supplies/judging.py", "/forms/filling.py", "/forms/support.py"),
-    *("/stockbook/moving.py", "/prescriptions/sentences.py"),
+    *("/stockbook/moving.py", "/prescriptions/sentences.py", "/medical/clinic_time.py"),
 )
 """Files whose functions return sentences."""
 OURS = re.compile(r"\b(?:[A-Z]\w*Error|Denied|Locked|InvalidTransaction|FieldFault)\b")

@@ -6,6 +6,7 @@ midnight. What the ledger itself compares are moments, in milliseconds since 197
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
 from typing import TYPE_CHECKING
 
@@ -23,13 +24,13 @@ def today(node: Records) -> date:
     return _date(max(0, node.opener.now_ms()))
 
 
-def doubts_of_today(node: Records) -> tuple[str, ...]:
+def doubts_of_today(node: Records) -> Iterator[str]:
     """A sentence if most neighbours say that today is quite another day; else nothing."""
     theirs = node.desk.neighbours_ms()
     if theirs is None or abs(theirs - node.desk.now_ms()) <= DAY_MS:
-        return ()  # a clock that is behind does no harm while the ledger knows the day
+        return  # a clock that is behind does no harm while the ledger knows the day
     ours, other = today(node), _date(max(0, theirs))
-    return (f"This machine says that today is {ours}, its neighbours say {other}.",)
+    yield f"This machine says that today is {ours}, its neighbours say {other}."
 
 
 class ClinicDays:

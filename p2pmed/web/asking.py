@@ -20,10 +20,21 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError
 from p2pmed.web.program import program_mark
 
-__all__ = ["KEY_HEADER", "SOCKET", "ask", "is_served", "runs_another_program", "socket_path"]
+__all__ = [
+    "KEY_HEADER",
+    "PASSING",
+    "SOCKET",
+    "ask",
+    "is_served",
+    "runs_another_program",
+    "socket_path",
+    "view_of",
+]
 
 SOCKET: Final = "control"
 """Name of the socket in the home."""
+PASSING: Final = "passing"
+"""The folder of a home through which a command and its node pass files (``cli/passing.py``)."""
 KEY_HEADER: Final = "P2pmed-Key"
 LINE_BYTES_MAX: Final = 64 * 1024 * 1024
 PATH_BYTES_MAX: Final = 100
@@ -51,6 +62,21 @@ def socket_path(home: Path) -> Iterator[str]:
                 yield f"{short}/home/{SOCKET}"
     finally:
         os.close(folder)
+
+
+def view_of(path: Path) -> list[int]:
+    """Device and inode of ``path``, or of the nearest folder above it that is there, and 1 if it
+    is mounted read-only. Empty on a system that runs no service: a service sees less of the
+    disk than the command that asks it.
+    """
+    if sys.platform == "linux":
+        for place in (path, *path.parents):
+            try:
+                found, flags = place.stat(), os.statvfs(place).f_flag
+            except OSError:
+                continue
+            return [found.st_dev, found.st_ino, flags & os.ST_RDONLY]
+    return []
 
 
 async def _connect(home: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter, str]:

@@ -32,10 +32,9 @@ from p2pmed.medical.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.storage.files import replace_file
-from p2pmed.web.asking import KEY_HEADER, SOCKET, socket_path
+from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.metrics import serve_metrics
 from p2pmed.web.program import CHANGED, program_mark
-from p2pmed.web.sandbox import PASSING, view_of
 
 __all__ = ["listen_at", "serve_control"]
 

@@ -12,7 +12,7 @@ import pytest
 from p2pmed.cli import passing
 from p2pmed.cli.passing import ask_with_files
 from p2pmed.errors import LocalProtocolError
-from p2pmed.web.sandbox import PASSING, view_of
+from p2pmed.web.asking import PASSING, view_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="services are systemd's")
 

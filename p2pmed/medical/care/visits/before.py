@@ -167,11 +167,12 @@ class BeforeVisits(DayLists):
             if each.name in found
         ]
 
-    def _must_know_the_day(self, at_ms: int | None) -> None:
+    def _undoubted(self, at_ms: int | None) -> int | None:
         """Raises ``ConfigError`` if nobody typed a day, and the neighbours contradict the clock."""
-        if at_ms is None and (doubts := doubts_of_today(self._node)):
+        if at_ms is None and (doubt := next(doubts_of_today(self._node), "")):
             hint = "set the date of whichever is wrong; until then, type the day (--at)"
-            raise ConfigError(doubts[0], hint=hint)
+            raise ConfigError(doubt, hint=hint)
+        return at_ms
 
     async def _standing(
         self, patient: bytes, at_ms: int | None, *, without: bytes = b""

@@ -106,8 +106,7 @@ class Visits(WithheldEntries):
         at: When = None,
     ) -> Receipt:
         """Somebody has come, and waits; people with a danger sign are seen first."""
-        self._must_know_the_day(at)
-        now = await self._standing(patient, at)
+        now = await self._standing(patient, self._undoubted(at))
         reasons = reasons or now.came_for or now.planned_for
         pregnancy = (
             await self._pregnancy(now, _findings(now, _Said(reasons))) if signs else Pregnancy()
@@ -194,8 +193,7 @@ class Visits(WithheldEntries):
         A number that cannot be, or is unusual, becomes a question; all else is saved. Raises
         ``ConfigError`` if nothing was said, or the next visit is no later day.
         """
-        self._must_know_the_day(at)
-        now = await self._standing(patient, at)
+        now = await self._standing(patient, self._undoubted(at))
         if isinstance(next_visit, After):
             next_visit += now.day - self._node.desk.days.this_day()
         readings, written = self._read(numbers, now, sure=sure), VisitRecords(self._node, patient)
