@@ -68,7 +68,7 @@ def add_forms(site: Site) -> None:
         return await _answered(site, request)
 
     async def kept(request: web.Request) -> web.StreamResponse:
-        patient = site.handles.patient(request.match_info["handle"])
+        patient = site.typed_about(request)
         await site.node.visits.unfinished.keep(
             patient, await typed_form(request), _mark(_url(request))
         )

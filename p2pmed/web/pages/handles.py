@@ -36,6 +36,10 @@ class Handles:
             self._handles[patient], self._patients[handle] = handle, patient
         return self._handles[patient]
 
+    def __contains__(self, handle: str) -> bool:
+        self._renew()
+        return handle in self._patients
+
     def patient(self, handle: str) -> bytes:
         """Whose handle it is. Raises ``UnknownHandle``."""
         self._renew()

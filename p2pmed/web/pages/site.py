@@ -111,9 +111,11 @@ class Site:
         of: str = "",
     ) -> None:
         """Hang a page at ``path``, for those who are signed in; ``changes`` takes its form, and
-        ``late`` one that was filled in while the node locked by itself. A place that does not offer
-        the function ``of`` has no such page.
+        ``late`` one whose session has ended: by the lock, a colleague or a restart. A place that
+        does not offer the function ``of`` has no such page.
         """
+        if late is not None:
+            page = self._noted(page)
         self._app.router.add_get(path, self._for_staff(page, of=of))
         if changes is not None:
             self._app.router.add_post(path, self._for_staff(changes, late, of=of, act=act_of(path)))
@@ -179,6 +181,32 @@ class Site:
         handle = request.match_info["handle"]
         return await person_of(self.node, self.handles.patient(handle), handle, strip=strip)
 
+    def typed_about(self, request: web.Request) -> bytes:
+        """Whom a form is about, also one of an earlier session: only for keeping it as a draft.
+        Raises ``UnknownHandle``.
+        """
+        return self._opened_about(request) or self.handles.patient(request.match_info["handle"])
+
+    def _opened_about(self, request: web.Request) -> bytes | None:
+        cookie = None if self.visitors.knows(request) else self.visitors.cookie(request)
+        return self.visitors.opened.patient(cookie, request.path)
+
+    def _noted(self, page: Page) -> Page:
+        async def shown(request: web.Request) -> web.StreamResponse:
+            answer = await page(request)
+            patient = self.handles.patient(request.match_info["handle"])
+            await self.visitors.opened.note(self.visitors.name(request), request.path, patient)
+            return answer
+
+        return shown
+
+    def _is_late(self, request: web.Request) -> bool:
+        """Whether it is a form that staff opened in a session which has ended."""
+        is_named = request.match_info["handle"] in self.handles
+        if is_named and self.visitors.knows(request):
+            return False
+        return (is_named and self.visitors.knew(request)) or bool(self._opened_about(request))
+
     def _templates(self, request: web.Request) -> Environment:
         accepted = request.headers.get("Accept-Language", "")
         code = chosen(request.cookies.get(LANGUAGE, ""), accepted)
@@ -202,9 +230,9 @@ class Site:
         self, page: Page, late: Page | None = None, *, of: str = "", act: str = ""
     ) -> Page:
         async def served(request: web.Request) -> web.StreamResponse:
+            if late is not None and is_ours(request) and self._is_late(request):
+                return await late(request)
             if not self.visitors.knows(request):
-                if late is not None and is_ours(request) and self.visitors.knew(request):
-                    return await late(request)
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}")
             if request.method != "GET" and not is_ours(request):
                 return self.show(request, "sorry.html", 403, title="This page is from elsewhere")

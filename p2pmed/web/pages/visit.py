@@ -1,7 +1,7 @@
 """A visit in one screen, and who has come.
 
 Rule: saving is never refused for what was typed; an allergy asks once. A form that cannot be saved
-now, because the screen was locked meanwhile, is kept sealed, and ``/today`` offers it again.
+now, because its session has ended meanwhile, is kept sealed, and ``/today`` offers it again.
 """
 
 from __future__ import annotations
@@ -62,9 +62,9 @@ def add_visit(site: Site, saved: Saved) -> None:
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved" if checks else "/today")
 
     async def kept(request: web.Request) -> web.StreamResponse:
-        patient = site.handles.patient(request.match_info["handle"])
+        patient = site.typed_about(request)
         await visits.unfinished.keep(patient, await typed_form(request))
-        raise web.HTTPSeeOther("/signin?to=/today")
+        raise web.HTTPSeeOther("/today" if site.visitors.knows(request) else "/signin?to=/today")
 
     async def put_off(request: web.Request) -> web.StreamResponse:
         patient = site.handles.patient(request.match_info["handle"])

@@ -16,6 +16,7 @@ import time
 from aiohttp import web
 
 from p2pmed.node.node import Node
+from p2pmed.web.pages.opened_forms import OpenedForms
 
 __all__ = ["Visitors"]
 
@@ -38,6 +39,7 @@ class Visitors:
         self._browsers: dict[str, _Browser] = {}
         """By the value of their cookie."""
         self._session = 0
+        self.opened = OpenedForms(node)
 
     def knows(self, request: web.Request) -> bool:
         """Whether a request comes from a browser of whoever has the node unlocked."""
@@ -59,9 +61,13 @@ class Visitors:
         browser.touched = now
         return browser
 
+    def cookie(self, request: web.Request) -> str:
+        """What the browser shows, whether or not it is known."""
+        return request.cookies.get(self._cookie, "")
+
     def name(self, request: web.Request) -> str:
         """By which this browser is told from others; empty for one that nobody signed in with."""
-        given = request.cookies.get(self._cookie, "").encode()
+        given = self.cookie(request).encode()
         return next(
             (one for one in self._browsers if secrets.compare_digest(one.encode(), given)), ""
         )
@@ -100,6 +106,8 @@ class Visitors:
         self, request: web.Request, answer: web.StreamResponse, browser: _Browser | None
     ) -> None:
         self._browsers.pop(self.name(request), None)
+        if browser is None or browser.for_patients:
+            self.opened.forget(self.cookie(request))
         value = secrets.token_urlsafe(32)
         if browser is not None:  # a locked one gets a fresh value too, which opens nothing
             self._browsers[value] = browser

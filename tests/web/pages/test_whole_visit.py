@@ -1,11 +1,17 @@
-"""A visit on the pages: taken back as a whole."""
+"""A visit on the pages: taken back as a whole, and kept when its session ends."""
 
 from __future__ import annotations
 
 import re
 from typing import Any
 
+import aiohttp
+import pytest
+from window import PASSPHRASE
+
 from p2pmed.medical.record.timeline import Mark
+from p2pmed.web.pages import opened_forms
+from p2pmed.web.server import serve_http
 
 
 async def _registered(clinic: Any) -> tuple[str, bytes]:
@@ -54,3 +60,59 @@ async def test_a_visit_is_taken_back_with_all_that_it_recorded(clinic: Any) -> N
     left = page.partition("but this was not")[2].partition("</ul>")[0]
     assert "peanut" in left
     assert not re.search("Metformin|Diabetes|Pulse|Weight", left)
+
+
+async def _sent(origin: str, path: str, cookies: dict[str, str], **form: str) -> str:
+    """Where a browser with these cookies is led."""
+    async with (
+        aiohttp.ClientSession(cookies=cookies) as client,
+        client.post(
+            origin + path, data=form, headers={"Origin": origin}, allow_redirects=False
+        ) as page,
+    ):
+        return page.headers["Location"]
+
+
+def _cookies(clinic: Any) -> dict[str, str]:
+    return {each.key: each.value for each in clinic.client.cookie_jar}
+
+
+async def test_a_typed_visit_outlasts_its_session(clinic: Any) -> None:
+    """After another sign-in, and on pages that were started anew, it becomes a draft. Only the
+    browser that opened the form leaves one, and nothing enters the record.
+    """
+    path, patient = await _registered(clinic)
+    node, visit, cookies = clinic.node, f"{path}/visit", _cookies(clinic)
+    await clinic.get(visit)
+    node.sessions.lock("a colleague comes")
+    await _sent(clinic.origin, "/signin", {}, person="keeper", words=PASSPHRASE)
+    for other in ({}, dict.fromkeys(cookies, "other")):
+        await _sent(clinic.origin, visit, other, upper="150")
+    assert not node.visits.unfinished.all()
+    assert "/signin" in await _sent(clinic.origin, visit, cookies, upper="183")
+    assert node.visits.unfinished.fields(patient) == {"upper": ["183"]}
+    async with serve_http(node, 0) as port:
+        await _sent(f"http://127.0.0.1:{port}", f"{visit}/later", cookies, upper="184")
+    assert node.visits.unfinished.fields(patient) == {"upper": ["184"]}
+    await clinic.post("/signin", person="keeper", words=PASSPHRASE)
+    _, where, page = await clinic.post(visit, upper="185")  # signed in again in another tab
+    assert (where, "Unfinished visits" in page) == ("/today", True)
+    assert node.visits.unfinished.fields(patient) == {"upper": ["185"]}
+    assert [each.kind for each in await node.timelines.of(patient)] == ["Patient"]
+
+
+@pytest.mark.parametrize("ended", ["/lock", "/patients", "a day later"])
+async def test_no_draft_comes_from_a_browser_that_was_given_up(
+    clinic: Any, ended: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Not after locking by hand, handing over, or the working day."""
+    path, _ = await _registered(clinic)
+    cookies = _cookies(clinic)
+    await clinic.get(f"{path}/visit")
+    if ended.startswith("/"):
+        await clinic.post(ended)
+    else:
+        monkeypatch.setattr(opened_forms, "KEPT_MS", 0)
+    async with serve_http(clinic.node, 0) as port:
+        await _sent(f"http://127.0.0.1:{port}", f"{path}/visit", cookies, upper="184")
+    assert not clinic.node.visits.unfinished.all()

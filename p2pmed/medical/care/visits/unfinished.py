@@ -2,7 +2,7 @@
 
 Rule of this file: a form is sealed to this device's own key, which works while it is locked too;
 it opens for whoever unlocks the device next. Rows of ``Space.LOCAL``: ``form.`` + patient (16), and
-which form (8 or 16) if it is no visit's -> when it was kept, in milliseconds since 1970 (8), and
+which form (8 or more) if it is no visit's -> when it was kept, in milliseconds since 1970 (8), and
 the sealed fields. ``node.visits.unfinished``.
 """
 
@@ -55,6 +55,16 @@ class Unfinished:
         """It is finished, or not wanted any more."""
         if self._node.desk.disk.get(Space.LOCAL, FORMS + patient + form) is not None:
             await self._set(patient + form, None)
+
+    def forget(self, begins: bytes, *, older_ms: int = 0) -> None:
+        """Drop the forms with the prefix ``begins``, or only those of this age; durable with the
+        next write.
+        """
+        disk, now = self._node.desk.disk, self._node.desk.clock.wall_ms()
+        for key, raw in list(rows_under(disk, Space.LOCAL, FORMS)):
+            is_old = abs(now - int.from_bytes(raw[:8], "big")) >= older_ms
+            if is_old and key[PATIENT_BYTES:].startswith(begins):
+                disk.stage(Space.LOCAL, FORMS + key, None)
 
     def all(self) -> dict[bytes, int]:
         """When the visit of each patient was kept, the newest first."""
