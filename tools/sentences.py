@@ -18,6 +18,7 @@ from p2pmed.extras import Extra
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
 from p2pmed.medical.care.prescriptions.checks import ASK
+from p2pmed.medical.care.prescriptions.privacy import ASK_OTHERS, CONSIDERED
 from p2pmed.medical.columns import field_lines
 from p2pmed.medical.finding import several
 from p2pmed.medical.patient.cards.words import scanned
@@ -184,7 +185,8 @@ def warnings() -> Iterator[str]:
     yield "{0}: no table of medicines is published here"
     tree = ast.parse((PACKAGE / "medical/care/prescriptions/checks.py").read_text(encoding="utf-8"))
     told = [each for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
-    texts = [ASK, "Weigh the child first.", *filter(None, map(_sentence, told))]
+    texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first."]
+    texts += filter(None, map(_sentence, told))
     for part in [part for text in texts for part in re.split(r"(?<=[.?]) ", text)]:
         part = re.sub(r"^\{\d\} (?=[A-Z])", "", part)  # a blank is a sentence of its own
         for number, blank in enumerate(re.findall(r"\{\d\}", part)):

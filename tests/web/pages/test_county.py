@@ -116,6 +116,8 @@ async def test_a_clinic_claims_a_visit(clinic: Any) -> None:
     claims = page.partition('id="claims"')[2].partition("</section>")[0]
     assert ("Taken back" in claims, "paid" in claims) == (True, False)
     assert (await clinic.post(at, withdraw=claim))[0] == 400
+    status, _, page = await clinic.post(at, price0="5.00", **form)  # paid in full: no reason
+    assert (status, "Claimed." in page) == (200, True)
 
 
 @pytest.mark.parametrize("clinic", [["clinic", "county"]], indirect=True)
