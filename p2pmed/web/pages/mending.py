@@ -17,6 +17,7 @@ from p2pmed.medical.care.visits.before import local_time
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual import Measurement, usual
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.disputes.service import Dispute
 from p2pmed.medical.patient.timelines.timeline import TimelineItem
 from p2pmed.node.node import Node
 from p2pmed.web.pages.person import GONE, Person
@@ -24,10 +25,12 @@ from p2pmed.web.pages.rights import is_of_here, may_write
 
 __all__ = [
     "REASONS",
+    "answer_objections",
     "correct",
     "left_of_visit",
     "may_mend",
     "numbers_of",
+    "objections_to",
     "parts_of_visit",
     "take_back",
 ]
@@ -76,6 +79,21 @@ async def take_back(node: Node, person: Person, item: TimelineItem, reason: str)
     receipt = await node.patients.take_back_all(item.patient, records, reason=reason)
     if not receipt.verdict.applied:
         raise ConfigError(receipt.meaning)
+
+
+async def objections_to(node: Node, item: TimelineItem) -> list[Dispute]:
+    """What the patient said against ``item``, answered or not."""
+    found = await node.disputes.of(item.patient) if item.disputes else []
+    return [each for each in found if each.record == item.id]
+
+
+async def answer_objections(node: Node, item: TimelineItem, words: str) -> None:
+    """Answer in words what is open of them. Raises ``ConfigError``."""
+    for each in await objections_to(node, item):
+        if each.is_open:
+            receipt = await node.disputes.answer(each.id, words)
+            if not receipt.verdict.applied:
+                raise ConfigError(receipt.meaning)
 
 
 def parts_of_visit(node: Node, person: Person, item: TimelineItem) -> list[TimelineItem]:

@@ -26,6 +26,7 @@ from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.cards import card_row
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.emergency import emergency_of
+from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.mesh.membership import MEMBERS
@@ -164,7 +165,12 @@ async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
     match form.get("act"):
         case "wrong":
             record = site.handles.patient(form.get("entry", ""))
-            await node.disputes.dispute(record, form.get("words", ""), by=hand)
+            words, entry = form.get("words", "").strip(), node.find(record)
+            if words and entry is not None and record_row(node.state(), record) is None:
+                # The ledger takes disputes of records only, and a pharmacy's entry is none.
+                await node.visits.question(patient, f"{form.get('about', '')} {words}")
+            else:
+                await node.disputes.dispute(record, words, by=hand)
         case "ask":
             await node.visits.question(patient, form.get("words", ""))
         case "take-back":

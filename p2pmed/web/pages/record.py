@@ -21,10 +21,12 @@ from p2pmed.web.pages.curves import curves
 from p2pmed.web.pages.files import send_file, xrays_of
 from p2pmed.web.pages.mending import (
     REASONS,
+    answer_objections,
     correct,
     left_of_visit,
     may_mend,
     numbers_of,
+    objections_to,
     parts_of_visit,
     take_back,
 )
@@ -32,7 +34,7 @@ from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.pictures import pictures
-from p2pmed.web.pages.rights import place_named
+from p2pmed.web.pages.rights import is_of_here, may_write, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import days, is_aside, moment_of, story, told
 
@@ -140,6 +142,9 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
     found = person, item = await _found(site, request)
     form = {name: str(value) for name, value in (await request.post()).items()}
     try:
+        if form.get("act") == "answer":
+            await answer_objections(site.node, item, form.get("words", ""))
+            raise web.HTTPSeeOther(request.path)
         if not may_mend(site.node, person, item):
             raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
         if form.get("act") == "error":
@@ -204,6 +209,8 @@ async def _entry(
         left=story(site.node, person, left),
         closed=closed,
         waits=waits,
+        objections=await objections_to(site.node, item),
+        may_answer=may_write(site.node, "dispute.answer") and is_of_here(site.node, item.author),
         numbers=numbers_of(members),
         reasons=REASONS,
         questions=questions,

@@ -29,7 +29,7 @@ from p2pmed.node.staff_roles import require
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import age
 from p2pmed.web.pages.recalls import recalled_here
-from p2pmed.web.pages.rights import oversees
+from p2pmed.web.pages.rights import is_of_here, oversees
 from p2pmed.web.pages.site import Site
 
 __all__ = ["Saved", "add_today", "choice", "picked_day", "picked_moment"]
@@ -124,6 +124,7 @@ def add_today(site: Site, saved: Saved) -> None:
             numbers=_numbers(saved.visit(news)) if news else (),
             copies=_copies(site.node),
             provisional=_provisional(site.node),
+            objections=await _objections(site),
             late_vaccines=await site.node.vaccines.late(),
             brought=site.node.phones.count(),
             recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
@@ -141,6 +142,22 @@ def add_today(site: Site, saved: Saved) -> None:
 
     site.add("/today", shown, changes=decided, of="visits")
     site.add("/awake", awake)
+
+
+async def _objections(site: Site) -> list[tuple[str, str]]:
+    """Who objects to an entry that this place wrote, and the entry's address."""
+    node, handle = site.node, site.handles.handle
+    ours = dict.fromkeys(
+        (patient, row.record)
+        for patient, _, row in node.disputes.unanswered()
+        if (entry := node.find(row.record)) is not None and is_of_here(node, entry.author)
+    )
+    people = await node.visits.people([patient for patient, _ in ours])
+    return [
+        (people[patient].name, f"/p/{handle(patient)}/e/{handle(record)}")
+        for patient, record in ours
+        if patient in people
+    ]
 
 
 def _lines(site: Site, day: ClinicDay) -> Mapping[str, list[Line]]:

@@ -270,3 +270,42 @@ async def test_old_searches_are_one_press_away(clinic: Any, monkeypatch: Any) ->
     every = await readers(made.patient)
     assert len(await readers(made.patient, searches=1)) < len(every)
     assert await readers(made.patient, searches=1_000) == every
+
+
+async def _object(clinic: Any, made: Any, entry: str) -> None:
+    """The patient says that ``entry`` is wrong; then the staff sign in again."""
+    await clinic.post("/patients")
+    _, _, page = await clinic.post("/mine", act="open", card=made.card.text, pin="4711")
+    fields = r'.*?name="entry" value="([^"]*)".*?name="about" value="([^"]*)"'
+    found = re.search(f'class="hide"> [^<]*{entry}{fields}', page, re.DOTALL)
+    assert found
+    form = {"entry": found[1], "about": found[2], "words": "Not mine"}
+    status, _, page = await clinic.post("/mine", act="wrong", **form)
+    assert status == 200, page
+    assert "Not mine" in page
+    await clinic.post("/signin", person="keeper", words=PASSPHRASE)
+
+
+async def test_an_objection_stands_on_today_until_it_is_answered(clinic: Any) -> None:
+    """Her words are on the entry's page, and not on the shared list."""
+    await _object(clinic, await _with_card(clinic.node), "Smokes")
+    today = await clinic.get("/today")
+    link = re.search(r'The patient disagrees.*?href="([^"]*)"', today, re.DOTALL)
+    assert link
+    assert "Not mine" not in today
+    assert "Not mine" in await clinic.get(link[1])
+    _, _, page = await clinic.post(link[1], act="answer", words="We will ask")
+    assert "We will ask" in page
+    assert "The patient disagrees" not in await clinic.get("/today")
+
+
+async def test_an_objection_to_what_is_no_record_reaches_the_clinic(clinic: Any) -> None:
+    """A prescription, as a pharmacy's entry, takes no dispute: it becomes a question."""
+    made = await _with_card(clinic.node)
+    await clinic.node.prescriptions.issue(
+        made.patient, "Paracetamol 500 mg", "1", times=3, days=5, because="asked the patient"
+    )
+    await _object(clinic, made, "Paracetamol")
+    today = await clinic.get("/today")
+    assert re.search(r"Patients ask.*This is wrong \(.*Not mine", today, re.DOTALL)
+    assert "Paracetamol" not in today

@@ -194,8 +194,14 @@ class Disputes:
     async def waiting(self) -> list[Dispute]:
         """Objections that nobody has answered, of all patients, the oldest first."""
         await self._node.catch_up()
-        rows = [(name[:16], name[16:], row) for name, row in DISPUTES.scan(self._node.state())]
-        return await self._oldest_first([each for each in rows if not each[2].answer])
+        return await self._oldest_first(self.unanswered())
+
+    def unanswered(self) -> list[tuple[bytes, bytes, DisputeRow]]:
+        """Patient, id and row of each objection that waits. No words are opened, so nobody counts
+        as a reader.
+        """
+        rows = DISPUTES.scan(self._node.state())
+        return [(name[:16], name[16:], row) for name, row in rows if not row.answer]
 
     async def _oldest_first(self, rows: list[tuple[bytes, bytes, DisputeRow]]) -> list[Dispute]:
         names = [name for _, dispute, row in rows for name in (dispute, row.answer) if name]
