@@ -146,3 +146,11 @@ def test_a_day_is_written_as_it_would_be_typed(calendar: Calendar, day: int) -> 
     wanted = (TODAY - timedelta(days=day)).isoformat()
     assert typed_date(calendar_day(wanted, calendar), calendar, TODAY) == wanted
     assert calendar_day("soon", calendar) == "soon"
+
+
+@pytest.mark.parametrize(
+    ("typed", "same"), [("8个月", "8m"), ("3岁", "3"), ("8 mois", "8m"), ("2 semanas", "2w")]
+)
+def test_an_age_is_read_in_the_languages_of_the_pages(typed, same):
+    """Its unit is a word of any of them."""
+    assert age_date(typed, date(2026, 6, 1)) == age_date(same, date(2026, 6, 1))

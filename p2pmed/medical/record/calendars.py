@@ -56,7 +56,17 @@ CLOCK_YEARS: Final = 3
 CLOCK_HINT: Final = "set the machine's clock if that is wrong (--clock-behind if you cannot)"
 
 _YEAR_FIRST: Final = re.compile(r"\s*\d{4}[-/. \d年月日]*")
-_AGE: Final = re.compile(r"(\d{1,3})\s*(y|years?|m|months?|w|weeks?|d|days?)?", re.IGNORECASE)
+_AGE: Final = re.compile(r"(\d{1,3})\s*(\w*)")
+_AGE_UNITS: Final = {
+    word: unit
+    for unit, words in {
+        "y": "y year years 岁 歲 周岁 an ans año años سنة سنوات",
+        "m": "m month months 月 个月 個月 mois mes meses شهر أشهر شهور",
+        "w": "w week weeks 周 週 星期 个星期 semaine semaines semana semanas أسبوع أسابيع",
+        "d": "d day days 天 jour jours día días يوم أيام",
+    }.items()
+    for word in words.split()
+}
 _ETHIOPIAN_EPOCH: Final = date(8, 8, 27)
 """The first day of its year 1."""
 _CYCLE: Final = ((3, 1_096), (2, 730), (1, 365), (0, 0))
@@ -246,13 +256,13 @@ def _others(parts: Parts | None, today: date) -> Iterator[tuple[Calendar, str]]:
 def age_date(text: str, today: date) -> str:
     """The birth date that an age tells, as exact as that is: a year, a month or a day.
 
-    ``35``, ``8 months``, ``3w``. Who is 35 was born in one of two years: the likelier one counts.
-    Raises ``ConfigError``.
+    ``35``, ``8 months``, ``8个月``, ``3w``. Who is 35 was born in one of two years: the likelier
+    one counts. Raises ``ConfigError``.
     """
     match = _AGE.fullmatch(text.strip())
-    unit = (match[2] or "y")[0].lower() if match else ""
+    unit = _AGE_UNITS.get(match[2].lower() or "y", "") if match else ""
     count = int(match[1]) if match else 0
-    if not match or (unit == "y" and count > LIFE_YEARS):
+    if not unit or (unit == "y" and count > LIFE_YEARS):
         raise ConfigError("age: not an age", hint="write 35 for years, or 8m for months")
     days = {"y": 365.25, "m": 30.44, "w": 7, "d": 1}[unit]
     middle = today - timedelta(days=int((count + (0.5 if unit in "ym" else 0)) * days))

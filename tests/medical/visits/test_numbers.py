@@ -23,7 +23,6 @@ def read(months=ADULT, last=None, sure=False, **typed):
     [
         (ADULT, {"upper": "138", "lower": "6"}, {}, None, False),
         (ADULT, {"upper": "13886"}, {}, "138/86", False),
-        (ADULT, {"upper": "138/86"}, {}, "138/86", False),
         (ADULT, {"upper": "84", "lower": "138"}, {}, "138/84", True),
         (ADULT, {"weight": "27.9"}, {"weight": "72.4"}, "72.9", True),
         (ADULT, {"temperature": "375"}, {}, "37.5", False),
@@ -151,3 +150,12 @@ def test_nobody_is_told_that_the_values_are_confirmed():
 def test_a_supply_is_read_where_it_is_plain(text, days):
     """One amount and one daily dose, or nothing is said."""
     assert days_of_supply(text) == days
+
+
+@pytest.mark.parametrize(
+    "typed", [{"upper": "120/80"}, {"upper": "120 / 80"}, {"upper": "120", "lower": "/80"}]
+)
+def test_a_pressure_typed_in_one_go_is_not_asked_again(typed):
+    """Also where the page has moved on to the lower number's field."""
+    found = read_numbers(typed, months=ADULT, last={})
+    assert [(each.value, each.question) for each in found] == [(120, None), (80, None)]

@@ -116,3 +116,11 @@ async def test_no_draft_comes_from_a_browser_that_was_given_up(
     async with serve_http(clinic.node, 0) as port:
         await _sent(f"http://127.0.0.1:{port}", f"{path}/visit", cookies, upper="184")
     assert not clinic.node.visits.unfinished.all()
+
+
+async def test_a_prescription_s_sheet_says_for_how_many_days(clinic: Any) -> None:
+    """As the prescriber typed it."""
+    path, _ = await _registered(clinic)
+    form = {"medicine": "Paracetamol 500 mg", "dose": "1", "times": "3", "days": "5"}
+    _, _, page = await clinic.post(f"{path}/prescribe", **form, because="asked the patient")
+    assert "For how many days: <b>5</b>" in page

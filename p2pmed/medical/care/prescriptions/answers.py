@@ -80,6 +80,8 @@ class Shown(Discreet, kw_only=True):
     gifts: tuple[Given, ...]
     why_not: str
     """Why nothing can be given here now; else empty."""
+    days: int = 0
+    """How long one supply lasts; 0 if nobody said."""
 
 
 class Line(Discreet, kw_only=True):

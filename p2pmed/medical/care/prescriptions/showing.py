@@ -69,6 +69,7 @@ def shown(desk: Desk, found: Found, *, at: str = "") -> Shown:
         controlled=terms.controlled,
         quantity=terms.quantity,
         supplies=terms.supplies,
+        days=terms.days,
         given=standing.given,
         left=standing.left,
         due=day_text(standing.due) if standing.due is not None else None,

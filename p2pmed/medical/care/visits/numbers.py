@@ -43,6 +43,8 @@ _RUN: Final = re.compile(r"([12]\d\d|[4-9]\d)([12]\d\d|\d\d)")
 
 PRESSURES: Final = ("upper", "lower")
 PULSE_PRESSURE: Final = (10, 130)
+LEAST_LOWER: Final = 20
+"""Below it, a pair may be said in tens: 16/10."""
 ADULT_MONTHS: Final = 144
 WEIGHT_DAYS: Final = 180
 """So long the last weight says something about this one."""
@@ -104,8 +106,7 @@ def read_numbers(
     """
     age = Age.of(months)
     given = {name: without_unit(name, _plain(text)) for name, text in typed.items() if text.strip()}
-    if sure and (pair := _PAIR.fullmatch(given.get("upper", ""))):
-        given |= {"upper": pair[1], "lower": pair[2]}
+    given |= _both_pressures(given.get("upper", ""), given.get("lower", ""), sure=sure)
     readings = {name: _read(name, text, age, last.get(name)) for name, text in given.items()}
     _compare_pressures(readings, given)
     if sure:
@@ -113,9 +114,20 @@ def read_numbers(
     return [
         each
         if each.text != f"typed: {each.typed}"
-        else replace(each, typed=typed[each.name].strip())
+        else replace(each, typed=typed.get(each.name, "").strip() or each.typed)
         for each in readings.values()
     ]
+
+
+def _both_pressures(upper: str, lower: str, *, sure: bool) -> dict[str, str]:
+    """The numbers of a pressure that was typed in one go, if it has only one meaning."""
+    if upper.isdecimal() and re.fullmatch(r"/ ?\d{2,3}", lower):  # the page went on to that field
+        return {"lower": lower.lstrip("/ ")}
+    pair = _PAIR.fullmatch(upper)
+    if pair is None:
+        return {}
+    is_clear = "/" in upper and not lower and int(pair[1]) > int(pair[2]) >= LEAST_LOWER
+    return {"upper": pair[1], "lower": pair[2]} if sure or is_clear else {}
 
 
 def doubt_of_period(day: str, visit: str) -> tuple[Question, ...]:
