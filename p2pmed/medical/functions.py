@@ -17,6 +17,7 @@ FOLDERS: Final = (
     "care.certificates",
     "patient.registration",
     "patient.timelines",
+    "patient.chart",
     "patient.consent",
     "patient.summaries",
     "patient.disputes",

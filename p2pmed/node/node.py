@@ -100,6 +100,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.attachments.service import PatientFiles
     from p2pmed.medical.patient.audit.service import Reads
     from p2pmed.medical.patient.cards.service import CardDesk
+    from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.consent.service import Sharing
     from p2pmed.medical.patient.disputes.service import Disputes
     from p2pmed.medical.patient.emergencies.service import Emergencies
@@ -190,6 +191,7 @@ class Node(Formerly):
     search: Finding
     stock: Stock
     summaries: Summaries
+    charts: Charts
     supplies: Supplies
     surgery: Surgery
     timelines: Reading

@@ -158,3 +158,95 @@ def test_the_newest_confirmed_weight_counts(days_old, records, state, grams, aga
     for some in permutations(records):
         weight = chart(some, {"birthDate": ago(days_old)}).weight
         assert (weight.state, weight.grams, weight.again) == (state, grams, again)
+
+
+def lists(*records, closed=False):
+    numbered = [(b"%d" % at, each) for at, each in enumerate(records)]
+    return chart_of(WOMAN, numbered, TODAY, closed=closed)
+
+
+def names(listed):
+    return sorted(each.name for each in listed.items)
+
+
+def ordered(name, days, **more):
+    drug = {"medicationCodeableConcept": {"text": name}, "authoredOn": ago(days)}
+    return {"resourceType": "MedicationRequest", "status": "active", **drug, **more}
+
+
+def handed(name, days, supply=None, **more):
+    drug = {"medicationCodeableConcept": {"text": name}, "whenHandedOver": ago(days)}
+    drug |= {"daysSupply": {"value": supply, "code": "d"}} if supply else {}
+    return {"resourceType": "MedicationDispense", "status": "completed", **drug, **more}
+
+
+def allergy(name, days, **more):
+    said = {"code": {"text": name}, "recordedDate": ago(days)}
+    return {"resourceType": "AllergyIntolerance", **said, **more}
+
+
+FIVE, TEN = "Amlodipine 5 mg", "Amlodipine 10 mg"
+REFILL = {"authorizingPrescription": [{"reference": "MedicationRequest/a"}]}
+
+
+@pytest.mark.parametrize(
+    ("records", "taken"),
+    [
+        ([ordered(FIVE, 30), ordered(TEN, 2)], [TEN]),
+        ([handed(f"{FIVE}, 30 tablets", 9), handed("amlodipine 10mg", 2)], ["amlodipine 10mg"]),
+        ([ordered(FIVE, 2), ordered(TEN, 2)], [TEN, FIVE]),
+        ([ordered(FIVE, 30), ordered(TEN, 2, intent="proposal")], [TEN, FIVE]),
+        ([ordered(FIVE, 30), ordered(TEN, -2)], [TEN, FIVE]),
+        ([ordered(FIVE, 30), handed(TEN, 20, 5)], [FIVE]),
+        ([ordered(FIVE, 30, id="a"), ordered(TEN, 9), handed(FIVE, 2, 30, **REFILL)], [TEN]),
+        (
+            [ordered("Vitamin B1 5 mg", 9), ordered("Vitamin B12 1 mg", 2)],
+            ["Vitamin B1 5 mg", "Vitamin B12 1 mg"],
+        ),
+        ([handed(FIVE, 5, 5), handed("Zinc", 90)], []),
+        ([handed(FIVE, 4, 5), handed("Zinc", 89)], [FIVE, "Zinc"]),
+    ],
+)
+def test_a_new_dose_replaces_the_old_and_a_supply_ends(records, taken):
+    """In any order. Nothing is replaced by a proposal, an old refill or a course that is over."""
+    for each in permutations(records):
+        assert names(lists(*each).medicines) == taken
+
+
+@pytest.mark.parametrize(
+    ("text", "days", "holds"),
+    [
+        ("Malaria", 28, True),
+        ("Malaria", 29, False),
+        ("B54", 180, False),
+        ("Pneumonia", 40, True),
+        ("Chronic diarrhoea", 180, True),
+        ("I10", 900, True),
+    ],
+)
+def test_an_acute_illness_is_past_after_its_days(text, days, holds):
+    """Malaria in June is no problem in December; what is not listed stays."""
+    problems = lists(found(text, days)).problems
+    assert (len(problems.items), len(problems.past)) == (holds, not holds)
+
+
+def test_an_allergy_ends_only_when_it_is_taken_back():
+    """Unasked is not none, closed is not none, and a later "none" is a conflict."""
+    none, penicillin = allergy("No known allergies", 5), allergy("Penicillin", 900)
+    refuted = penicillin | {"verificationStatus": {"coding": [{"code": "refuted"}]}}
+    assert lists().must_not_have.state == lists(refuted).must_not_have.state == "unknown"
+    assert lists(none).must_not_have.state == "none"
+    assert lists(none, closed=True).must_not_have.state == "closed"
+    assert lists(none, allergy("Nuts", 1)).must_not_have.state == "known"
+    both = lists(none, penicillin).must_not_have
+    assert (both.state, [each.record for each in both.items]) == ("conflict", [b"1"])
+    never = lists(ordered(FIVE, 3, doNotPerform=True))
+    assert (names(never.must_not_have), names(never.medicines)) == ([FIVE], [])
+
+
+def test_a_death_counts_from_its_day():
+    """Of somebody whose registration is closed, nothing says that they live."""
+    dead = WOMAN | {"deceasedDateTime": ago(3)}
+    assert chart_of(dead, [], TODAY).death == "known"
+    assert chart_of(dead, [], TODAY - timedelta(days=4)).death == "none"
+    assert chart_of({}, [], TODAY, closed=True).death == "closed"

@@ -8,18 +8,14 @@ that carry no code are shown as they were written. Pure.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from typing import Any
 
 from p2pmed.medical.fhir.display import Described
-from p2pmed.medical.fhir.display.codes import codes_in
-from p2pmed.medical.fhir.display.no_allergy import ALL, UNSAID, none_of
-from p2pmed.medical.fhir.display.standing import stands_in_summary
-from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.display.no_allergy import ALL, none_of
+from p2pmed.medical.patient.chart import ALLERGY, Item, must_not_have
 from p2pmed.values import Discreet
 
 __all__ = ["Allergies", "Allergy", "allergies"]
-
-OVER: Final = frozenset({"inactive", "resolved"})
 
 
 class Allergy(Discreet, kw_only=True):
@@ -57,23 +53,21 @@ class Allergies(Discreet, kw_only=True):
 
 def allergies(records: Iterable[tuple[Described, Mapping[str, Any]]]) -> Allergies:
     """What ``records`` that stand say of allergies; others among them are passed over."""
-    found: dict[str, list[Allergy]] = {"to": [], "over": [], "none": []}
-    for described, members in records:
-        if members.get("resourceType") != "AllergyIntolerance" or not stands_in_summary(members):
-            continue
-        none = none_of(members)
-        if none == UNSAID:
-            continue
-        is_over = OVER.intersection(codes_in(members.get("clinicalStatus")))
-        state = "over" if is_over else "none" if none else "to"
-        day = occurred_day(members)
-        found[state].append(
+    told = {b"%08d" % at: each for at, each in enumerate(records)}
+    found = must_not_have(((record, each[1]) for record, each in told.items()), closed=False)
+
+    def lines(items: Iterable[Item]) -> tuple[Allergy, ...]:
+        return tuple(
             Allergy(
-                text=described.line(),
-                day=day,
-                is_allergy=members.get("type") != "intolerance",
-                of="" if none == ALL else none,
+                text=told[each.record][0].line(),
+                day=each.day,
+                is_allergy=each.resource.get("type") != "intolerance",
+                of="" if (none := none_of(each.resource)) == ALL else none,
             )
+            for each in items
+            if each.resource.get("resourceType") == ALLERGY
         )
-    found["none"].sort(key=lambda each: each.day, reverse=True)
-    return Allergies(**{state: tuple(some) for state, some in found.items()})
+
+    return Allergies(
+        to=lines(reversed(found.items)), over=lines(reversed(found.past)), none=lines(found.denials)
+    )

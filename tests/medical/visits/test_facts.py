@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import random
+from datetime import date
 
 import pytest
 
@@ -145,7 +146,7 @@ def test_a_visit_s_form_says_how_sure_an_illness_is():
     """A proposal is no medicine, what has ended no illness, and "none known" no allergy."""
 
     def known(**members):
-        return known_of([members], DAY)
+        return known_of([members], date.fromisoformat(DAY))
 
     suspected = {"verificationStatus": {"coding": [{"code": "differential"}]}}
     illness = {"resourceType": "Condition", "code": {"text": "Tuberculosis"}}
@@ -176,7 +177,9 @@ def test_a_visit_s_form_says_how_sure_an_illness_is():
 def test_an_illness_is_planned_for_by_its_own_code_list(system, code, needs):
     """An inflamed pancreas is no high blood pressure."""
     coding = {"code": code} | ({"system": system} if system else {})
-    known = known_of([{"resourceType": "Condition", "code": {"coding": [coding]}}], DAY)
+    known = known_of(
+        [{"resourceType": "Condition", "code": {"coding": [coding]}}], date.fromisoformat(DAY)
+    )
     assert bool(known.planned_for) is needs
 
 
@@ -197,7 +200,7 @@ def test_a_damaged_record_is_passed_over():
         facts = kept(facts_of(raw, record=bytes(32), told=at, mine=at % 2 == 0))
         assert isinstance(list(rows_of(facts, TODAY)), list)
         assert listed_from(facts, TODAY) is None or facts
-        assert known_of([parse(raw, "record")], DAY)
+        assert known_of([parse(raw, "record")], date.fromisoformat(DAY))
 
 
 def supply(day, tablets, *, packs="", a_day=1, prescription="7c"):
@@ -237,13 +240,13 @@ ORDER = {
 )
 def test_part_supplies_of_a_medicine_last_one_after_the_other(supplies, until):
     """What is left of one is taken before the next is begun."""
-    lasts = known_of([*reversed(supplies), ORDER], "2026-09-01").lasts
+    lasts = known_of([*reversed(supplies), ORDER], date.fromisoformat(DAY)).lasts
     assert set(lasts.values()) == {until}
 
 
 def test_an_order_not_to_give_a_medicine_is_no_medicine():
     """It stands with the allergies, in its own words."""
-    known = known_of([ORDER | {"doNotPerform": True}], "2026-09-01")
+    known = known_of([ORDER | {"doNotPerform": True}], date.fromisoformat(DAY))
     assert (known.medicines, known.allergies) == ((), ("Amlodipine 5 mg [not to be given]",))
 
 

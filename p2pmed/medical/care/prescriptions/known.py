@@ -7,16 +7,16 @@ were written. Pure.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from datetime import date, timedelta
+from datetime import date
 from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
+from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import Age, State, chart_of
+from p2pmed.medical.patient.chart import ALLERGY, Age, Item, State, chart_of
 from p2pmed.values import Discreet
 
 __all__ = ["CHILD_MONTHS", "Allergy", "Known", "Measured", "Taken", "known_of"]
@@ -31,11 +31,8 @@ FILTRATION: Final = frozenset(
 """LOINC: glomerular filtration rate."""
 CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
-UNSAID_DAYS: Final = 90
-"""For how long something counts as taken that was handed out, if nobody said how long it lasts."""
 BELOW: Final = Fraction(999, 1_000)
 """What is less than a limit is not the limit."""
-MEDICINES: Final = frozenset({"MedicationRequest", "MedicationStatement", "MedicationDispense"})
 
 
 class Allergy(Discreet, kw_only=True):
@@ -100,26 +97,28 @@ def known_of(
     closed: int,
 ) -> Known:
     """What ``records`` say (words for each, and its members) of ``person``, a FHIR Patient."""
-    allergies: list[Allergy] = []
-    taken: list[Taken] = []
-    asked, records = False, list(records)
+    records = list(records)
     filtration: Measured | None = None
-    for words, members in records:
+    for _, members in records:
         kind = plain(members.get("resourceType"))
-        if not stands_in_summary(members):
-            continue
-        if kind == "AllergyIntolerance":
-            none = none_of(members)
-            asked = asked or none in ("", ALL, TO_MEDICINES)
-            if not none and not is_over(members):
-                allergies.append(_allergy(words, members))
-        elif kind in MEDICINES:
-            taken += _taken(words, members, today)
-        elif kind == "Observation" and not is_of_another(members):
+        if kind == "Observation" and stands_in_summary(members) and not is_of_another(members):
             value, day = _filtration(members), occurred_day(members)
             if value is not None and (filtration is None or filtration.day <= day):
                 filtration = Measured(value=value, day=day)
-    chart = chart_of(person, [(b"", members) for _, members in records], date.fromisoformat(today))
+    now, told = date.fromisoformat(today), {b"%08d" % at: each for at, each in enumerate(records)}
+    chart = chart_of(person, [(record, members) for record, (_, members) in told.items()], now)
+    barred = chart.must_not_have
+    allergies, taken = list[Allergy](), list[Taken]()
+    for item in sorted((*barred.items, *chart.medicines.items), key=lambda each: each.record):
+        if item.resource.get("resourceType") == ALLERGY:
+            allergies.append(_allergy(*told[item.record]))
+        else:
+            taken.append(_taken(told[item.record][0], item, now))
+    answers = (each.resource for each in (*barred.items, *barred.past, *barred.denials))
+    asked = any(
+        each.get("resourceType") == ALLERGY and none_of(each) in ("", ALL, TO_MEDICINES)
+        for each in answers
+    )
     age, weight, state = chart.age, chart.weight, chart.pregnancy.state
     usable = weight.state is State.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
     return Known(
@@ -163,23 +162,14 @@ def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
     )
 
 
-def _taken(words: str, members: Mapping[str, Any], today: str) -> Iterable[Taken]:
-    concept = members.get("medicationCodeableConcept")
-    names = tuple(filter(None, (concept_text(concept) or words, *codes_in(concept))))
-    if members.get("doNotPerform") is True:
-        return [Taken(words=names, days=None, never=True)]
-    if members.get("resourceType") == "MedicationDispense":
-        supply = _quantity(members.get("daysSupply"))
-        given = plain(members.get("whenHandedOver")).partition("T")[0]
-        left = _days_until(given, today, UNSAID_DAYS if supply is None else int(supply))
-        there = left is not None and left > 0
-        return [Taken(words=names, days=None if supply is None else left)] if there else []
-    order = members.get("dispenseRequest")
-    period = order.get("validityPeriod") if isinstance(order, dict) else None
-    ends = plain(period.get("end")) if isinstance(period, dict) else ""
-    if is_over(members) or (ends and ends[:10] < today):
-        return []
-    return [Taken(words=names, days=None)]
+def _taken(words: str, item: Item, today: date) -> Taken:
+    concept = item.resource.get("medicationCodeableConcept")
+    left = (date.fromisoformat(item.until) - today).days if item.until else 0
+    return Taken(
+        words=tuple(filter(None, (concept_text(concept) or words, *codes_in(concept)))),
+        days=left if left > 0 else None,
+        never=item.resource.get("doNotPerform") is True,
+    )
 
 
 def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:
@@ -207,17 +197,3 @@ def _filtration(members: Mapping[str, Any]) -> Fraction | None:
         return None
     value = _quantity(quantity)
     return value * BELOW if value is not None and quantity.get("comparator") == "<" else value
-
-
-def _date(text: str) -> date | None:
-    try:
-        return date.fromisoformat((text + "-01-01")[:10])
-    except ValueError:
-        return None
-
-
-def _days_until(given: str, today: str, supply: int) -> int | None:
-    begun, now = _date(given), _date(today)
-    if begun is None or now is None or not 0 <= supply <= 3_660:
-        return None
-    return (begun + timedelta(days=supply) - now).days

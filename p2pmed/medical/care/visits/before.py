@@ -31,6 +31,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import act
 from p2pmed.medical.patient.chart import (
+    GONE,
     TICK_WORDS,
     TOLD_IN,
     Age,
@@ -42,17 +43,12 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.calendars import EPOCH
-from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet, asdict
 
 __all__ = ["BeforeVisits", "Standing", "local_time"]
 
 AHEAD_MS: Final = 5 * 60_000
 """Clocks of a village differ by minutes."""
-GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
-"""Marks of what does not stand."""
-GIVEN_DAYS: Final = 120
-"""So long a medicine that was given once is offered again."""
 
 
 class Standing(Discreet, kw_only=True):
@@ -103,7 +99,7 @@ class BeforeVisits(DayLists):
     ) -> BeforeVisit:
         """The same from an opened ``record``: FHIR resources that stand, oldest first."""
         now = await self._standing(patient, None)
-        known = known_of(reversed(record), self._date(now.day - GIVEN_DAYS))
+        known = known_of(reversed(record), EPOCH + timedelta(days=now.day))
         plans = [f for f in now.facts if f.what is What.PLANNED and f.mine and f.day > now.day]
         came = next((fact for fact in now.facts if fact.record == now.arrived), None)
         pregnancy = now.pregnancy((b"", members) for members in record)

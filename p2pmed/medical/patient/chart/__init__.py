@@ -1,7 +1,9 @@
-"""What is true of a patient on a day: age, pregnancy, and the weight that a dose may rest on.
+"""What is true of a patient on a day: age, pregnancy, weight, what must not be given, illnesses,
+medicines and death.
 
 Pure. Alarms, forms and checks ask here and keep no rules of their own. Records may come in any
-order, and those of a later day do not count. What no record says is unknown, and never "none".
+order. Those of a later day make no pregnancy or weight; in the lists they stay, since a wrong clock
+must hide no allergy. What no record says is unknown, and never "none".
 No clinician has confirmed the periods and limits.
 """
 
@@ -9,11 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from datetime import date
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
+from p2pmed.medical.function import Function
 from p2pmed.medical.patient.chart.age import Age, age_of
+from p2pmed.medical.patient.chart.allergies import ALLERGY, must_not_have
+from p2pmed.medical.patient.chart.medicines import HANDED_OUT, MEDICINES, medicines_of, orders_of
 from p2pmed.medical.patient.chart.pregnancy import (
     LONGEST_DAYS,
     Pregnancy,
@@ -21,17 +26,26 @@ from p2pmed.medical.patient.chart.pregnancy import (
     pregnancy_of,
 )
 from p2pmed.medical.patient.chart.pregnancy_clues import PERIOD_WORDS, TICK_WORDS, TOLD_IN
-from p2pmed.medical.patient.chart.sources import Source, State, days_of
+from p2pmed.medical.patient.chart.problems import problems_of
+from p2pmed.medical.patient.chart.sources import Item, Listed, Source, State, days_of
 from p2pmed.medical.patient.chart.weight import Weight, weight_of
-from p2pmed.values import Discreet
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.values import Discreet, replace
 
 __all__ = [
+    "ALLERGY",
+    "FUNCTION",
+    "GONE",
+    "HANDED_OUT",
     "LONGEST_DAYS",
+    "MEDICINES",
     "PERIOD_WORDS",
     "TICK_WORDS",
     "TOLD_IN",
     "Age",
     "Chart",
+    "Item",
+    "Listed",
     "Pregnancy",
     "Source",
     "State",
@@ -40,7 +54,19 @@ __all__ = [
     "chart_of",
     "could_bear",
     "days_of",
+    "must_not_have",
+    "orders_of",
 ]
+
+FUNCTION: Final = Function(
+    name="chart",
+    help="what is true of a patient today",
+    service="p2pmed.medical.patient.chart.service:Charts",
+    attribute="charts",
+    takes_node=True,
+)
+GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
+"""Marks of records that do not stand, and are in no chart."""
 
 
 class Chart(Discreet, kw_only=True):
@@ -49,17 +75,34 @@ class Chart(Discreet, kw_only=True):
     age: Age
     pregnancy: Pregnancy
     weight: Weight
+    must_not_have: Listed
+    problems: Listed
+    medicines: Listed
+    death: State
+    """None where a registration is open and tells of no death up to that day."""
 
 
-def chart_of(person: Mapping[str, Any], records: Iterable[Source], today: date) -> Chart:
+def chart_of(
+    person: Mapping[str, Any], records: Iterable[Source], today: date, *, closed: bool = False
+) -> Chart:
     """What ``records`` say of ``person``, a FHIR Patient, on the day ``today``.
 
-    The caller leaves out what was retracted or superseded.
+    The caller leaves out what was retracted or superseded, and says if any is ``closed`` to it.
     """
     own = [each for each in records if stands_in_summary(each[1]) and not is_of_another(each[1])]
     age = age_of(plain(person.get("birthDate")), today)
+    pregnancy = pregnancy_of(own, plain(person.get("gender")), age, today)
+    weight, unsaid = weight_of(own, age, today), State.CLOSED if closed else State.UNKNOWN
+    died = days_of(plain(person.get("deceasedDateTime")))
+    is_dead = died[0] <= today if died else person.get("deceasedBoolean") is True
     return Chart(
         age=age,
-        pregnancy=pregnancy_of(own, plain(person.get("gender")), age, today),
-        weight=weight_of(own, age, today),
+        pregnancy=replace(pregnancy, state=unsaid)
+        if pregnancy.state is State.UNKNOWN
+        else pregnancy,
+        weight=replace(weight, state=unsaid) if weight.state is State.UNKNOWN else weight,
+        must_not_have=must_not_have(own, closed=closed),
+        problems=problems_of(own, today, closed=closed),
+        medicines=medicines_of(own, today, closed=closed),
+        death=State.KNOWN if is_dead else State.NONE if person else unsaid,
     )

@@ -12,7 +12,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import is_certificate
 from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart.sources import first_day, moment_of
+from p2pmed.medical.patient.chart.sources import UNSURE, first_day, moment_of
 
 __all__ = ["PERIOD_WORDS", "TERM_DAYS", "TICK_WORDS", "TOLD_IN", "Clue", "Says", "clues_in"]
 
@@ -113,7 +113,6 @@ _TEST: Final = re.compile(
 )
 _POSITIVE: Final = re.compile(r"pos|positi[fv][eo]?|\++|阳性|إيجابي")
 _NEGATIVE: Final = re.compile(r"neg|n[eé]gati[fv][eo]?|-|阴性|سلبي")
-UNSURE: Final = frozenset({"provisional", "differential", "unconfirmed"})
 
 
 def clues_in(record: bytes, members: Mapping[str, Any]) -> Iterator[Clue]:

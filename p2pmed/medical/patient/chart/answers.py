@@ -1,0 +1,56 @@
+"""What ``node.charts`` answers."""
+
+from __future__ import annotations
+
+from p2pmed.medical.patient.chart.sources import State
+from p2pmed.values import Discreet
+
+__all__ = ["ChartFact", "ChartLine", "ChartList", "PatientChart"]
+
+
+class ChartFact(Discreet, kw_only=True):
+    """How much is known of something, and from which records."""
+
+    state: State
+    records: tuple[bytes, ...] = ()
+
+
+class ChartLine(ChartFact, kw_only=True):
+    """An allergy, an illness or a medicine."""
+
+    text: str
+    day: str
+    """Of its newest record, as a FHIR date; empty if none says."""
+    until: str = ""
+    """Of a medicine: the day on which what was handed out is used up."""
+
+
+class ChartList(ChartFact, kw_only=True):
+    """What holds today, the newest first. ``records`` are those that say that there is none."""
+
+    lines: tuple[ChartLine, ...]
+
+
+class PatientChart(Discreet, kw_only=True):
+    """What is true of a patient today."""
+
+    patient: bytes
+    name: str
+    gender: str
+    birth_date: str
+    months: tuple[int, int] | None
+    """The youngest and the oldest that the patient can be."""
+    died: str
+    """A FHIR date, ``yes``, or empty."""
+    death: ChartFact
+    pregnancy: ChartFact
+    weeks: int | None
+    weight: ChartFact
+    grams: int | None
+    weighed: str
+    weigh_again: bool
+    must_not_have: ChartList
+    problems: ChartList
+    medicines: ChartList
+    closed: bool
+    """Whether records are closed to this reader: any list may then lack something."""

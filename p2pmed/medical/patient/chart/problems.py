@@ -1,0 +1,68 @@
+"""Illnesses: an acute one is past some weeks after its last record, any other when it is ended."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from datetime import date
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import codings_of, concept_text
+from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.fhir.display.standing import is_over
+from p2pmed.medical.patient.chart.sources import Item, Listed, Source, days_of, item_of, listed
+
+__all__ = ["problems_of"]
+
+ACUTE: Final = (
+    (
+        28,
+        r"B5[0-4]",
+        r"(?:uncomplicated |severe )?malaria|疟疾|paludisme|paludismo|ملاريا|الملاريا",
+    ),
+    (
+        28,
+        r"J0[0-6]|J09|J1[01]|J2[0-2]",
+        r"(?:common )?cold|flu|influenza|urti|sore throat|acute bronchitis"
+        r"|upper respiratory (?:tract )?infection|感冒|流感|rhume|grippe|resfriado|gripe|زكام",
+    ),
+    (42, r"J1[2-8]", r"(?:severe )?pneumonia|肺炎|pneumonie|neumonía|التهاب رئوي"),
+    (
+        28,
+        r"A0[0-389]",
+        r"(?:acute )?(?:diarrho?ea|gastroenteritis)|dysentery|腹泻|diarrhée|diarrea|إسهال",
+    ),
+    (28, r"H66\.?0|H10\.?[0-3]|N30\.?0|N39\.?0", r"acute otitis media|uti|urinary tract infection"),
+)
+"""For how many days it counts; how its ICD-10 codes begin; and the whole of its usual names."""
+
+
+def problems_of(records: Iterable[Source], today: date, *, closed: bool) -> Listed:
+    """What is not in ``ACUTE``, or has no date, stays until a record says that it has ended."""
+    items, past = list[Item](), list[Item]()
+    for record, members in records:
+        if members.get("resourceType") == "Condition":
+            item = item_of(record, members)
+            (past if is_over(members) or _has_passed(item, today) else items).append(item)
+    return listed(items, past, closed=closed)
+
+
+def _has_passed(item: Item, today: date) -> bool:
+    days = _acute_days(item.resource)
+    told = (days_of(text) for text in (item.day, plain(item.resource.get("recordedDate"))))
+    last = max((each[1] for each in told if each), default=today)
+    return bool(days) and (today - last).days > days
+
+
+def _acute_days(members: Mapping[str, Any]) -> int:
+    """0 for what may last. A code of ICD-10 decides before the words do."""
+    codes = [
+        plain(each.get("code")).upper()
+        for each in codings_of(members.get("code"))
+        if "icd-10" in (plain(each.get("system")).lower() or "icd-10") and each.get("code")
+    ]
+    words = " ".join(concept_text(members.get("code")).casefold().split())
+    for days, begins, names in ACUTE:
+        if all(re.match(begins, each) for each in codes) if codes else re.fullmatch(names, words):
+            return days
+    return 0

@@ -1,0 +1,47 @@
+"""A chart as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.medical.columns import death, sex
+from p2pmed.sentences import joined, say
+
+__all__ = ["chart"]
+
+
+def chart(answer: Mapping[str, Any]) -> list[str]:
+    """Who it is, and fact by fact what is known."""
+    who = (answer["name"], answer["birth_date"], sex(answer), death(answer))
+    lines = [joined(" ", filter(None, who))]
+    if answer["pregnancy"]["state"] != "none":
+        week = say("week {0}", answer["weeks"]) if answer["weeks"] is not None else ""
+        told = joined(", ", filter(None, (_state(answer["pregnancy"]), week)))
+        lines.append(say("pregnancy: {0}", told))
+    weight = _state(answer["weight"])
+    if answer["grams"]:
+        again = say("weigh again") if answer["weigh_again"] else ""
+        parts = (f"{answer['grams'] / 1_000:g} kg", answer["weighed"], again)
+        weight = joined(", ", filter(None, parts))
+    lines.append(say("weight: {0}", weight))
+    lines += [say("must not have: {0}", each) for each in _lines(answer["must_not_have"])]
+    lines += [say("problem: {0}", each) for each in _lines(answer["problems"])]
+    lines += [say("medicine: {0}", each) for each in _lines(answer["medicines"])]
+    return lines + ([say("Some records are closed here: ask the patient.")] * answer["closed"])
+
+
+def _lines(listed: Mapping[str, Any]) -> list[str]:
+    texts = [each["text"] for each in listed["lines"]]
+    return texts if texts and listed["state"] != "conflict" else [*texts, _state(listed)]
+
+
+def _state(fact: Mapping[str, Any]) -> str:
+    told: dict[str, str] = {
+        "known": say("yes"),
+        "maybe": say("perhaps"),
+        "conflict": say("records contradict each other"),
+        "none": say("none known"),
+        "closed": say("closed to this device"),
+    }
+    return told.get(fact["state"]) or say("not known")
