@@ -23,7 +23,7 @@ from p2pmed.medical.patient.chart.sources import (
 )
 from p2pmed.values import replace
 
-__all__ = ["HANDED_OUT", "MEDICINES", "medicines_of", "orders_of"]
+__all__ = ["HANDED_OUT", "MEDICINES", "dose_text", "medicines_of", "orders_of"]
 
 ORDERED: Final = "MedicationRequest"
 HANDED_OUT: Final = "MedicationDispense"
@@ -117,11 +117,11 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     for begun, each in group:
         sure = not is_only_planned(each.resource) and each.resource.get("status") != "intended"
         if sure and begun <= str(today):
-            dose = _strength(each), _dose(each.resource), each.state is not State.NONE
+            dose = _strength(each), dose_text(each.resource), each.state is not State.NONE
             newest[dose] = max(newest.get(dose, ""), begun)
 
     def stands(begun: str, item: Item) -> bool:
-        days, own = days_of(begun), (_strength(item), _dose(item.resource))
+        days, own = days_of(begun), (_strength(item), dose_text(item.resource))
         return days is None or not any(
             day > str(days[1])
             and (is_taken or item.state is State.NONE)
@@ -149,7 +149,8 @@ def _dosages(members: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [*objects(members.get("dosageInstruction")), *objects(members.get("dosage"))]
 
 
-def _dose(members: Mapping[str, Any]) -> str:
+def dose_text(members: Mapping[str, Any]) -> str:
+    """How it is to be taken, as it was written."""
     return "; ".join(plain(each.get("text")) for each in _dosages(members))
 
 
@@ -172,7 +173,7 @@ def _lasts(items: Sequence[Item], orders: Mapping[str, Item]) -> dict[str, str]:
     for item in sorted(
         items, key=lambda each: (each.day, plain(each.resource.get("whenHandedOver")))
     ):
-        days, given, dose = _supply(item.resource), first_day(item.day), _dose(item.resource)
+        days, given, dose = _supply(item.resource), first_day(item.day), dose_text(item.resource)
         if days is None or given is None or not _was_handed_out(item.resource):
             continue
         ordered = (orders[each].name for each in orders_of(item.resource) if each in orders)

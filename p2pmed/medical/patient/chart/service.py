@@ -12,6 +12,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.function import act
 from p2pmed.medical.patient.chart import GONE, Item, Listed, State, chart_of, words
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
+from p2pmed.medical.patient.chart.medicines import dose_text
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.timeline import Mark
@@ -59,16 +60,17 @@ class Charts:
             weigh_again=weight.again,
             must_not_have=_list(chart.must_not_have),
             problems=_list(chart.problems),
-            medicines=_list(chart.medicines),
+            medicines=_list(chart.medicines, taken=True),
             closed=closed,
         )
 
 
-def _list(found: Listed) -> ChartList:
-    """Each thing once, in the words of its newest record."""
-    same: dict[tuple[str, bool], list[Item]] = {}
+def _list(found: Listed, *, taken: bool = False) -> ChartList:
+    """Each thing once. Another reaction, or another dose of what is ``taken``, has its own line."""
+    same: dict[tuple[str, str], list[Item]] = {}
     for item in found.items:
-        same.setdefault((item.name.casefold(), "doNotPerform" in item.resource), []).append(item)
+        how = dose_text(item.resource) if taken else describe(item.resource).line()
+        same.setdefault((item.name.casefold(), how), []).append(item)
     lines = tuple(
         ChartLine(
             state=State.KNOWN if any(e.state is State.KNOWN for e in some) else some[0].state,
