@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from p2pmed.node.meshes import MeshEngine
     from p2pmed.node.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.node import Happening, Node, open_node
+    from p2pmed.node.staff_roles import StaffRole
     from p2pmed.sync.founding import MeshPolicy
     from p2pmed.wire.codec import Wire
 
@@ -76,6 +77,7 @@ __all__ = [
     "PersonKeys",
     "Receipt",
     "RemoteProtocolError",
+    "StaffRole",
     "StorageError",
     "View",
     "Wire",
@@ -103,6 +105,7 @@ _WHERE = {
     "PeerUp": "p2pmed.node.neighbours",
     "PersonKeys": "p2pmed.identity.persons",
     "Receipt": "p2pmed.aio.receipts",
+    "StaffRole": "p2pmed.node.staff_roles",
     "View": "p2pmed.ledger.state",
     "Wire": "p2pmed.wire.codec",
     "answer_request": "p2pmed.node.home.setup",

@@ -72,6 +72,7 @@ if TYPE_CHECKING:
         MedicationStatement,
     )
     from p2pmed.medical.record.typed_reading import as_typed
+    from p2pmed.medical.supply.coldchain.log_columns import Unit as TemperatureUnit
     from p2pmed.medical.supply.coldchain.service import Dates as DateOrder
     from p2pmed.medical.supply.coldchain.service import SensorEnding
     from p2pmed.medical.supply.drugs.alerting import CopyFinding
@@ -194,6 +195,7 @@ __all__ = [
     "StockReason",
     "Table",
     "TeamRole",
+    "TemperatureUnit",
     "Udi",
     "UnitAnswer",
     "UnitStatus",
@@ -288,6 +290,7 @@ _CHOICES: Final[Mapping[str, tuple[str, str]]] = {
     "Fitness": ("p2pmed.medical.care.certificates.papers", "Fitness"),
     "DateOrder": ("p2pmed.medical.supply.coldchain.service", "Dates"),
     "ConsultAttachment": ("p2pmed.medical.care.consultations.rules", "Attachment"),
+    "TemperatureUnit": ("p2pmed.medical.supply.coldchain.log_columns", "Unit"),
     "Udi": ("p2pmed.medical.supply.equipment.bodies", "Udi"),
     "MedicineUnit": ("p2pmed.medical.care.prescriptions.quantities", "Unit"),
     "Audience": ("p2pmed.medical.record.policy", "Audience"),

@@ -266,6 +266,9 @@ async def storekeeper(day: Day) -> None:
     await me.go("/supplies", "supplies")
     await me.send("[value=name]", name="Bed net")
     await me.send("[value=receive]", "goods came", item="Bed net", quantity="50")
+    async with me.browser.next_page():
+        await me.browser.ask("POST", "/refresh")
+    await me.look("the same form again")
     await me.go("/gifts", "gifts")
     await me.send("[value=pledge]", "a gift", giver="Rotary", item="Bed net", quantity="100")
     await me.go("/equipment", "equipment")

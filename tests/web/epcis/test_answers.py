@@ -7,7 +7,6 @@ import hmac
 import json
 from typing import Any
 
-import pytest
 from aiohttp import web
 from epcis_events import document, event
 

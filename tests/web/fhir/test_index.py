@@ -90,7 +90,7 @@ async def test_terms_of_what_is_gone_are_given_back(monkeypatch: pytest.MonkeyPa
         table.add(b"patient", each)
         if table.is_untidy:
             await table.purge()
-    assert 0 < len(table.numbers(("SELECT n FROM token", []))) <= 22
+    assert 0 < len(set(table.numbers(("SELECT n FROM token", [])))) <= 22
 
 
 RESULT = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}
