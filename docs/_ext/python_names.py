@@ -52,7 +52,11 @@ PARTS = (Sessions, Opener, Neighbours, People)
 
 def services() -> list[tuple[str, type]]:
     """Each attribute of a node that is a service, with its class."""
-    declared = [(f.attribute, f.load()) for f in functions() if f.attribute in Node.__annotations__]
+    declared = [
+        (f.attribute, f.load())
+        for f in functions()
+        if f.attribute in {*Node.__annotations__, *dir(Node)}
+    ]
     return [*((kind.__name__.lower(), kind) for kind in PARTS), *declared]
 
 

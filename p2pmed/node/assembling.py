@@ -50,8 +50,6 @@ class Parts(Value, kw_only=True):
     settings: Config
     world: World
     shelf: Shelf
-    functions: tuple[Function, ...]
-    """Those of applications."""
     replica: Replica
     begin: Callable[[Replica | None], Replica]
     """Makes the next replica from the disk, where a step of one failed."""
@@ -143,7 +141,6 @@ async def _parts(
         settings=settings,
         world=world,
         shelf=shelf,
-        functions=functions,
         replica=replica,
         begin=begin,
     )

@@ -20,7 +20,7 @@ from contextlib import asynccontextmanager, suppress
 from functools import cached_property, partial
 from operator import attrgetter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 from p2pmed.aio.receipts import FinalPlace, Receipt
 from p2pmed.discovery.events import Source
@@ -118,12 +118,16 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.stockbook.service import Stock
     from p2pmed.medical.supply.supplies.service import Supplies
     from p2pmed.medical.supply.waste.service import Waste
+    from p2pmed.node.core.replica import Replica
     from p2pmed.node.fhir.exchange import Exports, Imports
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.meshes import Meshes
     from p2pmed.node.pages import Pages
     from p2pmed.node.resources.index import Index
+    from p2pmed.node.shell import Shell
     from p2pmed.node.tokens import Tokens
+    from p2pmed.storage.shelf import Shelf
+    from p2pmed.world import World
 
 __all__ = ["Happening", "Node", "open_node"]
 
@@ -169,7 +173,6 @@ class Node(Formerly):
     disputes: Disputes
     drugs: Drugs
     emergency: Emergencies
-    epcis: Epcis
     equipment: Equipment
     erasure: Erasure
     evidence: Evidence
@@ -179,7 +182,6 @@ class Node(Formerly):
     linking: Linking
     mesh: Meshes
     pages: Pages
-    pathways: Pathways
     patients: Reception
     phones: Phones
     prescriptions: Prescriptions
@@ -201,11 +203,20 @@ class Node(Formerly):
     visits: Visits
     waste: Waste
 
-    def __init__(self, parts: Parts, sessions_of: Callable[[Node], Sessions]) -> None:
+    def __init__(
+        self,
+        shell_of: Callable[[Node], Shell],
+        *,
+        replica: Replica,
+        world: World,
+        shelf: Shelf,
+        functions: tuple[Function, ...] = (),
+        sessions_of: Callable[[Node], Sessions] = Sessions,
+    ) -> None:
         self.desk = NodeDesk(self)
-        self.inner = inner = Inner(self, parts.shell, parts.replica, parts.world)
-        self.desk.shelf = parts.shelf
-        self.functions = parts.functions
+        self.inner = inner = Inner(self, shell_of, replica, world)
+        self.desk.shelf = shelf
+        self.functions = functions
         self._built_in = {each.attribute: each for each in all_functions()}
         self._declared = self._built_in | {each.attribute: each for each in self.functions}
         self._services: dict[Function, Any] = {}
@@ -231,9 +242,6 @@ class Node(Formerly):
             if function is None or name not in Node.__annotations__:
                 return super().__getattr__(name)
             return self._service_of(function)
-
-    def __dir__(self) -> Iterable[str]:
-        return {*super().__dir__(), *self._built_in.keys() & Node.__annotations__.keys()}
 
     def _service_of(self, function: Function) -> Any:
         """A function's service, built once. Those that ``Node`` declares become attributes."""
@@ -379,6 +387,16 @@ class Node(Formerly):
     async def ask_files(self, make: Callable[[int], AttachmentEvent]) -> None:
         """Internal: send a command to the attachment store, and wait until it is done."""
         await self.inner.ask(lambda request: node_events.AboutFiles(make(request)))
+
+    @cached_property
+    def epcis(self) -> Epcis:
+        """Supply events of makers and wholesalers; loaded when first asked for."""
+        return cast("Epcis", self._service_of(self._built_in["epcis"]))
+
+    @cached_property
+    def pathways(self) -> Pathways:
+        """Care pathways, and who is on one; loaded when first asked for."""
+        return cast("Pathways", self._service_of(self._built_in["pathways"]))
 
     @cached_property
     def resources(self) -> Index:
@@ -729,6 +747,17 @@ class Node(Formerly):
         return await self.inner.news.after(heard)
 
 
+def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], parts: Parts) -> Node:
+    return Node(
+        parts.shell,
+        replica=parts.replica,
+        world=parts.world,
+        shelf=parts.shelf,
+        functions=own,
+        sessions_of=sessions_of,
+    )
+
+
 @asynccontextmanager
 async def open_node(
     home: str | Path,
@@ -769,7 +798,7 @@ async def open_node(
 
     async with open_home(folder, patience_s=patience_s) as opened:
         declared = (*installed_functions(), *functions)
-        make = partial(Node, sessions_of=sessions_of)
+        make = partial(_node, declared, sessions_of)
         node = await assembled(make, opened, folder, keys, kinds, declared, config)
         if app is not None:
             node.inner.shell.links.attach(app)
