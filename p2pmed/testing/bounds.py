@@ -116,7 +116,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.pruning._Pass asked
         node.core.replica.Replica links
         node.core.candidates.Sights _read _roles
-        node.core.spreading.Spreading _clocks_ahead _walls
+        node.core.spreading.Spreading _apart _clocks_ahead _walls
         node.core.seat_upkeep.Tending _accused
         node.core.updating.Updating _links
         node.core.urgent.Urgent _given

@@ -96,6 +96,7 @@ async def test_no_receipt_is_signed_while_an_erasure_hook_fails(ward, monkeypatc
         settings = {"passphrase": PASSPHRASE, "functions": [ward.BEDS], "config": config}
         with monkeypatch.context() as broken:
             broken.setattr(ward, "erase", failing)
+            broken.setattr("p2pmed.medical.patient.erasure.service.WAIT_S", 0)  # for the receipt
             async with p2pmed.open_node(home, **settings) as node:
                 patient = await admitted(node)
                 shred = await erased(node, patient)

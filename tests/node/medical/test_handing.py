@@ -88,6 +88,7 @@ async def test_a_pack_of_another_ledger_is_not_told_as_refused(opened_at: Any, m
     await until(
         lambda: county.desk.is_judged_elsewhere(clinic.key), "it knows the village's ledger"
     )
+    await county.receipt(given.receipt.id).final(timeout=30)  # until then it is only provisional
     (item,) = [each for each in await county.timelines.of(patient) if each.id == given.receipt.id]
     assert Mark.ELSEWHERE in item.marks
     assert Mark.REFUSED not in item.marks
