@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.attachments.service import PatientFiles
     from p2pmed.medical.patient.audit.service import Reads
     from p2pmed.medical.patient.cards.service import CardDesk
+    from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.consent.service import Sharing
     from p2pmed.medical.patient.emergencies.service import Emergencies
     from p2pmed.medical.patient.erasure.service import Erasure
@@ -111,6 +112,7 @@ class Clinic(Records, Protocol):
     attachments: PatientFiles
     cards: CardDesk
     certificates: Certificates
+    charts: Charts
     codes: Codes
     consultations: Consultations
     drugs: Drugs

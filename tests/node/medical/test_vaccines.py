@@ -376,3 +376,25 @@ async def test_a_child_without_a_day_of_birth_is_advised_and_listed(opened_at: A
     await clinic.vaccines.elsewhere(child, "bcg", (date(day.year - 3, 1, 2) - EPOCH).days)
     with pytest.raises(CheckFirst, match="No exact birth date"):
         await clinic.vaccines.give(await registered(str(day.year)), "penta", lot="L42")
+
+
+async def test_a_live_vaccine_is_asked_about_in_pregnancy(opened_at: Any) -> None:
+    """Measles and BCG, by a pregnancy that a visit recorded; Td and other women are not."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    ana, bea = await born(clinic, 25 * 365, "Ana"), await born(clinic, 30 * 365, "Bea")
+    await clinic.visits.record(ana, diagnoses=("Normal pregnancy (Z34.9)",))
+    for live in ("mr", "mmr", "bcg"):
+        with pytest.raises(CheckFirst, match=r"live vaccine.*pregnant"):
+            await clinic.vaccines.give(ana, live)
+    assert not (await clinic.vaccines.give(ana, "td")).doubts
+    assert not (await clinic.vaccines.give(bea, "mr")).doubts
+
+
+async def test_td_is_asked_about_for_a_small_child(opened_at: Any) -> None:
+    """It stands on the line of pentavalent, and is no substitute for it."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.vaccines.publish(since=0)
+    with pytest.raises(CheckFirst, match="whooping cough"):
+        await clinic.vaccines.give(await born(clinic, 46), "td")
+    assert not (await clinic.vaccines.give(await born(clinic, 6 * 365, "Lan"), "td")).doubts

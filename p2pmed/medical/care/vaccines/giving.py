@@ -6,7 +6,7 @@ other. What speaks against a dose is asked first; with a reason it is recorded.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import date
 from typing import Annotated, TypeAlias
 
@@ -22,7 +22,7 @@ from p2pmed.medical.care.vaccines.doses import (
     VaccineSite,
     dose_of,
 )
-from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, judged
+from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, against_in_pregnancy, judged
 from p2pmed.medical.care.vaccines.engine import standings
 from p2pmed.medical.care.vaccines.lists import On
 from p2pmed.medical.care.vaccines.products import Product, product_in
@@ -31,6 +31,7 @@ from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.visits.before import local_time
 from p2pmed.medical.clinic_time import doubts_of_today, today
 from p2pmed.medical.function import Says, act
+from p2pmed.medical.patient.chart import Pregnancy, age_of, could_bear
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.values import replace
@@ -72,6 +73,7 @@ class Vaccines(VaccineRecords):
         doubts = (
             *against(self.schedule, product, child, day),
             *(doubts_of_today(self._node) if day == today(self._node) else ()),
+            *await self._in_pregnancy(product, child, day),
             *_worn(source),
             *(self.lot_doubts(item, used, (day - EPOCH).days) if used else ()),
         )
@@ -189,6 +191,15 @@ class Vaccines(VaccineRecords):
             await self.rebook(self._vaccine_of(dose).code, lot, (day - EPOCH).days, change)
 
     # --- how --------------------------------------------------------------------------------
+
+    async def _in_pregnancy(self, product: Product, child: Child, day: date) -> Sequence[str]:
+        """What the chart says against a live vaccine today; read only of who could be pregnant."""
+        if not product.is_live or day != today(self._node):
+            return ()
+        if not could_bear(child.gender, age_of(child.birth_date, day)):
+            return ()
+        chart = await self._node.charts.show(child.patient)
+        return tuple(against_in_pregnancy(product, Pregnancy(state=chart.pregnancy.state)))
 
     async def _vial(self, vaccine: Vaccine, number: str, lot: str, day: date) -> OpenVial | None:
         """The open vial that a dose came out of: the one that is named, or the only one here."""

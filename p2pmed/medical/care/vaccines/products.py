@@ -14,7 +14,7 @@ from p2pmed.medical.record.typed import Coding
 from p2pmed.medical.record.typed_fields import CVX
 from p2pmed.values import Value
 
-__all__ = ["Product", "line_for", "named", "others_of", "product_in"]
+__all__ = ["TD", "Product", "line_for", "named", "others_of", "product_in"]
 
 NAMES: Final = {
     "01": "DTP",
@@ -30,6 +30,9 @@ NAMES: Final = {
     "146": "DTaP-IPV-Hib-HepB",
 }
 """Short names of CVX codes that stand on another vaccine's line."""
+BCG: Final = "19"
+TD: Final = frozenset({"09", "113", "138", "139", "td"})
+"""Tetanus with a reduced dose of diphtheria, and without pertussis: a booster."""
 _SPELLED: Final = {name.casefold(): name for name in NAMES.values()}
 
 
@@ -45,6 +48,11 @@ class Product(Value, kw_only=True):
     def is_usual(self) -> bool:
         """Whether it is the vaccine that the line is named after."""
         return self.word == self.line.products[0]
+
+    @property
+    def is_live(self) -> bool:
+        """Whether it is a live vaccine. Schedules do not mark BCG, which needs no interval."""
+        return self.line.live or BCG in self.line.products
 
     @property
     def coding(self) -> Coding | str:
