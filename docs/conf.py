@@ -16,6 +16,14 @@ import command_line
 import python_names
 import transaction_types
 
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical import hooks
+from p2pmed.wire.codec import Wire
+from p2pmed.world import Disk
+
+# That module imports them for type checkers only, so that it loads quickly; autodoc needs them.
+vars(hooks).update(Entry=Entry, Wire=Wire, Disk=Disk)
+
 REFERENCE = Path(__file__).parent / "reference"
 (REFERENCE / "command-line.md").write_text(command_line.page(), encoding="utf-8")
 (REFERENCE / "python-names.md").write_text(python_names.page(), encoding="utf-8")
