@@ -242,7 +242,7 @@ class Tokens:
             return False
 
     async def ended(self, token_id: str) -> None:
-        """Return when the token of this ``id`` holds no more, for whatever reason."""
+        """Return when the token of this ``id`` is no longer valid, for whatever reason."""
         while self.holds(token_id):  # noqa: ASYNC110 (a clock and files end it, and tell nobody)
             await asyncio.sleep(LOOK_S)
 

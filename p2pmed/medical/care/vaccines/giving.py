@@ -193,7 +193,7 @@ class Vaccines(VaccineRecords):
     # --- how --------------------------------------------------------------------------------
 
     async def _in_pregnancy(self, product: Product, child: Child, day: date) -> Sequence[str]:
-        """What the chart says against a live vaccine today; read only of who could be pregnant."""
+        """What the chart says against a live vaccine today, if the patient could be pregnant."""
         if not product.is_live or day != today(self._node):
             return ()
         if not could_bear(child.gender, age_of(child.birth_date, day)):

@@ -278,7 +278,7 @@ class Erasure:
         return found
 
     def known(self, patient: bytes = b"") -> list[Erasing]:
-        """List erasures, of all patients or of one, newest first, with who confirmed each."""
+        """List erasures, of all patients or of one, newest first, with their confirmations."""
         state, found = self._node.state(), []
         members = list(MEMBERS.scan(state))
         for shred, row in shreds(state, patient).items():
