@@ -22,8 +22,6 @@ from p2pmed.aio.interfaces import spell_host
 from p2pmed.discovery.beacon import BEACON_BYTES, GROUP, PORT
 from p2pmed.discovery.surroundings import Interface
 
-__all__ = ["BeaconSockets"]
-
 READS_MAX: Final = 64
 """Datagrams taken in one turn of the loop; the kernel drops what it cannot keep."""
 EVERYBODY: Final = "255.255.255.255"

@@ -8,8 +8,6 @@ import time
 
 from p2pmed.engine import Instant
 
-__all__ = ["SystemClock", "SystemEntropy", "system_rng"]
-
 
 class SystemClock:
     """Monotonic and wall time of this machine, in milliseconds."""

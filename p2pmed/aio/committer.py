@@ -14,8 +14,6 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from p2pmed.errors import StorageError
 
-__all__ = ["Committer"]
-
 
 class Committer:
     """Answers tokens after the flush that covers them; ``run`` it in the driver's group."""

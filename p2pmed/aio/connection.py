@@ -37,8 +37,6 @@ from p2pmed.transport.events import (
 )
 from p2pmed.world import Clock
 
-__all__ = ["NOT_ACCEPTED", "Connection", "Meter", "tune_socket"]
-
 WebSocket: TypeAlias = web.WebSocketResponse | aiohttp.ClientWebSocketResponse
 
 SEND_STALL_S: Final = 60.0

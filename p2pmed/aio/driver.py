@@ -15,8 +15,6 @@ from p2pmed.aio.inbox import Inbox
 from p2pmed.engine import DeadlineReached, Engine
 from p2pmed.world import Clock
 
-__all__ = ["Driver"]
-
 EventT = TypeVar("EventT")
 EffectT = TypeVar("EffectT")
 

@@ -12,8 +12,6 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, Final
 
-__all__ = ["Filing"]
-
 THREADS: Final = 4
 """A flush of a gigabyte must not keep a page from being read."""
 

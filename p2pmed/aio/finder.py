@@ -39,8 +39,6 @@ from p2pmed.errors import P2pmedError
 from p2pmed.limits import HANDSHAKE_MS_MAX, PEER_SILENT_MS
 from p2pmed.world import Clock
 
-__all__ = ["Finder"]
-
 log = logging.getLogger(__name__)
 
 ATTEMPT_S: Final = 2 * HANDSHAKE_MS_MAX / 1_000 + 1

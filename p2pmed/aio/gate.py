@@ -29,8 +29,6 @@ from p2pmed.limits import (
 )
 from p2pmed.values import Mutable
 
-__all__ = ["AcceptGate"]
-
 
 class _Visitor(Mutable):
     address: str

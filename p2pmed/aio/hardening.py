@@ -21,8 +21,6 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-__all__ = ["die_with_parent", "shield", "slept_s"]
-
 PR_SET_PDEATHSIG: Final = 1
 PR_SET_DUMPABLE: Final = 4
 MCL_CURRENT: Final = 1

@@ -14,8 +14,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, Generic, TypeVar
 
-__all__ = ["OF_PEER_BYTES_MAX", "OF_PEER_MAX", "Inbox"]
-
 EventT = TypeVar("EventT")
 
 OF_PEER_MAX: Final = 64

@@ -18,8 +18,6 @@ import ifaddr
 from p2pmed.discovery.surroundings import Interface
 from p2pmed.values import replace
 
-__all__ = ["loopback", "machine_addresses", "machine_interfaces", "reachable", "spell_host"]
-
 CLASS: Final = Path("/sys/class/net")
 INTERFACES_MAX: Final = 32
 """A clinic has two; a machine with hundreds of containers must not shout on each."""

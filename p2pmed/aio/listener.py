@@ -27,17 +27,6 @@ from p2pmed.aio.interfaces import spell_host
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
 
-__all__ = [
-    "CLOSE_S",
-    "GREETED",
-    "GREETING",
-    "PATH",
-    "SUBPROTOCOL",
-    "Listener",
-    "greeting_of",
-    "request_fault",
-]
-
 log = logging.getLogger(__name__)
 
 PATH: Final = "/p2pmed/v1"

@@ -9,8 +9,6 @@ import gc
 from collections.abc import Coroutine
 from typing import Any, Final, TypeVar
 
-__all__ = ["run"]
-
 T = TypeVar("T")
 
 GARBAGE_AFTER: Final = 10_000

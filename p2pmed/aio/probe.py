@@ -27,8 +27,6 @@ from p2pmed.discovery.surroundings import Interface
 from p2pmed.limits import START_BYTES
 from p2pmed.values import Value, replace
 
-__all__ = ["Heard", "hears_own_multicast", "listen_for_nodes", "port_taken", "probe_address"]
-
 GROUP: Final = "224.0.0.251"
 """mDNS's own group (RFC 6762), on a port of our own: no responder is disturbed."""
 ECHO_S: Final = 0.5

@@ -6,8 +6,6 @@ import os
 import socket
 import sys
 
-__all__ = ["tell_supervisor"]
-
 
 def tell_supervisor(*lines: str) -> None:
     """Send ``READY=1`` and such; without effect where nobody supervises. sd_notify(3)."""

@@ -15,8 +15,6 @@ from typing import Final
 from p2pmed.ledger.intake import SignatureCheck
 from p2pmed.wire import cose
 
-__all__ = ["Verifier"]
-
 IN_PLACE_MAX: Final = 4
 CHUNK: Final = 64
 THREADS: Final = 2

@@ -33,8 +33,6 @@ from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
 from p2pmed.values import replace
 
-__all__ = ["CODES", "fill", "records_of"]
-
 TOGETHER: Final = 240
 """Transactions of one submission, and some of a patient more."""
 IN_FLIGHT: Final = 2

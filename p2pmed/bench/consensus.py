@@ -21,8 +21,6 @@ from p2pmed.bench.size import Size
 from p2pmed.bench.skeleton import Skeleton, run_skeleton
 from p2pmed.bench.village import Village, village
 
-__all__ = ["consensus_bench", "longest_silence"]
-
 SKELETON_BLOCK: Final = 256
 PEER: Final = "pysyncobj"
 PEER_NODES: Final = 3

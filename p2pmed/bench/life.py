@@ -38,8 +38,6 @@ from p2pmed.node.node import Node, open_node
 from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.storage.memory import MemoryDisk
 
-__all__ = ["life_bench"]
-
 AUTHORS: Final = 8
 BATCH: Final = 512
 RECORDS_A_PATIENT: Final = 100

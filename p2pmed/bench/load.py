@@ -20,8 +20,6 @@ from p2pmed.medical.record.records import RecordAdd
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.wire import codec
 
-__all__ = ["ENTRY_BYTES", "NETWORK", "envelope_of", "records", "registration", "signed_entries"]
-
 ENTRY_BYTES: Final = 500
 _SEALED_BYTES: Final = 177
 """Brings the signed transaction to about ``ENTRY_BYTES``."""

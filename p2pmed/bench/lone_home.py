@@ -7,8 +7,6 @@ from pathlib import Path
 from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
-__all__ = ["lone_home"]
-
 
 def lone_home(folder: Path, role: str) -> Path:
     """Make it and its authority in ``folder``."""

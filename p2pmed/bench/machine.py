@@ -23,8 +23,6 @@ from p2pmed.bench.load import signed_entries
 from p2pmed.bench.results import CPU, conditions, median_of, rate
 from p2pmed.ledger.transaction import Entry
 
-__all__ = ["CHUNK", "Machine"]
-
 CHUNK: Final = 64
 """Signatures that one thread checks in one go."""
 ROUNDS: Final = 3

@@ -14,9 +14,6 @@ from p2pmed.bench.results import Result, median_of, percentile
 from p2pmed.bench.size import Size
 from p2pmed.bench.village import Village, village
 
-__all__ = ["gossip_bench", "idle_bench"]
-
-
 GOSSIP_NODES: Final = 4
 """Nodes that write what the suite's size says each; more nodes share as much."""
 

@@ -28,8 +28,6 @@ from p2pmed.bench.size import Size
 from p2pmed.bench.village import Process, gather_all, start
 from p2pmed.errors import P2pmedError
 
-__all__ = ["peer_bench"]
-
 NODES: Final = 3
 IN_FLIGHT: Final = 256
 READY_S: Final = 20.0

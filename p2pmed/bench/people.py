@@ -16,8 +16,6 @@ import msgspec
 
 from p2pmed.values import Discreet
 
-__all__ = ["Villager", "villagers"]
-
 
 def _shares(text: str) -> dict[str, int]:
     """Names with their shares in a hundred thousand."""

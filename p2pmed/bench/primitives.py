@@ -19,8 +19,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.world import Space
 
-__all__ = ["codec_bench", "crypto_bench", "disk_bench"]
-
 CHECKS: Final = 2_048
 
 

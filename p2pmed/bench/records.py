@@ -32,8 +32,6 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
 
-__all__ = ["LOOKUPS", "records_bench"]
-
 LONG_LIFE: Final = 500
 """Records of the patient whose timeline is asked for."""
 AT_ONCE: Final = 64

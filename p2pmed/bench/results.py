@@ -18,8 +18,6 @@ from typing import Any, Final
 
 from p2pmed.values import Value, field
 
-__all__ = ["CPU", "Conditions", "Result", "conditions", "median_of", "percentile", "rate"]
-
 RATES: Final = frozenset({"/s", "tx/s", "rows/s", "MB/s"})
 """Units of which more is better; of all others less is."""
 

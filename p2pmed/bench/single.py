@@ -12,8 +12,6 @@ from p2pmed.bench.results import Result, median_of, percentile
 from p2pmed.bench.size import Size
 from p2pmed.bench.village import Process, Village, village
 
-__all__ = ["bundle_bench", "catch_up_bench", "import_bench", "open_bench", "submit_bench"]
-
 FILL_BATCH: Final = 256
 
 

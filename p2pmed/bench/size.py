@@ -6,8 +6,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["FULL", "QUICK", "Size"]
-
 
 class Size(Value, kw_only=True):
     """Of a suite; ``engines`` and ``nodes`` may be chosen by hand."""

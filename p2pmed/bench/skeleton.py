@@ -34,8 +34,6 @@ from p2pmed.medical.record.records import RecordAdd
 from p2pmed.wire import codec, cose
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["Skeleton", "run_skeleton"]
-
 FRAME_BYTES_MAX: Final = 16 * 1024 * 1024
 DEPTH: Final = 3
 """Blocks under way at once, unless one transaction at a time is asked for."""

@@ -20,8 +20,6 @@ from p2pmed.bench.supply import supply_bench
 from p2pmed.errors import ConfigError
 from p2pmed.values import Value, replace
 
-__all__ = ["BENCHES", "SUITES", "Report", "run_benches"]
-
 Bench: TypeAlias = Callable[[Machine, Size], Coroutine[Any, Any, list[Result]]]
 
 BENCHES: Final[Mapping[str, Bench]] = {

@@ -21,8 +21,6 @@ from p2pmed.medical.supply.drugs.rows import LOT_UNITS, PEDIGREE, STOCK, UNITS
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
 
-__all__ = ["supply_bench"]
-
 GTIN: Final = "09506000134352"
 EXPIRY: Final = 40_000
 LOTS: Final = 10

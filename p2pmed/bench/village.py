@@ -19,8 +19,6 @@ from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.errors import P2pmedError
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
-__all__ = ["Process", "Village", "gather_all", "start", "village"]
-
 WORKER: Final = "p2pmed.bench.worker"
 ANSWER_BYTES_MAX: Final = 64 * 1024 * 1024
 WAIT_S: Final = 30.0

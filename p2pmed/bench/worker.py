@@ -30,8 +30,6 @@ from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
 from p2pmed.sync.founding import MeshPolicy
 
-__all__ = ["ACCEPTS", "PASSPHRASE", "main"]
-
 PASSPHRASE: Final = "for measurements only"  # noqa: S105 (opens nothing that lasts)
 ACCEPTS: Final = MeshPolicy(auto=True, size=20, roles=(), follow=False)
 """Signs a founding that names it; proposes none."""

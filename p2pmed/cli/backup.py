@@ -12,8 +12,6 @@ from p2pmed.cli.destination import add_same_disk, destination
 from p2pmed.cli.session import add_flag, add_json, command, home_of, show
 from p2pmed.cli.table import read_table
 
-__all__ = ["add"]
-
 
 def add(commands: Any) -> None:
     """Declare the commands."""

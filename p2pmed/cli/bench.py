@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from p2pmed.bench.size import Size
     from p2pmed.bench.suite import Report
 
-__all__ = ["add"]
-
 FULL_PATIENTS = 50_000
 """What the goals of the records bench speak of."""
 

@@ -11,8 +11,6 @@ from p2pmed.cli.destination import add_same_disk, destination
 from p2pmed.cli.session import add_json, command, show
 from p2pmed.cli.table import read_table
 
-__all__ = ["add"]
-
 SUFFIX = ".bundle"
 
 

@@ -12,8 +12,6 @@ from p2pmed.cli.roots import add_retired, network_id
 from p2pmed.cli.session import add_json, command, show
 from p2pmed.cli.table import read_table
 
-__all__ = ["add"]
-
 
 def add(commands: Any) -> None:
     """Declare the commands: what a node does, and what reviewers do, who have none."""

@@ -6,8 +6,6 @@ import shutil
 from collections.abc import Sequence
 from typing import TextIO
 
-__all__ = ["Lines", "columns"]
-
 
 def columns(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
     """A line for each row; the columns that ``right`` names are figures."""

@@ -28,8 +28,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["add_act", "add_function", "ask_act", "run_act", "show_act", "values_of"]
-
 FILE_BYTES_MAX: Final = 256 * 1024
 _APPEND: Final = {"action": "append"}
 

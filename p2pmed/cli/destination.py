@@ -17,8 +17,6 @@ from p2pmed.cli.session import add_flag, home_of
 from p2pmed.errors import ConfigError
 from p2pmed.storage.disks import STICKS
 
-__all__ = ["add_same_disk", "destination"]
-
 
 def add_same_disk(parser: argparse.ArgumentParser, run: Callable[..., int]) -> None:
     """``--same-disk`` for a command with ``file``, and what carries it out."""

@@ -41,8 +41,6 @@ from p2pmed.errors import P2pmedError, counted
 from p2pmed.medical.columns import size_text, utc_text
 from p2pmed.node.mesh_words import waits_told
 
-__all__ = ["add"]
-
 ROOM_FAIL_BYTES: Final = 64 * 1024 * 1024
 ROOM_WARN_BYTES: Final = 512 * 1024 * 1024
 EXPIRES_SOON_MS: Final = 30 * 86_400_000

@@ -19,18 +19,6 @@ from p2pmed.medical.columns import utc_text
 from p2pmed.node.near_words import alarm_text, names_of
 from p2pmed.values import Mutable, Value, field, replace
 
-__all__ = [
-    "FAIL",
-    "OK",
-    "WARN",
-    "Line",
-    "Patient",
-    "check_multicast",
-    "check_peers",
-    "clocks_apart",
-    "common_ms",
-]
-
 OK: Final = "ok"
 WARN: Final = "warn"
 FAIL: Final = "fail"

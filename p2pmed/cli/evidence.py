@@ -10,8 +10,6 @@ from p2pmed.cli.derived import add_function
 from p2pmed.cli.session import add_json, command, show
 from p2pmed.cli.table import read_table
 
-__all__ = ["add"]
-
 
 def add(commands: Any) -> None:
     """Declare the commands."""

@@ -16,8 +16,6 @@ from p2pmed.errors import ConfigError, counted
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["add"]
-
 FILE_BYTES_MAX: Final = 256 * 1024
 
 

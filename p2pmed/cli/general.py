@@ -11,8 +11,6 @@ from p2pmed.cli.session import ask_node, ask_status, home_of, show
 from p2pmed.cli.table import read_table
 from p2pmed.sentences import say
 
-__all__ = ["add"]
-
 
 def add(commands: Any) -> None:
     """Declare the commands."""

@@ -7,8 +7,6 @@ from typing import Any, Final
 from p2pmed.cli.derived import add_function
 from p2pmed.cli.table import read_table
 
-__all__ = ["add"]
-
 RESUME_WARNING: Final = """\
 Let a home that was restored from a backup, or copied, vote again.
 

@@ -18,8 +18,6 @@ from p2pmed.identity.roles import Role
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["add"]
-
 ARMOUR_BYTES_MAX = 256 * 1024
 
 

@@ -14,8 +14,6 @@ import sys
 from contextlib import suppress
 from typing import Final
 
-__all__ = ["harmless", "take_every_character"]
-
 HANDLER: Final = "p2pmed.escape"
 _STEERING: Final = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066\u2067]")
 """Control characters but for tab and line feed, and marks that turn the direction of writing.

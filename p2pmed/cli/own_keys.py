@@ -12,8 +12,6 @@ from p2pmed.errors import ConfigError
 if TYPE_CHECKING:
     from p2pmed.identity.persons import PersonKeys
 
-__all__ = ["add_people", "make_own_keys", "people_values"]
-
 
 def add_people(parser: argparse.ArgumentParser, text: str, *, signing: bool = False) -> None:
     """``--person FILE`` for each key file; ``signing``: ``--sign ROLE=FILE``."""

@@ -16,8 +16,6 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 if TYPE_CHECKING:
     from p2pmed.web.catalogues import Catalogue
 
-__all__ = ["Parser", "machine_words", "teller"]
-
 CHOICES: Final = re.compile(r"invalid choice: '(.*?)'.* \(choose from (.*)\)")
 CHOICES_MAX: Final = 12
 """More are no help in one line."""

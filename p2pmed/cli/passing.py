@@ -21,8 +21,6 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.storage.new_file import flush_and_compare, keep_file, temporary_name
 from p2pmed.web.asking import PASSING, ask, is_served, view_of
 
-__all__ = ["ask_with_files"]
-
 
 def ask_with_files(
     home: Path,

@@ -14,8 +14,6 @@ from p2pmed.cli.summary import add_files
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 
-__all__ = ["add"]
-
 NOT_COMPARED = ("catchment", "readers", "another_person", "wait_s")
 """What is asked of a registration beside who it is."""
 

@@ -16,8 +16,6 @@ from typing import Any, Final, NamedTuple
 from p2pmed.cli.session import add_flag, add_json, command, run_async
 from p2pmed.errors import ConfigError
 
-__all__ = ["add"]
-
 PASSPHRASE: Final = "practice makes perfect"  # noqa: S105 (told to everybody: nobody here is real)
 NETWORK: Final = "Shan county health"
 PEOPLE: Final = 24

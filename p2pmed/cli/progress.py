@@ -13,8 +13,6 @@ from typing import Any, Final
 
 from p2pmed.cli.columns import Lines
 
-__all__ = ["progress_bar"]
-
 LINE_S: Final = 5.0
 """Between two lines where there is no terminal."""
 DRAWN_S: Final = 0.1

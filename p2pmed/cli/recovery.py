@@ -17,8 +17,6 @@ from p2pmed.cli.session import (
     show,
 )
 
-__all__ = ["NOT_TOLD", "add", "words_lines"]
-
 NOT_TOLD: Final = (
     "if this device is lost, nobody can read its patients' records again: write down its recovery "
     "words, `p2pmed recovery words`"

@@ -13,8 +13,6 @@ import sys
 from p2pmed.cli.session import home_of, passphrase_of
 from p2pmed.errors import ConfigError
 
-__all__ = ["run_other_program", "start_again", "start_passphrase"]
-
 
 async def start_passphrase(parsed: argparse.Namespace) -> str:
     """What opens the home: typed, from a file, or waited for."""

@@ -12,8 +12,6 @@ from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 from p2pmed.storage.given import read_given
 
-__all__ = ["add_retired", "add_verbs", "network_id"]
-
 STATEMENT_BYTES_MAX: Final = 64 * 1024
 
 

@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 
     from p2pmed.node.node import Node
 
-__all__ = ["add", "ready_line"]
-
 
 def add(commands: Any) -> None:
     """Declare ``run``."""

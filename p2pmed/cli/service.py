@@ -8,8 +8,6 @@ from typing import Any
 
 from p2pmed.cli.session import add_flag, add_home, command, group, home_of, passphrase_of, show
 
-__all__ = ["add"]
-
 
 def add(commands: Any) -> None:
     """Declare the commands."""

@@ -22,29 +22,6 @@ from p2pmed.medical.columns import answer_lines, field_lines, lines_in, verdict_
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = [
-    "STARTING_S_MAX",
-    "add_file",
-    "add_flag",
-    "add_home",
-    "add_json",
-    "add_passphrase",
-    "ask_node",
-    "ask_status",
-    "can_be_asked",
-    "command",
-    "confirmed",
-    "group",
-    "passphrase_of",
-    "read_resource",
-    "read_secret",
-    "run_async",
-    "secret_in",
-    "show",
-    "show_written",
-    "type_secret",
-]
-
 HOME_VARIABLE: Final = "P2PMED_HOME"
 PASSPHRASE_VARIABLE: Final = "P2PMED_PASSPHRASE"  # noqa: S105 (a name)
 PASSPHRASE_BYTES_MAX: Final = 4_096

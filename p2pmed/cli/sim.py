@@ -25,8 +25,6 @@ if TYPE_CHECKING:
 
 OneSeed: TypeAlias = "Callable[[int], SeedReport]"
 
-__all__ = ["add"]
-
 SEEDS_MAX: Final = 10_000_000
 JOBS_MAX: Final = 64
 NODES_MAX: Final = 10_000

@@ -15,8 +15,6 @@ from p2pmed.cli.session import add_home, command, home_of, passphrase_of, read_s
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
 
-__all__ = ["add"]
-
 
 def add(commands: Any) -> None:
     """Declare the commands."""

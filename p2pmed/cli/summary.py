@@ -16,8 +16,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.columns import lines_in
 from p2pmed.sentences import say
 
-__all__ = ["add_files"]
-
 
 def add_files(parser: argparse.ArgumentParser) -> None:
     """Declare what is written of a summary."""

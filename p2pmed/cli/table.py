@@ -15,8 +15,6 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from p2pmed.medical.function import Act, Function, Lines, Parameter
 
-__all__ = ["names", "names_of", "read_names", "read_table", "row_of", "table"]
-
 FILE: Final = Path(__file__).parent / "commands.json"
 NAMES: Final = Path(__file__).parent / "names.json"
 

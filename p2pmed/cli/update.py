@@ -29,8 +29,6 @@ from p2pmed.errors import ConfigError
 if TYPE_CHECKING:
     from p2pmed.node.home.updates.installing import Installation, Knows
 
-__all__ = ["add"]
-
 POLL_S: Final = 0.5
 SPARE_S: Final = 60
 """Beyond the time that a new program has to start: the one before starts again then."""

@@ -15,8 +15,6 @@ from p2pmed.cli.session import add_file, add_home, ask_node, command, home_of, s
 from p2pmed.errors import counted
 from p2pmed.medical.columns import who
 
-__all__ = ["add"]
-
 COUNTS: Final = (
     ("entries", "entries"),
     ("logs", "author logs"),

@@ -32,37 +32,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "Application",
-    "Behind",
-    "Block",
-    "Broadcast",
-    "Certified",
-    "Check",
-    "ConsensusEffect",
-    "ConsensusEngine",
-    "ConsensusEvent",
-    "Content",
-    "Decide",
-    "Evidence",
-    "Header",
-    "Heard",
-    "Leave",
-    "Read",
-    "ReadAt",
-    "ReadFailed",
-    "Receive",
-    "Record",
-    "Recovered",
-    "Resumed",
-    "SendTo",
-    "Signer",
-    "Store",
-    "Work",
-    "header_digest",
-]
-
-
 HEADERS_KEPT: Final = 512
 """Headers whose digest is remembered: what lives between two decisions, and more."""
 

@@ -28,23 +28,6 @@ from p2pmed.engine import DeadlineReached, Instant, Rng
 from p2pmed.limits import START_BYTES
 from p2pmed.values import Value
 
-__all__ = [
-    "BEACON_BYTES",
-    "GROUP",
-    "PORT",
-    "BeaconHeard",
-    "Beaconing",
-    "BeaconingEffect",
-    "BeaconingEvent",
-    "PeersCounted",
-    "SendBeacon",
-    "Sighted",
-    "Stirred",
-    "beacon_tag",
-    "read_beacon",
-    "write_beacon",
-]
-
 MAGIC: Final = b"p2pmed\x00"
 VERSION: Final = 1
 TAG_BYTES: Final = 8

@@ -16,8 +16,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["Cause", "Diagnosis", "Port", "Probe", "diagnose", "last_try"]
-
 
 class Port(StrEnum):
     """What a connection to the port came to."""

@@ -14,8 +14,6 @@ from typing import Final
 
 from p2pmed.engine import Instant
 
-__all__ = ["DOUBLE_MS", "RETURNS_MAX", "Doubles"]
-
 DOUBLE_MS: Final = 10 * 60_000
 """Turns further apart than this are leases and restarts; a double counts as one for so long."""
 

@@ -8,22 +8,6 @@ from typing import TypeAlias
 from p2pmed.engine import DeadlineReached
 from p2pmed.values import Value
 
-__all__ = [
-    "Connected",
-    "Contested",
-    "DialEnded",
-    "DialNow",
-    "Disconnected",
-    "Forget",
-    "Hint",
-    "NetworkMoved",
-    "PeerBookEffect",
-    "PeerBookEvent",
-    "Remember",
-    "Source",
-    "Via",
-]
-
 
 class Source(IntEnum):
     """How an address became known; a larger one is never evicted for a smaller."""

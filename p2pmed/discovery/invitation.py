@@ -15,8 +15,6 @@ from typing import Final
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
 
-__all__ = ["HOSTS_MAX", "is_invitation", "read_invitation", "write_invitation"]
-
 HEAD: Final = "P2PMED:"
 VERSION: Final = "1"
 HOSTS_MAX: Final = 8

@@ -11,8 +11,6 @@ from collections.abc import Sequence
 
 from p2pmed.discovery.surroundings import Interface
 
-__all__ = ["is_near"]
-
 
 def is_near(host: str, interfaces: Sequence[Interface]) -> bool:
     """Whether ``host`` shares a segment with one of ``interfaces``; without any, all are near."""

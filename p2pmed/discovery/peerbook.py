@@ -43,15 +43,6 @@ from p2pmed.discovery.events import (
 from p2pmed.engine import Instant, Rng
 from p2pmed.limits import ADDRESSES_REMEMBERED_MAX, REDIAL_MS_MAX, REDIAL_MS_MIN
 
-__all__ = [
-    "AT_ONCE_MS",
-    "DIALS_MAX",
-    "DISCOVERED_DIALS_MAX",
-    "DISCOVERED_MAX",
-    "RECHECK_MS",
-    "PeerBook",
-]
-
 DISCOVERED_MAX: Final = 256
 """Addresses kept on a stranger's word: four times a full cell."""
 

@@ -22,18 +22,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.limits import START_BYTES
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "SERVICE_TYPE",
-    "format_address",
-    "hint_addresses",
-    "instance_name",
-    "network_tag",
-    "parse_address",
-    "process_of",
-    "read_txt",
-    "write_txt",
-]
-
 SERVICE_TYPE: Final = "_p2pmed._tcp.local."
 TXT_VERSION: Final = b"1"
 TAG_BYTES: Final = 8

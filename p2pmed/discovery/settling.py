@@ -14,8 +14,6 @@ from typing import Final
 from p2pmed.limits import PEER_SILENT_MS
 from p2pmed.values import Value
 
-__all__ = ["QUIET_MS", "Standing", "survives"]
-
 QUIET_MS: Final = 7_500
 """A channel that has been silent for longer may be dead at the other end: a new one wins."""
 

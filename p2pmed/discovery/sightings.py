@@ -12,16 +12,6 @@ from typing import Final
 
 from p2pmed.engine import Instant
 
-__all__ = [
-    "HINT_REST_MS",
-    "KNOWN_MAX",
-    "LIFE_MS",
-    "NEW_BURST_MAX",
-    "NEW_PER_S",
-    "Seen",
-    "Sightings",
-]
-
 LIFE_MS: Final = 90_000
 """A process that was not heard for so long is new when it is heard again."""
 HINT_REST_MS: Final = 5_000

@@ -20,8 +20,6 @@ from typing import Final, TypeAlias
 from p2pmed.engine import Instant
 from p2pmed.values import Value
 
-__all__ = ["LOOK_MS", "Interface", "Looked", "Moved", "Passed", "Surroundings", "Woke"]
-
 LOOK_MS: Final = 1_000
 LOOK_AGAIN_MS: Final = 300
 """After a look that differs: is it still so?"""

@@ -44,8 +44,6 @@ from p2pmed.gossip.overlay_messages import (
 )
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, PEERS_MAX
 
-__all__ = ["BUDGETS_MAX", "UNITS_BURST_MAX", "UNITS_PER_SECOND", "Budgets", "cost"]
-
 UNITS_PER_SECOND: Final = 16_384
 """One unit is one signature check or 1 KiB moved: about what one old core can do."""
 

@@ -65,8 +65,6 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import PING_MS
 from p2pmed.values import Mutable
 
-__all__ = ["ASK_MS", "ASK_PAUSE_MS_MAX", "GRACE_MS", "AntiEntropy"]
-
 GRACE_MS: Final = 200
 """For the author's own push to arrive before we ask: longer than any LAN (wild guess)."""
 

@@ -21,8 +21,6 @@ from p2pmed.gossip.places import Wording, named
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 
-__all__ = ["HAVE_MS_PER_PEER", "Broadcast"]
-
 HAVE_MS_PER_PEER: Final = 1
 """Between two ``Have`` to all, times peers: 3 ms in a mesh of four, 63 ms in a full cell.
 

@@ -13,8 +13,6 @@ from p2pmed.engine import Rng
 from p2pmed.gossip.overlay_messages import SHUFFLE_CONTACTS_MAX, Contact
 from p2pmed.limits import ADDRESSES_REMEMBERED_MAX
 
-__all__ = ["MEMBERS_MAX", "PASSIVE_MAX", "Contacts"]
-
 PASSIVE_MAX: Final = 36
 """Six for each neighbour (HyParView, section 5.1: 30 for 5)."""
 

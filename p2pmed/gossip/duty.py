@@ -19,8 +19,6 @@ from typing import Final
 from p2pmed.engine import Instant
 from p2pmed.values import Mutable
 
-__all__ = ["FADE_MS", "KEPT", "MERIT_MAX", "Duty", "Neighbour", "best"]
-
 FADE_MS: Final = 300_000
 """In which merit halves."""
 MERIT_MAX: Final = 1_024

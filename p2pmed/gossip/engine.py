@@ -89,8 +89,6 @@ from p2pmed.gossip.tree import graft_ms
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import PEERS_MAX
 
-__all__ = ["GossipEngine"]
-
 Effects = list[GossipEffect]
 
 

@@ -12,8 +12,6 @@ from typing import Final
 
 from p2pmed.engine import Instant
 
-__all__ = ["FORGIVEN_MS", "SHUNNED_MAX", "SHUN_MS", "SHUN_MS_MAX", "Faults"]
-
 SHUN_MS: Final = 30_000
 SHUN_MS_MAX: Final = 600_000
 """For the first fault, doubled for each that is not forgiven yet."""

@@ -21,8 +21,6 @@ from p2pmed.gossip.messages import BUCKET_PREFIX_BYTES, BUCKETS
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.wire.hashing import digest
 
-__all__ = ["FOREIGN_LANES_MAX", "Clipped", "LaneTable", "Mirror"]
-
 FOREIGN_LANES_MAX: Final = 1_024
 """Lanes that a peer names and we do not hold, per peer: one page. The rest waits its turn."""
 

@@ -28,16 +28,6 @@ from p2pmed.gossip.messages import HEALTH_MAX, Head
 from p2pmed.limits import PEER_SILENT_MS, PING_MS
 from p2pmed.values import Mutable
 
-__all__ = [
-    "PINGS_MISSED_SUSPECT",
-    "REST_MS_MAX",
-    "REST_PING_MS",
-    "STALL_MS",
-    "Liveness",
-    "Membership",
-    "Said",
-]
-
 PEERS_PER_PING: Final = 4
 PING_STRETCH_MAX: Final = 5
 """Each peer is pinged every ``PING_MS`` times (peers / 4, at most 5)."""

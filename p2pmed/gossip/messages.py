@@ -17,41 +17,6 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, FRAME_BYTES_MAX
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 
-__all__ = [
-    "AT_REST",
-    "BUCKETS",
-    "BUCKET_PREFIX_BYTES",
-    "GROUPS_MAX",
-    "GROUP_LANES",
-    "HAVE_LANES_MAX",
-    "HEADS_MAX",
-    "HEALTH_MAX",
-    "PAGE_LANES_MAX",
-    "PLACES",
-    "SET_NAME_BYTES",
-    "WANT_RANGES_MAX",
-    "AskEnds",
-    "AskFrontier",
-    "Ends",
-    "Entries",
-    "Frontier",
-    "GossipMessage",
-    "Have",
-    "HaveAt",
-    "Head",
-    "LaneRange",
-    "Mark",
-    "More",
-    "Part",
-    "Ping",
-    "Pong",
-    "Push",
-    "Resume",
-    "Slice",
-    "Want",
-    "mark",
-]
-
 PLACES: Final = 2
 """The channel version from which on logs may be told by their places (``places.py``)."""
 

@@ -50,8 +50,6 @@ from p2pmed.gossip.tree import Tree
 from p2pmed.gossip.views import Views
 from p2pmed.limits import CELL_MAX
 
-__all__ = ["ENOUGH", "GUEST_MS", "UPLINKS", "Overlay"]
-
 UPLINKS: Final = 3
 GUEST_MS: Final = 10_000
 """How long a channel of the overlay lasts that serves no neighbour: time to compare frontiers."""

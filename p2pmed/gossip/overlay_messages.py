@@ -17,27 +17,6 @@ import msgspec
 from p2pmed.gossip.messages import WANT_RANGES_MAX, LaneRange, RawEntries
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
-__all__ = [
-    "ADDRESS_CHARS_MAX",
-    "HEARD_MS_MAX",
-    "SHUFFLE_CONTACTS_MAX",
-    "WALK_HOPS",
-    "Cell",
-    "Contact",
-    "Disconnect",
-    "ForwardJoin",
-    "Graft",
-    "Neighbor",
-    "OverlayMessage",
-    "Parting",
-    "Probe",
-    "Prune",
-    "Relay",
-    "Shuffle",
-    "ShuffleReply",
-    "Wish",
-]
-
 ADDRESS_CHARS_MAX: Final = 72
 """``[`` IPv6 with a zone ``]:`` port."""
 

@@ -35,17 +35,6 @@ from p2pmed.gossip.messages import (
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "LANE_SETS_MAX",
-    "Places",
-    "Wording",
-    "answer",
-    "group_names",
-    "groups_of",
-    "lanes_meant",
-    "named",
-]
-
 Grown: TypeAlias = Sequence[tuple[LaneKey, int]]
 Wording: TypeAlias = Callable[[Grown], Sequence[Have | HaveAt]]
 """Tells which lanes grew, and where they end now."""

@@ -22,8 +22,6 @@ from p2pmed.gossip.overlay_messages import HEARD_MS_MAX, Probe
 from p2pmed.limits import CELL_MAX, PEER_SILENT_MS
 from p2pmed.values import Mutable
 
-__all__ = ["PROBES", "QUESTION", "SUSPECT_STRETCH", "UNHEARD", "Probes", "suspect_ms"]
-
 PROBES: Final = 3
 """Others asked."""
 SUSPECT_STRETCH: Final = 6

@@ -15,8 +15,6 @@ from typing import Final
 from p2pmed.engine import Instant
 from p2pmed.values import Value
 
-__all__ = ["NOTICED_ENTRIES", "TOLD_MS", "CatchingUp", "Progress"]
-
 NOTICED_ENTRIES: Final = 32
 """Fewer missing are the ordinary traffic of a mesh."""
 TOLD_MS: Final = 5_000

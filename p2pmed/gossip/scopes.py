@@ -32,8 +32,6 @@ from p2pmed.gossip.places import named
 from p2pmed.gossip.sources import ASK_NOTHING, SCOPE_MS
 from p2pmed.ledger.transaction import LaneKey
 
-__all__ = ["LEFT_OUT_MAX", "NO_END", "Scopes", "opened_page"]
-
 NO_END: Final = 2**53
 LEFT_OUT_MAX: Final = 4_096
 """Logs that one peer may leave out; it is told of the others as everybody is."""

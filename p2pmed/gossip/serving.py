@@ -17,8 +17,6 @@ from p2pmed.gossip.messages import Entries, LaneRange, More, Part, Resume, Slice
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.values import Mutable
 
-__all__ = ["SLICED_BYTES_MIN", "Serving"]
-
 SLICED_BYTES_MIN: Final = 4 * 1024
 """Shorter entries travel whole: a second at 30 kbit/s."""
 

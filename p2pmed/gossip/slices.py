@@ -15,8 +15,6 @@ from p2pmed.gossip.messages import Slice
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.values import Mutable
 
-__all__ = ["SLICED_MAX", "Slices"]
-
 SLICED_MAX: Final = 16
 """Entries kept in part: 1.5 MB at most. The one untouched for longest makes room."""
 

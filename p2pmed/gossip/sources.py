@@ -20,16 +20,6 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX
 from p2pmed.values import Mutable, field
 
-__all__ = [
-    "ASK_FIRST",
-    "ASK_NOTHING",
-    "PARTS_MAX",
-    "PART_BYTES_MIN",
-    "SCOPE_MS",
-    "Request",
-    "Source",
-]
-
 ASK_NOTHING: Final = -1
 ASK_FIRST: Final = -2
 """Said in place of how far a log reaches here: fetch nothing of it, or its first entry."""

@@ -36,8 +36,6 @@ from p2pmed.gossip.overlay_messages import Graft, Prune, Relay
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 
-__all__ = ["RELAYED_LANES_MAX", "Tree", "graft_ms"]
-
 GRAFT_MS_MIN: Final = 80
 GRAFT_MS_MAX: Final = 5_000
 """Bounds on the wait for an entry that a neighbour told of."""

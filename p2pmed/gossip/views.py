@@ -47,8 +47,6 @@ from p2pmed.gossip.overlay_messages import (
     Wish,
 )
 
-__all__ = ["NEIGHBOURS", "NEIGHBOURS_MAX", "WAYS_BACK_MAX", "Views"]
-
 NEIGHBOURS: Final = 6
 """Sought (HyParView, section 5.1: five and one for 10,000 nodes)."""
 NEIGHBOURS_MAX: Final = 48

@@ -37,8 +37,6 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import LANES_MAX, PEER_SILENT_MS, PEERS_MAX, WANT_ENTRIES_MAX
 from p2pmed.values import Mutable
 
-__all__ = ["Wants"]
-
 LINES_MAX: Final = 4 * PEERS_MAX
 """Peers whose line is remembered, so that the next channel goes on where the last was cut."""
 

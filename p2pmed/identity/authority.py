@@ -43,8 +43,6 @@ from p2pmed.limits import CREDENTIAL_CHAIN_MAX
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = ["Issuer"]
-
 
 class _Secret(Wire):
     version: Annotated[int, msgspec.Meta(ge=1, le=1)]

@@ -52,22 +52,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.faults import in_words
 
-__all__ = [
-    "Answer",
-    "Enrolled",
-    "Label",
-    "Request",
-    "VoteKey",
-    "answer_from_text",
-    "answer_to_text",
-    "check_answer",
-    "make_request",
-    "open_answer",
-    "open_request",
-    "request_from_text",
-    "request_to_text",
-]
-
 PURPOSE: Final = "enrolment-request"
 
 REQUEST_BYTES_MAX: Final = 2_048

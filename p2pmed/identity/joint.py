@@ -29,8 +29,6 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction
 from p2pmed.identity import sealing
 
-__all__ = ["HOLDERS_MAX", "JointSecret", "combine", "deal", "partial"]
-
 HOLDERS_MAX: Final = 32
 ORDER: Final = 2**252 + 27742317777372353535851937790883648493
 """Of the group; RFC 8032, section 5.1."""

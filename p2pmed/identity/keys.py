@@ -33,16 +33,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "VOTE_EPOCHS_AHEAD",
-    "DeviceKeys",
-    "VoteSigner",
-    "check_box_key",
-    "check_signing_key",
-    "public_key",
-    "short_id",
-]
-
 SEED_BYTES: Final = 32
 
 VOTE_EPOCHS_AHEAD: Final = 2

@@ -31,16 +31,6 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.text import composed
 
-__all__ = [
-    "FAST_MEMLIMIT_BYTES",
-    "FAST_OPSLIMIT",
-    "KEYSTORE_BYTES_MAX",
-    "MEMLIMIT_BYTES",
-    "OPSLIMIT",
-    "open_keystore",
-    "seal_keystore",
-]
-
 MIB: Final = 1024 * 1024
 
 OPSLIMIT: Final = 3

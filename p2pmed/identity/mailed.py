@@ -14,8 +14,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["Mailed", "find_armoured"]
-
 SOFT_BREAK: Final = re.compile(r"=\r?\n")
 """A line that a mail program broke (RFC 2045, section 6.7)."""
 SPELLED: Final = re.compile(r"=([0-9A-Fa-f]{2})")

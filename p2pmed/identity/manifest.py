@@ -23,15 +23,6 @@ from p2pmed.wire.codec import Bytes16, Bytes32, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.wire.text import is_printable
 
-__all__ = [
-    "MANIFEST_BYTES_MAX",
-    "PRACTICE",
-    "ROOT_KEYS_MAX",
-    "Manifest",
-    "make_manifest",
-    "open_manifest",
-]
-
 PURPOSE: Final = "manifest"
 
 ROOT_KEYS_MAX: Final = 3

@@ -29,8 +29,6 @@ from p2pmed.values import Value
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes32, Bytes64, Wire
 
-__all__ = ["Countersignature", "PersonKeys", "Signer", "check_countersignature"]
-
 SEED_BYTES: Final = 32
 SECRET_BYTES_MAX: Final = 1_024
 

@@ -26,8 +26,6 @@ if TYPE_CHECKING:
     from p2pmed.identity.authority import Issuer
     from p2pmed.identity.credentials import Verify
 
-__all__ = ["Release", "ReleaseSigned", "check_release", "sign_release", "version_order"]
-
 PURPOSE: Final = "program.release"
 VERSION_CHARS_MAX: Final = 32
 _VERSION: Final = re.compile(

@@ -25,8 +25,6 @@ from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["RETIREMENTS_MAX", "Roots", "Wrapped", "unwrap", "wrap"]
-
 FORMAT: Final = "p2pmed/1 retired roots"
 RETIREMENTS_MAX: Final = 16
 """A network that lost so many roots to thieves founds another."""

@@ -21,8 +21,6 @@ from p2pmed.identity.credentials import Role, covers
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 
-__all__ = ["EVERY_SERIAL", "Revocation", "RevocationReason", "Standing", "may_revoke"]
-
 EVERY_SERIAL: Final = bytes(16)
 """In place of a serial number: every credential of the key, past and to come."""
 

@@ -29,19 +29,6 @@ from p2pmed.wire.hashing import digest, hash_bytes
 if TYPE_CHECKING:
     from p2pmed.identity.authority import Issuer
 
-__all__ = [
-    "KEPT_MAX",
-    "Retirement",
-    "RetirementSigned",
-    "Top",
-    "check_retirement",
-    "successor_of",
-    "top_of",
-    "voters_after",
-    "votes_needed",
-    "with_word",
-]
-
 PURPOSE: Final = "roots.retire"
 KEPT_MAX: Final = 512
 """Credentials of one root that go on: counties, or the clinics of a small network."""

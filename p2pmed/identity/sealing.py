@@ -36,30 +36,6 @@ from p2pmed.wire.hashing import hash_bytes
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.hpke import Suite
 
-__all__ = [
-    "BOX_ID_BYTES",
-    "HPKE",
-    "KEY_BYTES",
-    "SUITE",
-    "TAG_BYTES",
-    "WRAP_BYTES",
-    "BoxSecret",
-    "HpkeWrapper",
-    "Wrapper",
-    "box_id",
-    "box_public",
-    "check_suite",
-    "derive",
-    "info_of",
-    "mask",
-    "open_sealed",
-    "pad",
-    "seal",
-    "unpad",
-    "unwrap",
-    "wrap",
-]
-
 SUITE: Final = 1
 """The only suite there is."""
 KEY_BYTES: Final = 32

@@ -19,8 +19,6 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import InvalidTransaction
 from p2pmed.values import Discreet
 
-__all__ = ["SHARES_MAX", "SecretShare", "join", "split"]
-
 SHARES_MAX: Final = 255
 """The points of the field but 0, where the secret stands."""
 

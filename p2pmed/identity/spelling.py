@@ -9,8 +9,6 @@ from __future__ import annotations
 from p2pmed.errors import ConfigError
 from p2pmed.wire.text import composed
 
-__all__ = ["check_composed"]
-
 
 def check_composed(what: str, text: str) -> None:
     """Raises ``ConfigError`` with the right spelling unless ``text``, called ``what``, has it."""

@@ -29,21 +29,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, TimeMs, Wire
 from p2pmed.wire.text import is_printable
 
-__all__ = [
-    "PIN_CHARS_MIN",
-    "STAFF_BYTES_MAX",
-    "WORDS_CHARS_MIN",
-    "OpenedStaff",
-    "StaffFile",
-    "make_staff",
-    "open_staff",
-    "read_staff",
-    "with_boxes",
-    "with_pin",
-    "with_words",
-    "without_pin",
-]
-
 STAFF_BYTES_MAX: Final = 8 * 1024
 NAME_CHARS_MAX: Final = 64
 WORDS_CHARS_MIN: Final = 8

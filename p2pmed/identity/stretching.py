@@ -19,8 +19,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed
 
-__all__ = ["CHEAP", "USUAL", "Cost", "spellings", "stretch"]
-
 MIB: Final = 1024 * 1024
 CHARS_MAX: Final = 256
 MARK: Final = "\ufeff"

@@ -20,8 +20,6 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Kind
 
-__all__ = ["EDITIONS_MAX", "editions_of"]
-
 EDITIONS_MAX: Final = 64
 """Sets of kinds that one program can judge by; older ones are forgotten first."""
 _OURS: Final = __name__.partition(".")[0]

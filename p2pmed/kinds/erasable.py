@@ -19,8 +19,6 @@ from msgspec.inspect import Metadata, StructType, Type, UnionType, VarTupleType,
 from p2pmed.identity import sealing
 from p2pmed.wire.codec import ERASABLE
 
-__all__ = ["has_erasable", "masked"]
-
 EACH: Final = -1
 """In a path: every item of an array."""
 

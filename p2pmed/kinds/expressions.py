@@ -22,18 +22,6 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import InvalidTransaction
 from p2pmed.values import Value
 
-__all__ = [
-    "DEPTH_MAX",
-    "NODES_MAX",
-    "OPERATIONS",
-    "STEPS_MAX",
-    "Result",
-    "RuleFault",
-    "Tree",
-    "check_rule",
-    "evaluate",
-]
-
 Tree: TypeAlias = Any
 """Constants and arrays, as strict CBOR decodes them."""
 Result: TypeAlias = "int | str | bytes | bool"

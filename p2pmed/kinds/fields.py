@@ -21,28 +21,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.faults import in_words
 
-__all__ = [
-    "DAY_MS",
-    "SET_82",
-    "Amount",
-    "Code",
-    "Currency",
-    "Day",
-    "FieldFault",
-    "Gtin",
-    "Lot",
-    "Pseudonym",
-    "Serial",
-    "check_body",
-    "check_fields",
-    "check_gtin",
-    "check_optional_id",
-    "check_types",
-    "gtin_check_digit",
-    "period_fault",
-    "twice_fault",
-]
-
 DAY_MS: Final = 86_400_000
 
 SET_82 = r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}\Z"

@@ -13,8 +13,6 @@ from typing import Final
 
 from p2pmed.values import Value, field
 
-__all__ = ["DAYS_MAX", "KEEPERS_MAX", "Retention"]
-
 DAYS_MAX: Final = 36_500
 KEEPERS_MAX: Final = 20
 """As many as there may be seats."""

@@ -21,8 +21,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = ["RESERVED", "Newest", "Table", "put_newest"]
-
 RowT = TypeVar("RowT", bound=Wire)
 
 PREFIX_BYTES: Final = 2

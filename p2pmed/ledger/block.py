@@ -25,8 +25,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["Body", "Summary", "Tip", "order_entries", "verdict_leaf"]
-
 
 class Tip(Wire):
     """The last entry of one author log that the block orders."""

@@ -45,8 +45,6 @@ from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["Chain", "Decided"]
-
 _HEIGHT_BYTES = 8
 
 

@@ -27,8 +27,6 @@ from p2pmed.quorum.certificate import Verify, epoch_digest
 from p2pmed.values import Value
 from p2pmed.wire import cose
 
-__all__ = ["Followed", "Mark", "follow", "mark_of", "parse_mark"]
-
 _HASH: Final = "([0-9a-f]{64})"
 _TEXT: Final = re.compile(f"{_HASH}:([0-9]{{1,15}}):{_HASH}:{_HASH}")
 

@@ -39,8 +39,6 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LaneKey
 
-__all__ = ["AWAY_MS", "LOOK_LATER_MS", "LOOK_MS", "VAIN_MS", "WAIT_MS", "Patience"]
-
 WAIT_MS: Final = 3_600_000
 """Over 30 kbit/s that is 13 MB of logs, more than a clinic writes in a month."""
 

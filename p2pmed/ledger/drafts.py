@@ -11,8 +11,6 @@ from typing import TypeAlias
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Draft", "LocalRows"]
-
 
 class Draft(Discreet, kw_only=True):
     """A transaction that is not yet signed or added to this device's log."""

@@ -27,23 +27,6 @@ from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = [
-    "BLOCKS_NOTED",
-    "EPOCH_ROW",
-    "Epochs",
-    "begin",
-    "check_next",
-    "engine_of",
-    "epoch_of",
-    "next_epoch_of",
-    "next_rules_of",
-    "note_block",
-    "noted_block",
-    "rules_of",
-    "seal",
-    "seal_rules",
-]
-
 _EPOCH: Final = b"\x00e"
 _NEXT: Final = b"\x00n"
 _ENGINE: Final = b"\x00g"

@@ -52,19 +52,6 @@ from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "ATTESTATIONS",
-    "EVIDENCE_BYTES_MAX",
-    "LEDGER_FORK",
-    "LOG_FORK",
-    "Branch",
-    "Case",
-    "Evidence",
-    "check_evidence",
-    "decode_evidence",
-    "log_fork",
-]
-
 ATTESTATIONS: Final = "attestations"
 LOG_FORK: Final = "log_fork"
 LEDGER_FORK: Final = "ledger_fork"

@@ -34,8 +34,6 @@ from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
 from p2pmed.values import Mutable, Value
 
-__all__ = ["TIP_ROWS", "Below", "Executed", "Executor", "clock_in", "tip_in"]
-
 TIP_ROWS: Final = b"\x00t"
 _CLOCK: Final = b"\x00c"
 REFERENCE_MISSING: Final = "reference_missing"

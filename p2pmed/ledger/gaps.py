@@ -16,8 +16,6 @@ from p2pmed.ledger.stubs import Why, make_stub, stub_id, stub_why
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.world import Disk, Space
 
-__all__ = ["Gaps", "left_of"]
-
 _HOLE: Final = b"hole"
 """Row of ``Space.LOCAL``, before a log: the first and last + 1 seq between which stubs wait."""
 ROWS_READ: Final = 256

@@ -19,8 +19,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = ["Founding", "Genesis", "check_founding", "ledger_id", "sign_genesis"]
-
 PURPOSE = "genesis"
 
 OpenChain = Callable[[Sequence[bytes]], bytes]

@@ -11,8 +11,6 @@ from __future__ import annotations
 
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 
-__all__ = ["HybridClock", "hlc_ms"]
-
 _COUNTER_BITS = 16
 
 

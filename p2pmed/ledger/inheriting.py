@@ -25,8 +25,6 @@ from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
 
-__all__ = ["bequeath", "holds_estate", "inherit"]
-
 _HEIGHT_BYTES: Final = 8
 _RUNS_READ: Final = 16
 """Of one log, from its end: blocks may be carried here that came after the named one."""

@@ -22,8 +22,6 @@ from p2pmed.ledger.logs import Lane, Logs
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
 from p2pmed.values import Mutable, Value, field
 
-__all__ = ["Admitted", "Gap", "Intake", "Offered", "SignatureCheck"]
-
 SignatureCheck = tuple[bytes, bytes, bytes]
 """Public key, signature, message: what ``cose.verify`` takes."""
 

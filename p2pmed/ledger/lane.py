@@ -13,8 +13,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["Lane", "LaneRow", "cut_back", "first_entry", "fork_key", "place_of", "rows_of"]
-
 READ_AHEAD: Final = 32
 """Rows that are read at once: one by one they cost three times as much."""
 

@@ -46,18 +46,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "PATH_MAX",
-    "Checkpoint",
-    "Handover",
-    "LightBlock",
-    "LightChain",
-    "Placed",
-    "check_placed",
-    "handovers_to",
-    "lighten",
-]
-
 PATH_MAX: Final = 12
 """Siblings above one leaf: as many as the fullest block has levels."""
 assert 1 << PATH_MAX >= BLOCK_ENTRIES_MAX

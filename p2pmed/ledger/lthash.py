@@ -16,8 +16,6 @@ from typing import Final
 
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["EMPTY", "StateHash", "row_hash", "state_root"]
-
 _LANES: Final = 1_024
 _BYTES: Final = 2 * _LANES
 _TOP: Final = int.from_bytes(b"\x80\x00" * _LANES, "big")

@@ -11,8 +11,6 @@ from collections.abc import Sequence
 from p2pmed.wire.chunks import root_of
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["merkle_proof", "merkle_root", "verify_merkle_proof"]
-
 
 def merkle_root(leaves: Sequence[bytes]) -> bytes:
     """Root over ``leaves`` in their order (32 bytes)."""

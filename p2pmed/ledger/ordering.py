@@ -26,16 +26,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Count, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = [
-    "Ordering",
-    "Refused",
-    "bodies_of",
-    "check_ordering",
-    "first_seq",
-    "leads_to",
-    "ordering_of",
-]
-
 ID_BYTES: Final = 32
 OWNER_BYTES: Final = 2
 assert BLOCK_TIPS_MAX < 1 << (8 * OWNER_BYTES)

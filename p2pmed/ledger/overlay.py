@@ -32,8 +32,6 @@ from p2pmed.ledger.state import BlockContext, Layer, Readable, StateMachine, Ver
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.values import Value
 
-__all__ = ["Kept", "Overlay"]
-
 REFUSALS_KEPT_MAX: Final = 65_536
 LACKING_MAX: Final = 65_536
 """Missing references that are noted; entries with others are judged again after each block."""

@@ -26,8 +26,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["HeldState", "Part", "PartRef", "Row", "StateKey", "open_part", "pack", "read_part"]
-
 Row = tuple[bytes, bytes]
 Page = tuple[list[Row], bytes | None]
 """Rows in key order, and where to read on; ``None`` at the end."""

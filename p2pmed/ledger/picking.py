@@ -25,8 +25,6 @@ from p2pmed.limits import (
     INCARNATIONS_MAX,
 )
 
-__all__ = ["Picker"]
-
 assert BLOCK_BYTES_MAX >= ENTRY_BYTES_MAX
 
 _Span = tuple[LaneKey, int, int]

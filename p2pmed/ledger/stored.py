@@ -29,21 +29,6 @@ from p2pmed.wire import cose
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk, Space
 
-__all__ = [
-    "STATE_SUM",
-    "STORED_BYTES_MAX",
-    "TAIL_MAX",
-    "DurableState",
-    "Proof",
-    "StoredBlock",
-    "carried_height",
-    "check_proof",
-    "is_tail",
-    "next_epoch",
-    "proof_of",
-    "with_tail",
-]
-
 TAIL_MAX: Final = 64
 """Empty blocks above a seal that may be needed to make it final: each stands for a view in which
 a quorum voted for a block and no quorum finalised it. Beyond, leaders wait for one of these."""

@@ -12,8 +12,6 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import Final
 
-__all__ = ["Why", "make_stub", "stub_id", "stub_why"]
-
 _MARK: Final = b"\x00"
 """No signed message begins so: it is a CBOR array."""
 

@@ -18,8 +18,6 @@ from p2pmed.ledger.stored import STORED_BYTES_MAX, TAIL_MAX, StoredBlock, next_e
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["STRETCH", "spare_proofs"]
-
 STRETCH: Final = 32
 NEWEST_KEPT: Final = 1_024
 """Blocks whose own certificate stays: peers ask for these."""

@@ -27,16 +27,6 @@ from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "GENESIS_PREV",
-    "LOOSE_BYTES",
-    "Entry",
-    "Envelope",
-    "LaneKey",
-    "open_entry",
-    "sign_entry",
-]
-
 GENESIS_PREV = bytes(32)
 """``prev`` of a log's first entry."""
 

@@ -9,8 +9,6 @@ from typing import Any
 from p2pmed.errors import ConfigError
 from p2pmed.wire.typed_codes import read_hex
 
-__all__ = ["Arguments", "read_values"]
-
 _MISSING = object()
 
 

@@ -16,8 +16,6 @@ from p2pmed.medical.record.calendars import EPOCH, Calendar
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["ClinicDays", "doubts_of_today", "today"]
-
 
 def today(node: Records) -> date:
     """The clinic's day now: by the machine's clock or the ledger's, whichever is later."""

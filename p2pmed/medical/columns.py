@@ -10,29 +10,6 @@ from unicodedata import combining, east_asian_width
 
 from p2pmed.sentences import Row, Words, in_words, joined, say, say_code
 
-__all__ = [
-    "EMPTY",
-    "answer_lines",
-    "columns",
-    "day",
-    "death",
-    "field_lines",
-    "fields",
-    "lines_in",
-    "moment",
-    "moment_text",
-    "money",
-    "oddities",
-    "people_lines",
-    "same_disk_lines",
-    "sex",
-    "size_text",
-    "utc_text",
-    "verdict_lines",
-    "when",
-    "who",
-]
-
 DECIMALS: Final = {
     **dict.fromkeys(("BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW"), 0),
     **dict.fromkeys(("PYG", "RWF", "UGX", "VND", "VUV", "XAF", "XOF", "XPF"), 0),

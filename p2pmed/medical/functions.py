@@ -8,8 +8,6 @@ from typing import Final
 
 from p2pmed.medical.function import Function
 
-__all__ = ["functions"]
-
 FOLDERS: Final = (
     "care.visits",
     "care.vaccines",

@@ -16,8 +16,6 @@ if TYPE_CHECKING:
     from p2pmed.wire.codec import Wire
     from p2pmed.world import Disk
 
-__all__ = ["Erased", "Link", "Result", "TimelineSource", "load"]
-
 
 class Link(Value):
     """A menu entry that leads to one of a function's pages."""

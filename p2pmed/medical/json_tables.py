@@ -14,8 +14,6 @@ from typing import Any
 from p2pmed.errors import ConfigError
 from p2pmed.medical.typed_numbers import typed_number
 
-__all__ = ["Fields"]
-
 
 class Fields:
     """One object, which refusals call ``where``. Every method raises ``ConfigError``."""

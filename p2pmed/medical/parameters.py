@@ -15,9 +15,6 @@ from p2pmed.medical.arguments import Arguments
 from p2pmed.medical.desk import Desk
 from p2pmed.values import Value
 
-__all__ = ["Parameter", "Says", "parameters_of"]
-
-
 Form: TypeAlias = Literal[
     "", "json", "text", "table", "bytes", "code", "path", "new", "secret", "card", "people"
 ]

@@ -50,8 +50,6 @@ if TYPE_CHECKING:
     from p2pmed.sync.attachments.events import AttachmentEvent
     from p2pmed.wire.codec import Wire
 
-__all__ = ["Clinic", "Ledger", "Records", "Writing"]
-
 
 class Ledger(Protocol):
     """What devices wrote, as this one knows it; ``Node`` says what each member does."""

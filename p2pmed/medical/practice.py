@@ -12,8 +12,6 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.resources import Resource, read_resource
 
-__all__ = ["as_registered"]
-
 LABEL: Final = {"system": "urn:p2pmed:network", "code": "practice"}
 TEST: Final = {
     "system": "http://terminology.hl7.org/CodeSystem/v3-ActReason",

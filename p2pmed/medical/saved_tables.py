@@ -21,8 +21,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["NEXT_SHEET", "TABLE_BYTES_MAX", "json_or_sheet", "read_json", "table_text"]
-
 TABLE_BYTES_MAX: Final = 8_000_000
 NEXT_SHEET: Final = "=== next sheet ===\n"
 """Stands between the sheets of a workbook."""

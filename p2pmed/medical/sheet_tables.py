@@ -15,8 +15,6 @@ from p2pmed.medical.table_files import LeftOut, find_table
 from p2pmed.medical.typed_numbers import whole_number
 from p2pmed.values import Value
 
-__all__ = ["Lines", "Sheet", "add_once", "from_sheet", "moved"]
-
 Lines: TypeAlias = Sequence[tuple[str, dict[str, Any]]]
 """How each line is named in a refusal, and its cells that are not empty."""
 

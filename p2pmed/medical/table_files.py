@@ -19,17 +19,6 @@ from p2pmed.medical.saved_tables import NEXT_SHEET
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
-__all__ = [
-    "SEPARATORS",
-    "LeftOut",
-    "Line",
-    "Table",
-    "find_table",
-    "left_out_lines",
-    "lines_of",
-    "read_table",
-]
-
 SEPARATORS: Final = "\t;|,"
 TITLES_MAX: Final = 20
 _TOTAL: Final = re.compile(r"((grand |sub)?totals?|sum|合计|总计|المجموع):?", re.IGNORECASE)

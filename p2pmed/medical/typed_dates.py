@@ -16,8 +16,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly
 
-__all__ = ["DateOrder", "Parts", "Stamp", "date_meanings", "date_parts", "read_stamp", "zone_s"]
-
 Parts: TypeAlias = tuple[int, ...]
 """Year, year and month, or all three."""
 

@@ -14,8 +14,6 @@ from typing import Final
 from p2pmed.errors import ConfigError
 from p2pmed.wire.keyboards import plainly
 
-__all__ = ["decimal_mark", "number_meanings", "typed_number", "whole_number"]
-
 CHARS_MAX: Final = 40
 _MARKS: Final = str.maketrans({"\u066c": " ", "'": " ", "\u2019": " ", "\u060c": ","})
 _ARABIC_POINT: Final = "\u066b"

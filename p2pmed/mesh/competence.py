@@ -27,8 +27,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
-__all__ = ["Flag", "flag_act", "flag_of", "flags", "refuse_act"]
-
 
 class Flag(Wire):
     """That an act was recorded although its actor was not qualified for it."""

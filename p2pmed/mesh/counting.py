@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-__all__ = ["approvals", "one_step"]
-
 
 def approvals(
     electors: Sequence[bytes], ballots: Mapping[bytes, Sequence[bytes]]

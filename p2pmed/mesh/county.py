@@ -28,8 +28,6 @@ from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, Wire
 if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
 
-__all__ = ["ANCHOR", "KINDS", "Anchor", "CountyMachine", "Refused", "VillageBlock", "Villages"]
-
 ANCHOR: Final = "county.anchor"
 REFUSED_PER_ANCHOR_MAX: Final = 512
 BLOCKS_PER_ANCHOR_MAX: Final = 256

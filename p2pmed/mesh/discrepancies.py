@@ -32,23 +32,6 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "KINDS",
-    "Decision",
-    "Discrepancy",
-    "DiscrepancyReport",
-    "DiscrepancyResolve",
-    "Ruling",
-    "decide",
-    "decided_discrepancies",
-    "decision_of",
-    "discrepancy_id",
-    "find_discrepancy",
-    "is_decided",
-    "open_discrepancies",
-    "record_discrepancy",
-]
-
 
 class Ruling(StrEnum):
     """A person's decision about a discrepancy."""

@@ -58,29 +58,6 @@ from p2pmed.mesh.seats import (
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 
-__all__ = [
-    "EARLY_BALLOTS",
-    "ELECTS_SINCE",
-    "KINDS",
-    "PERIOD_MS",
-    "SEATS_DEFAULT",
-    "EarlyBallot",
-    "MeshBallot",
-    "MeshElect",
-    "ballot_due",
-    "check_elect",
-    "elected",
-    "election_due",
-    "elects_by_itself",
-    "is_crowded",
-    "is_held_up",
-    "members",
-    "outcome",
-    "period_of",
-    "tally",
-    "turnout",
-]
-
 SEATS_DEFAULT: Final = 13
 """Seats that an election fills: more cost every block more than they add."""
 PERIOD_MS: Final = 30 * 86_400_000

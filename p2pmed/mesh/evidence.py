@@ -38,18 +38,6 @@ from p2pmed.mesh.seats import exclude, exclude_1, restore
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, TimeMs, Wire
 
-__all__ = [
-    "KINDS",
-    "REPORT_BYTES_MAX",
-    "CaseRow",
-    "EvidenceReport",
-    "EvidenceSettle",
-    "Judgement",
-    "cases",
-    "is_known",
-    "is_suspended",
-]
-
 REPORT_BYTES_MAX: Final = 64 * 1024
 """Encoded evidence in one transaction; longer proofs travel as files and in bundles."""
 PROOFS_CACHED_MAX: Final = 64

@@ -32,8 +32,6 @@ from p2pmed.mesh.seats import epoch_for, is_quarantined, nodes_of, refused_seat,
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.values import replace
 
-__all__ = ["KINDS", "tally"]
-
 
 def tally(view: Readable, epoch: Epoch, seats: int, time_ms: int = 0) -> list[bytes] | None:
     """Who wins ``seats`` seats, most approved first, ties by device key.

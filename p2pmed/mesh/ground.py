@@ -18,8 +18,6 @@ from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import LightChain
 from p2pmed.quorum.certificate import Verify
 
-__all__ = ["Ground"]
-
 
 class Ground:
     """Judges chains and foundings by ``manifest``, as its authority signed it.

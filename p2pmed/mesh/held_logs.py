@@ -17,8 +17,6 @@ from p2pmed.kinds.registry import Act, Kind
 from p2pmed.ledger.state import View
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = ["KINDS", "LogHeld"]
-
 
 class LogHeld(Wire):
     """``log.held``: ``refs`` are the last entry held of each log of ``device``."""

@@ -38,15 +38,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "RULES_VERSION",
-    "MedicalMachine",
-    "OpenCredential",
-    "kind_under",
-    "registry_under",
-    "rules_names",
-]
-
 RULES_VERSION: Final = 1
 """Of the way in which kinds are judged at all; one kind's meaning changes by an edition."""
 

@@ -25,8 +25,6 @@ from p2pmed.mesh.seats import is_barred, nodes_of, supervises
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
-__all__ = ["Motion", "carries", "motions", "voices_missing"]
-
 
 class Motion(Wire):
     """What a seat asks for: seats given and taken, or the ballots counted for so many seats."""

@@ -25,19 +25,6 @@ from p2pmed.mesh.seats import epoch_for
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.text import is_printable
 
-__all__ = [
-    "KINDS",
-    "OFFERS",
-    "TURN_MS",
-    "Offered",
-    "ProgramRelease",
-    "ProgramRuns",
-    "ProgramTurn",
-    "TurnTaken",
-    "turn_of",
-    "version_of",
-]
-
 TURN_MS: Final = 30 * 60_000
 """A restart takes seconds, and on a slow disk with a large home some minutes."""
 LINK_CHARS_MAX: Final = 900

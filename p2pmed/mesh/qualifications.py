@@ -27,20 +27,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.mesh.membership import may_withdraw
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
 
-__all__ = [
-    "ANY_SCOPE",
-    "KINDS",
-    "Qualification",
-    "QualificationIssue",
-    "QualificationRevoke",
-    "QualificationSuspend",
-    "first_issued",
-    "holders",
-    "is_registered",
-    "qualifications",
-    "qualified",
-]
-
 ANY_SCOPE: Final = "any"
 HELD_MAX: Final = 32
 SCOPES_MAX: Final = 32

@@ -25,8 +25,6 @@ from p2pmed.wire import cose
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["KINDS", "RootsRetire", "roots_now"]
-
 
 class RootsRetire(Wire):
     """``roots.retire``: what a majority of the network's roots said."""

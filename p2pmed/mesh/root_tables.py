@@ -18,8 +18,6 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
-__all__ = ["RETIRED", "TOPS", "VOTERS", "RetiredRow", "VotersRow", "is_retired", "note_top"]
-
 
 class RetiredRow(Wire):
     """State of a retired root."""

@@ -41,8 +41,6 @@ from p2pmed.quorum.certificate import Epoch
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
-__all__ = ["KINDS", "READY", "RULES_TOLD_MAX", "MeshReady", "MeshRules", "ready_for", "rules_told"]
-
 READY: Final = "mesh.ready"
 RULES_TOLD_MAX: Final = 8
 """Rules that a device says it knows: the newest, and what a mesh may still be at."""

@@ -57,19 +57,6 @@ from p2pmed.quorum.possession import ProvenKey, is_proven
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
-__all__ = [
-    "KEYS_TOLD_MAX",
-    "KINDS",
-    "Devices",
-    "Liars",
-    "MeshChange",
-    "MeshJoin",
-    "MeshKeys",
-    "MeshLeave",
-    "check_devices",
-    "dismissal",
-]
-
 KEYS_AHEAD_MAX: Final = 16
 """Unused keys kept of one device."""
 KEYS_TOLD_MAX: Final = 8

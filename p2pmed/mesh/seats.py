@@ -28,33 +28,6 @@ from p2pmed.mesh.membership import incarnations, member
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "KEYS",
-    "STANDING",
-    "Standing",
-    "Staying",
-    "VoteKey",
-    "epoch_for",
-    "exclude",
-    "exclude_1",
-    "following_epoch",
-    "is_barred",
-    "is_quarantined",
-    "keys_ahead",
-    "keys_wanted",
-    "learners",
-    "lost_seats",
-    "nodes_of",
-    "refused_seat",
-    "restore",
-    "seal_with",
-    "speaks_for_others",
-    "standing",
-    "staying",
-    "staying_1",
-    "supervises",
-]
-
 SEATS_KEPT_MIN_1: Final = 3
 """In editions before 4 a seat that provably lied was taken only while so many stood."""
 KEYS_AHEAD: Final = 2

@@ -19,8 +19,6 @@ from p2pmed.mesh.seats import STANDING, is_barred, keys_ahead, nodes_of
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.values import Value
 
-__all__ = ["Wait", "next_election", "waits_of"]
-
 
 class Wait(Value, kw_only=True):
     """One thing that has to happen first."""

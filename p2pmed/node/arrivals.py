@@ -25,8 +25,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Writing
 
-__all__ = ["Arrivals"]
-
 EVERY_S: Final = 60
 CAME: Final = b"came."
 SINCE: Final = b"came-since"

@@ -38,8 +38,6 @@ from p2pmed.world import Space, World
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Parts", "assembled"]
-
 T = TypeVar("T")
 
 

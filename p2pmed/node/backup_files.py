@@ -26,8 +26,6 @@ from p2pmed.wire.chunks import FILE_BYTES_MAX, chunk_count, size_of_stored, stor
 from p2pmed.wire.hashing import HASH_BYTES
 from p2pmed.world import Space
 
-__all__ = ["TABLE", "Choice", "add_files", "choose_files", "put_files"]
-
 TABLE: Final = "home_attachment"
 PIECE_BYTES: Final = 1024 * 1024
 _MAKE: Final = (

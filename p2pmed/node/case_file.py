@@ -18,8 +18,6 @@ from p2pmed.node.proofs import CLOCKS
 from p2pmed.storage.given import read_given
 from p2pmed.storage.new_file import write_new
 
-__all__ = ["check_file"]
-
 
 def check_file(
     path: Path,

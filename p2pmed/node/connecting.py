@@ -14,8 +14,6 @@ from typing import Any, ParamSpec
 
 from p2pmed.node.node import Node, open_node
 
-__all__ = ["connect"]
-
 P = ParamSpec("P")
 
 

@@ -40,8 +40,6 @@ if TYPE_CHECKING:
     from p2pmed.storage.shelf import Shelf
     from p2pmed.world import Clock, Disk
 
-__all__ = ["NodeDesk"]
-
 
 class NodeDesk(Keeping):
     """Each method says in ``medical/desk.py`` what it is for."""

@@ -20,8 +20,6 @@ from p2pmed.storage.given import read_given
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Value, field
 
-__all__ = ["AllEvidence", "Evidence", "Proof", "ShownCase", "WrittenProof", "proof_in"]
-
 HINT: Final = "see `p2pmed evidence list`"
 
 

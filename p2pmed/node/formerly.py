@@ -16,8 +16,6 @@ if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.inner import Inner
 
-__all__ = ["Formerly"]
-
 MOVED: Final = ("replica", "shell", "waiters", "world")
 
 

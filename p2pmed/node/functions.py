@@ -16,8 +16,6 @@ from p2pmed.medical.functions import functions as medical_functions
 from p2pmed.medical.hooks import Erased, load
 from p2pmed.node.home.kinds import installed
 
-__all__ = ["GROUP", "all_functions", "forget", "functions", "installed_functions", "not_offered"]
-
 log = logging.getLogger(__name__)
 
 GROUP: Final = "p2pmed.functions"

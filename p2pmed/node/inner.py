@@ -21,8 +21,6 @@ from p2pmed.world import World
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Inner"]
-
 
 class Inner:
     """Of one node."""

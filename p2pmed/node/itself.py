@@ -24,8 +24,6 @@ from p2pmed.wire.typed_codes import read_hex
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine, Operator
 
-__all__ = ["Itself", "Logs", "Online", "Revoked", "Row", "Rows", "TransactionDigits"]
-
 OWN_ROWS: Final = "x/"
 """Before each row of an application's own types."""
 

@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from p2pmed.node.home.config import Config
     from p2pmed.node.node import Node
 
-__all__ = ["Keeping"]
-
 
 class Keeping:
     """The part of ``NodeDesk`` that p2pmed's own services have beside ``medical/desk.py``."""

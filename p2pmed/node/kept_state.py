@@ -37,8 +37,6 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
 
-__all__ = ["KEY", "NAME", "keep_state", "kept_state"]
-
 NAME: Final = digest("kept state", b"")
 """Where a ledger's id stands before the rows of its state."""
 KEY: Final = b"state.kept"

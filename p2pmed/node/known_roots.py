@@ -26,8 +26,6 @@ from p2pmed.node.home.setup import remember_retirements, retired_in
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Ledger, Writing
 
-__all__ = ["keep_retirements", "known_retirements", "standing_chain", "standing_founding"]
-
 ENTRIES_A_SLICE: Final = 256
 _NAME: Final = b"roots.retire"
 """As an entry's bytes hold it: reading all of them would cost a hundred times as much."""

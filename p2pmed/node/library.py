@@ -19,8 +19,6 @@ from p2pmed.errors import StorageError
 from p2pmed.medical.care.terminology.rows import SCHEMA, SCHEMA_VERSION
 from p2pmed.storage.schema import storage_error
 
-__all__ = ["FILE", "Library", "open_library"]
-
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 

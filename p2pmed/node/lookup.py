@@ -23,8 +23,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Writing
 
-__all__ = ["find_device", "find_entry_id", "find_place", "find_reader", "open_person"]
-
 FACILITY: Final = "place:"
 """Before the name of a place: the facility, not a device."""
 

@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from p2pmed.node.core.home_ledger import HomeLedger
     from p2pmed.node.ports import Machine
 
-__all__ = ["describe_seats", "mesh_status", "programs"]
-
 
 def mesh_status(node: Machine) -> dict[str, Any]:
     """All of it as plain values; ``ledger`` is ``None`` where there is none."""

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import when
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = ["moved", "offers", "resumed", "status", "villages", "waits_told"]
-
 
 def waits_told(answer: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """What is waited for according to ``mesh.show``, and what to do."""

@@ -19,8 +19,6 @@ from p2pmed.identity.keys import short_id
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
 
-__all__ = ["CONTENT_TYPE", "metrics"]
-
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 STATUS: Final = (

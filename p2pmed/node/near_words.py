@@ -9,8 +9,6 @@ from typing import Any, Final
 from p2pmed.medical.columns import columns, size_text
 from p2pmed.sentences import joined, say
 
-__all__ = ["alarm_text", "dialled", "figures", "names_of", "peers"]
-
 TRYING_MAX: Final = 8
 """Addresses dialled in vain that a person is shown."""
 

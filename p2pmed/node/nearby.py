@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from p2pmed.node.neighbours import Neighbour
     from p2pmed.node.ports import Operator
 
-__all__ = ["Dialled", "Forgotten", "Nearby", "Peers", "Text", "Tried"]
-
 ALARMS_MAX = 8
 
 

@@ -22,17 +22,6 @@ from p2pmed.values import Mutable, Value
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
 
-__all__ = [
-    "Neighbour",
-    "NeighbourEvent",
-    "Neighbours",
-    "PeerBehind",
-    "PeerDown",
-    "PeerEqual",
-    "PeerUp",
-    "changes",
-]
-
 LOOK_S: Final = 0.5
 BEHIND_MS: Final = 3_000
 """Three pings: what was written meanwhile has been told and fetched."""

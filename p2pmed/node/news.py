@@ -21,8 +21,6 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Happening", "News"]
-
 QUEUE_MAX: Final = 10_000
 """Happenings kept for one slow reader of ``events``; beyond it, it is told that it missed some."""
 

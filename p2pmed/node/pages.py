@@ -29,8 +29,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["DEFAULT_PORT", "Pages", "SharedPages"]
-
 DEFAULT_PORT: Final = 7_443
 ROW: Final = b"lan"
 _INFO: Final = b"p2pmed/1 key of the pages' authority"

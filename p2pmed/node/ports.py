@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from p2pmed.node.sessions import Sessions
     from p2pmed.sync.bundle import OrderFrame, StateFrame
 
-__all__ = ["Machine", "Operator"]
-
 
 class Machine(Writing, Protocol):
     """The node's own parts: for sticks, updates, meshes and whatever tells how it is."""

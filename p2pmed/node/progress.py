@@ -8,8 +8,6 @@ from typing import Annotated, Any, TypeAlias
 from p2pmed.gossip.progress import CatchingUp
 from p2pmed.medical.function import Says
 
-__all__ = ["Report", "progress_text", "silent", "tell"]
-
 Report: TypeAlias = Annotated[Callable[..., None], Says(hidden=True)]
 """Takes what is done, of how many, and further figures by name."""
 

@@ -7,8 +7,6 @@ from typing import Any
 
 from p2pmed.errors import counted
 
-__all__ = ["case", "proof"]
-
 
 def proof(answer: Mapping[str, Any]) -> list[str]:
     """What a proof proves, in words."""

@@ -26,8 +26,6 @@ from p2pmed.values import Value, field
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["CLOCKS", "ProofFile", "Proofs", "check_file", "describe_checked"]
-
 CLOCKS: Final = ("unknown", "plausible against peers", "set from the county")
 
 

@@ -37,8 +37,6 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records, Writing
 
-__all__ = ["Prover", "prove"]
-
 BLOCKS_A_SLICE: Final = 32
 """County blocks looked through before other tasks get their turn."""
 

@@ -30,8 +30,6 @@ from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile, lock_home, read_home
 from p2pmed.wire.hashing import digest
 
-__all__ = ["read_words", "spell_words", "take_over", "tell_words", "were_told"]
-
 TOLD: Final = "recovery"
 """File of the home: the device whose words were told."""
 CHECK_BYTES: Final = 3

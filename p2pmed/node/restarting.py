@@ -45,8 +45,6 @@ from p2pmed.sync.attachments.events import Done
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.world import Clock
 
-__all__ = ["Ended", "Lives", "is_answer", "requests"]
-
 log = logging.getLogger("p2pmed.node")
 
 UNBLAMED_MAX: Final = 3

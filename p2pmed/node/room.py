@@ -22,8 +22,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine, Operator
 
-__all__ = ["Backups", "Pruned", "Storage"]
-
 SAMPLED_MAX: Final = 5_000
 """Entries decoded to tell how much each type takes: a quarter of a second."""
 PLACES: Final[Mapping[str, tuple[Space, ...]]] = {

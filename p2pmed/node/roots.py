@@ -27,8 +27,6 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Writing
 
-__all__ = ["AllRoots", "Draft", "Retired", "Roots"]
-
 
 class AllRoots(Value, kw_only=True):
     """The roots that vote now, and those that no longer count."""

@@ -23,8 +23,6 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["Safeguard", "safeguards_of"]
-
 RELEASES_BY: Final = 2
 """People whose word it takes to give back the key of a patient who lost the card."""
 

@@ -15,8 +15,6 @@ from typing import Final
 from p2pmed.errors import Locked
 from p2pmed.medical.record.vault.messages import Begun
 
-__all__ = ["HINT", "Tasks"]
-
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
 HURRY_S: Final = 1.0
 """A page that takes longer waits for something, perhaps for the very work that gives way."""

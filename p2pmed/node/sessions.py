@@ -36,8 +36,6 @@ if TYPE_CHECKING:
     from p2pmed.identity.persons import Countersignature
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["IDLE_S", "Sessions", "StaffSigner"]
-
 
 IDLE_S: Final = 300.0
 """Five minutes: a nurse called away locks without thinking of it."""

@@ -42,8 +42,6 @@ from p2pmed.sync.attachments.events import Done, Files, Work
 from p2pmed.transport.proof import make_identity
 from p2pmed.world import World
 
-__all__ = ["Shell"]
-
 log = logging.getLogger("p2pmed.node")
 
 CHECKS_OF_PEER_MAX: Final = 512

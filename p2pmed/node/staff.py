@@ -22,8 +22,6 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["Ended", "Everybody", "Person", "Safeguards", "Session", "Staff", "Words"]
-
 
 class Person(Value):
     """A person's key."""

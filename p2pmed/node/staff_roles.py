@@ -22,8 +22,6 @@ from p2pmed.storage.files import read_file, replace_file
 if TYPE_CHECKING:
     from p2pmed.node.sessions import Sessions
 
-__all__ = ["FILE", "StaffRole", "allowed", "keep_roles", "must_keep_one", "require", "roles_at"]
-
 FILE: Final = "roles.json"
 
 

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns
 from p2pmed.sentences import say
 
-__all__ = ["ended", "envelope", "people", "safeguards", "session"]
-
 
 def session(answer: Mapping[str, Any]) -> list[str]:
     """Who has unlocked the device, or why it is locked."""

@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
     from cryptography.x509 import Certificate, ExtensionType, GeneralName
 
-__all__ = ["SERVER_DAYS", "Authority", "certify", "install", "is_private", "make_authority"]
-
 AUTHORITY_DAYS: Final = 3_650
 SERVER_DAYS: Final = 397
 """Apple allows 825."""

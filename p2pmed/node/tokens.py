@@ -37,18 +37,6 @@ if TYPE_CHECKING:
 
     from p2pmed.medical.ports import Clinic
 
-__all__ = [
-    "EPCIS_READ",
-    "EPCIS_WRITE",
-    "EVENTS",
-    "FHIR_READ",
-    "FHIR_WRITE",
-    "AllTokens",
-    "MadeToken",
-    "Token",
-    "Tokens",
-]
-
 FILE: Final = "tokens.json"
 EVENTS: Final = "events"
 """What a token must allow to hear what arrives."""

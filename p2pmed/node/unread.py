@@ -27,8 +27,6 @@ from p2pmed.wire.codec import Count
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["Unread"]
-
 CURSOR_BYTES_MAX: Final = 8 * 1024 * 1024
 """Every log that a node may have, about 60 bytes each."""
 OWED_MAX: Final = 64

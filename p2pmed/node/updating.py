@@ -18,8 +18,6 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
 
-__all__ = ["PACKED", "Fetched", "Restarts", "Turn", "Updating"]
-
 PACKED: Final = "update.packed"
 """File of the home: a service may write nowhere else."""
 

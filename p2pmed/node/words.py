@@ -8,21 +8,6 @@ from typing import Any, Final
 from p2pmed.medical.columns import columns, same_disk_lines, size_text, verdict_lines
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = [
-    "backed_up",
-    "cases",
-    "drafted",
-    "exported",
-    "guilt",
-    "imported",
-    "proven",
-    "pruned",
-    "retired",
-    "roots",
-    "storage",
-    "written_file",
-]
-
 NAMED_MAX: Final = 5
 """Members below a root key that are named."""
 

@@ -26,22 +26,6 @@ from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes32, Bytes64, Count, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "Certificate",
-    "Epoch",
-    "Validator",
-    "Verify",
-    "VoteKind",
-    "check_certificate",
-    "check_votes",
-    "decode_certificate",
-    "epoch_digest",
-    "make_certificate",
-    "quorum_size",
-    "signers",
-    "vote_bytes",
-]
-
 Verify = Callable[[bytes, bytes, bytes], bool]
 """``verify(public_key, signature, message)``; ``cose.verify`` outside the simulator."""
 

@@ -25,14 +25,6 @@ from typing import Final
 from p2pmed.quorum.certificate import Certificate, Epoch, Verify, VoteKind, check_votes
 from p2pmed.wire import cose
 
-__all__ = [
-    "EQUIVOCATION",
-    "NULLIFY_AND_FINALIZE",
-    "accused",
-    "check_statement",
-    "conflict",
-]
-
 EQUIVOCATION: Final = "equivocation"
 NULLIFY_AND_FINALIZE: Final = "nullify_and_finalize"
 

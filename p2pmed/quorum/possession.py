@@ -20,8 +20,6 @@ from p2pmed.identity.keys import VoteSigner, check_signing_key
 from p2pmed.wire import cbor, cose
 from p2pmed.wire.codec import Bytes32, Bytes64, Wire
 
-__all__ = ["ProvenKey", "is_proven", "possession_bytes", "prove"]
-
 CHECKED_MAX: Final = 4_096
 """Answers remembered: overlays and audits ask again for the same keys."""
 

@@ -19,8 +19,6 @@ from p2pmed.storage.memory import Batch, Row
 from p2pmed.storage.schema import checksum, harden, storage_error, table_of
 from p2pmed.world import Space
 
-__all__ = ["Reader", "Writer", "on_thread", "open_reader", "open_writer", "write_batch"]
-
 _COLUMNS: Final = 4
 ROWS_A_STATEMENT: Final = 128
 """The most rows that one statement writes. The interpreter's lock is taken again for each

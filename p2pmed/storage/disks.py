@@ -18,8 +18,6 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 
-__all__ = ["STICKS", "disks_of", "mount_of", "must_keep_a_home", "share_a_disk", "sticks"]
-
 STICKS: Final = tuple(map(Path, ("/media", "/run/media", "/mnt", "/Volumes")))
 """Where systems mount sticks and other disks (FHS 3.0, 3.11 and 3.12; udisks; macOS)."""
 MOUNTS: Final = Path("/proc/self/mountinfo")

@@ -20,17 +20,6 @@ from p2pmed.errors import ConfigError, DiskFull, InUse, P2pmedError, StorageErro
 from p2pmed.storage import system
 from p2pmed.storage.system import PRIVATELY
 
-__all__ = [
-    "Ballast",
-    "disk_error",
-    "exclusive",
-    "flush_folder",
-    "make_folder",
-    "read_file",
-    "replace_file",
-    "write_refused",
-]
-
 FILE_MODE: Final = 0o600
 FOLDER_MODE: Final = 0o700
 FILE_BYTES_MAX: Final = 4 * 1024 * 1024

@@ -15,8 +15,6 @@ from p2pmed.wire.chunks import CHUNK_BYTES, chunk_count, chunk_hash, span
 from p2pmed.wire.fragments import NUMBER_BYTES, Layout, code, has_coder, restore
 from p2pmed.wire.hashing import HASH_BYTES
 
-__all__ = ["FragmentWriter", "read_chunk", "remake"]
-
 Fits = Callable[[int, bytes], bool]
 """Whether a name will do for the fragment at a place."""
 NUMBERS_MAX: Final = 4_096

@@ -6,8 +6,6 @@ from pathlib import Path
 
 from p2pmed.errors import ConfigError
 
-__all__ = ["read_given"]
-
 
 def read_given(path: Path, bytes_max: int, what: str, hint: str = "") -> bytes:
     """All bytes of a file that somebody named. Raises ``OSError``; ``ConfigError`` if it is longer

@@ -42,18 +42,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Count, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = [
-    "DATABASE",
-    "Home",
-    "HomeFile",
-    "create_home",
-    "lock_home",
-    "look_into",
-    "open_home",
-    "read_home",
-    "write_home",
-]
-
 T = TypeVar("T")
 
 BOOT_KEY: Final = b"storage.boot"

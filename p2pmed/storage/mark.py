@@ -37,8 +37,6 @@ from p2pmed.storage.files import FILE_MODE
 from p2pmed.storage.system import PRIVATELY, is_root
 from p2pmed.wire.codec import Count, Wire
 
-__all__ = ["Mark", "Traces", "drop_other_marks", "look_at", "make_mark"]
-
 PREFIX: Final = "mark-"
 
 _LONG: Final = struct.calcsize("l")

@@ -23,8 +23,6 @@ from typing import Final, Generic, Protocol, TypeVar
 from p2pmed.values import Value
 from p2pmed.world import Space
 
-__all__ = ["Base", "Batch", "MemoryDisk", "Row", "SortedMap", "StagedMap"]
-
 Row = tuple[bytes, bytes]
 """Key and value."""
 

@@ -22,15 +22,6 @@ from p2pmed.errors import ConfigError, StorageError
 from p2pmed.storage.files import disk_error, flush_folder
 from p2pmed.storage.system import PRIVATELY
 
-__all__ = [
-    "NewFile",
-    "flush_and_compare",
-    "keep_file",
-    "refuse_existing",
-    "temporary_name",
-    "write_new",
-]
-
 MODE: Final = 0o600
 READ_BYTES: Final = 1024 * 1024
 

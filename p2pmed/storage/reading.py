@@ -12,8 +12,6 @@ from p2pmed.storage.memory import MemoryDisk
 from p2pmed.storage.schema import storage_error
 from p2pmed.world import Disk, Space
 
-__all__ = ["ReadOnlyDisk", "read_disk"]
-
 
 class ReadOnlyDisk:
     """A ``world.Disk`` for reading only."""

@@ -17,8 +17,6 @@ from p2pmed.storage.schema import storage_error
 from p2pmed.values import Value
 from p2pmed.world import Space
 
-__all__ = ["Room", "measure", "sample"]
-
 ROW_BYTES: Final = 12
 """Of a row beside key and value: its space, checksum and lengths."""
 

@@ -25,18 +25,6 @@ from p2pmed.errors import DiskFull, StorageError
 from p2pmed.storage.files import write_refused
 from p2pmed.world import BULKY_SPACES, Space
 
-__all__ = [
-    "SCHEMA_VERSION",
-    "checksum",
-    "harden",
-    "may_lack_room",
-    "migrate",
-    "prepare",
-    "refuse_damage",
-    "storage_error",
-    "table_of",
-]
-
 SCHEMA_VERSION: Final = 1
 SCHEMA_KEY: Final = b"storage.schema"
 """META row, 4 bytes big-endian: the version again, where a copy of the rows keeps it."""

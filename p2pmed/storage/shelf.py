@@ -39,8 +39,6 @@ from p2pmed.wire.chunks import (
 )
 from p2pmed.wire.hashing import HASH_BYTES
 
-__all__ = ["FOLDER", "Incoming", "Shelf", "held_in"]
-
 FOLDER: Final = "files"
 """Name of the folder in a home."""
 PART: Final = ".part"

@@ -54,8 +54,6 @@ from p2pmed.storage.schema import (
 )
 from p2pmed.world import Space
 
-__all__ = ["BALLAST_BYTES", "SqliteDisk", "open_disk"]
-
 T = TypeVar("T")
 
 CHECKPOINT_PAGES: Final = 1_000

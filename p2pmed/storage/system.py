@@ -14,21 +14,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-__all__ = [
-    "PRIVATELY",
-    "flush_folder",
-    "hold",
-    "hold_by_sqlite",
-    "is_root",
-    "pread",
-    "pwrite",
-    "read_at",
-    "reserve",
-    "room",
-    "write_at",
-    "write_zeros",
-]
-
 PRIVATELY: Final[int] = (
     getattr(os, "O_CLOEXEC", 0) | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_BINARY", 0)
 )

@@ -30,32 +30,6 @@ from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "CHECKSUM_BYTES",
-    "FILE_PIECE_BYTES",
-    "KINDS",
-    "MAGIC",
-    "NUMBER",
-    "OF_SNAPSHOTS",
-    "PREFIX_BYTES",
-    "SNAPSHOT_VERSION",
-    "VERSION",
-    "BlockFrame",
-    "BundleFrame",
-    "Counts",
-    "CredentialFrame",
-    "FileFrame",
-    "FrameKind",
-    "HeaderFrame",
-    "LaneFrame",
-    "LedgerFrame",
-    "ManifestFrame",
-    "OrderFrame",
-    "Sealed",
-    "StateFrame",
-    "checksum",
-]
-
 MAGIC: Final = "p2pmed-bundle"
 VERSION: Final = 1
 SNAPSHOT_VERSION: Final = 3

@@ -28,8 +28,6 @@ from p2pmed.sync.bundle import (
 from p2pmed.values import Mutable, field
 from p2pmed.wire import cose
 
-__all__ = ["BundleSummary", "LaneSpan", "LedgerSpan", "StateSpan", "inspect_bundle"]
-
 FILES_SHOWN_MAX: Final = 65_536
 LEDGERS_SHOWN_MAX: Final = 1_024
 """Ledgers that a summary lists; lanes up to ``LANES_MAX``. Totals count the rest too."""

@@ -42,19 +42,6 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = [
-    "ChainAsk",
-    "ChainBlocks",
-    "ChainMessage",
-    "Chains",
-    "Faulty",
-    "Forked",
-    "Founded",
-    "HeadsSeen",
-    "SendChain",
-    "Verified",
-]
-
 LEDGERS_MAX: Final = 256
 """Ledgers one node keeps: a county's villages. Those that name it come on top."""
 LEDGERS_PER_FOUNDER_MAX: Final = 8

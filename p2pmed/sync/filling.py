@@ -23,8 +23,6 @@ from p2pmed.limits import BATCH_ENTRIES_MAX
 from p2pmed.quorum.certificate import Verify
 from p2pmed.sync.snapshots import Bodies, BodyAsk
 
-__all__ = ["Filling"]
-
 ASK_MS: Final = 40_000
 AGAIN_MS: Final = 3_600_000
 LOOKS_MAX: Final = 16

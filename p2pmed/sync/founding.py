@@ -30,24 +30,6 @@ from p2pmed.quorum.certificate import Validator
 from p2pmed.values import Mutable, Value, field
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "Accept",
-    "Formation",
-    "FormationMessage",
-    "FromFounder",
-    "GenesisConsent",
-    "GenesisDone",
-    "GenesisOffer",
-    "GenesisWithdraw",
-    "MeshPolicy",
-    "Neighbour",
-    "Neighbours",
-    "Propose",
-    "SendFormation",
-    "Sign",
-    "Signed",
-]
-
 OFFER_MS: Final = 10_000
 """How long a proposer waits for consents that policies give."""
 OFFERS_MAX: Final = 16

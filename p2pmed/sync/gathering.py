@@ -46,8 +46,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.world import Disk, Space
 
-__all__ = ["PARTS_MAX", "Forked", "Gathering", "Line", "forget_orderings", "kept_rows"]
-
 PARTS_MAX: Final = 65_536
 """Of one state: four gigabytes."""
 SUM_BYTES: Final = 2_048

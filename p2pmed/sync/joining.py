@@ -32,8 +32,6 @@ from p2pmed.sync.snapshots import (
 )
 from p2pmed.values import Mutable, field
 
-__all__ = ["Blame", "Joining"]
-
 ASK_MS: Final = 40_000
 """Patience with one answer: a full part at 30 kbit/s takes half of it."""
 REST_MS: Final = 2_000

@@ -25,8 +25,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["Placing", "forget_placing", "is_placing"]
-
 _PLACING: Final = b"placing"
 """META row: what is being put in place."""
 ROW_BYTES_MAX: Final = 32 * 1024 * 1024

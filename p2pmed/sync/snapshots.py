@@ -37,21 +37,6 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.world import Disk, Space
 
-__all__ = [
-    "Bodies",
-    "BodyAsk",
-    "Giving",
-    "KeepAsk",
-    "Kept",
-    "OrderAsk",
-    "Orders",
-    "Outline",
-    "OutlineAsk",
-    "PartAsk",
-    "PartRows",
-    "SnapshotMessage",
-]
-
 PARTS_A_PAGE: Final = 16
 """Some 8,000 rows read and hashed for one question: ten milliseconds."""
 HOLD_MS: Final = 120_000

@@ -71,8 +71,6 @@ from p2pmed.testing.tables import tables
 from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX
 from p2pmed.wire.hashing import HASH_BYTES
 
-__all__ = ["CAPS", "overgrown"]
-
 VIEWS_MAX: Final = 512
 """Undecided views: lost ones cost nothing but their certificates, and the wait doubles."""
 VOTES_MAX: Final = 16

@@ -24,8 +24,6 @@ from p2pmed.values import Mutable, field
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["RECORD_KINDS", "Census", "HomeCount", "count_home", "take_census"]
-
 RECORD_KINDS: Final = frozenset(
     {"patient.register", "record.add", "record.amend", "record.retract"}
 )

@@ -41,8 +41,6 @@ from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry
 from p2pmed.values import Mutable, Value, field
 
-__all__ = ["Oracle", "Violation"]
-
 VIOLATIONS_MAX = 64
 """Kept of one run: the first ones tell the story."""
 

@@ -12,8 +12,6 @@ from random import Random
 
 from p2pmed.engine import Instant
 
-__all__ = ["Agenda", "SimClock", "SimEntropy", "SimTime", "seeded"]
-
 EPOCH_MS = 1_800_000_000_000
 """Where virtual wall clocks begin: some morning in 2027."""
 

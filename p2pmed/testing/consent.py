@@ -45,8 +45,6 @@ from p2pmed.testing.planting import Plant, sown
 from p2pmed.testing.scenario import SeedOptions, SeedReport, Step
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["play"]
-
 STEPS: Final = 220
 WEIGHTS: Final[Mapping[str, int]] = MappingProxyType(
     {

@@ -14,8 +14,6 @@ import msgspec
 from p2pmed.medical.record.reads import Gate
 from p2pmed.testing.planting import Patch, Plant
 
-__all__ = ["CONSENT_DEFECTS"]
-
 
 def _at_once(announce: Any) -> Any:
     def hasty(gate: Gate, records: Any) -> int:

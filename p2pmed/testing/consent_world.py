@@ -30,22 +30,6 @@ from p2pmed.medical.record.reads import AuditRead, Gate
 from p2pmed.values import Mutable, Value
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "CATEGORIES",
-    "GUARDIAN",
-    "NETWORK",
-    "PATIENT",
-    "PATIENT_HAND",
-    "RECORDS",
-    "STAFF",
-    "START_MS",
-    "WRAPPED",
-    "ConsentNode",
-    "ConsentWorld",
-    "Reading",
-]
-
-
 START_MS: Final = 1_700_000_000_000
 NETWORK: Final = hash_bytes(b"consent")
 PATIENT: Final = hash_bytes(b"patient")[:16]

@@ -48,8 +48,6 @@ from p2pmed.testing.workload import EXPIRY_DAY, GTIN, Workload
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
-__all__ = ["County", "carry", "play", "run_county"]
-
 FORM_MS_MAX: Final = 30_000
 ALONE_MS: Final = 40_000
 """How long the villages are by themselves, under faults."""

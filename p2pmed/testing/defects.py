@@ -18,8 +18,6 @@ from p2pmed.node.core.ledgers import HOME
 from p2pmed.testing.planting import Patch, Plant
 from p2pmed.world import Space
 
-__all__ = ["PATCHED", "Make", "defect", "nothing"]
-
 _CHAIN: Final = "p2pmed.ledger.chain:Chain"
 _HOME: Final = "p2pmed.node.core.home_ledger:HomeLedger"
 _LEDGERS: Final = "p2pmed.node.core.ledgers:Ledgers"

@@ -28,8 +28,6 @@ from p2pmed.errors import DiskFull, RottenRow, StorageError
 from p2pmed.storage.memory import Batch, MemoryBase, Row, StagedMap
 from p2pmed.world import Space
 
-__all__ = ["SimDisk", "decode_log", "encode_batch"]
-
 _HEAD: Final = 8
 SECTOR_BYTES: Final = 512
 """What a disk writes at once."""

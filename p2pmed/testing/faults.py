@@ -47,8 +47,6 @@ from p2pmed.testing.network import LinkFaults
 from p2pmed.testing.simulation import FLUSH_MS, SimNode, Simulation
 from p2pmed.testing.swarm import draw_flushes, draw_kinds, draw_weather
 
-__all__ = ["KINDS", "WEATHER", "Fault", "Mischief"]
-
 WEATHER: Final = frozenset({"loss", "duplicate", "reorder", "stray", "delay", "queue full"})
 """Counted per message; a scenario's number of faults leaves them out."""
 LIE_SHARE: Final = 0.5

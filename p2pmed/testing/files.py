@@ -21,8 +21,6 @@ from p2pmed.wire.chunks import (
 )
 from p2pmed.wire.hashing import HASH_BYTES
 
-__all__ = ["SimFiles", "made_file"]
-
 
 def made_file(content: bytes) -> tuple[bytes, bytes]:
     """The name of a file with this ciphertext, and its bytes with their tail."""

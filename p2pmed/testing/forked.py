@@ -17,8 +17,6 @@ from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import Final
 
-__all__ = ["Forked"]
-
 STDOUT: Final = 1
 STDERR: Final = 2
 LOADED: Final = (

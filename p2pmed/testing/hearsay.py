@@ -20,8 +20,6 @@ from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.sync.chains import ChainBlocks
 from p2pmed.wire import codec
 
-__all__ = ["NODE_LIES"]
-
 Lie = Callable[[Any, int, Any], "Sequence[Any] | None"]
 
 

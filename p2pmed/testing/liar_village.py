@@ -33,8 +33,6 @@ from p2pmed.testing.simulation import FLUSH_MS, SimNode
 from p2pmed.testing.village import Village, run_village
 from p2pmed.testing.workload import GTIN
 
-__all__ = ["CRAFTS", "PLOTS", "LiarVillage", "play"]
-
 STRIKE_MS: Final = 5_500
 """From one lie to the next: a device that was off comes back in between."""
 OFF_MS: Final = (1_500, 2_500)

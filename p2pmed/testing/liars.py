@@ -31,8 +31,6 @@ from p2pmed.quorum.certificate import Certificate, VoteKind, vote_bytes
 from p2pmed.testing.hearsay import NODE_LIES
 from p2pmed.wire import codec
 
-__all__ = ["ENGINE_LIES", "Liar"]
-
 OLD_MAX: Final = 64
 """Engine messages remembered, to be said again when they are stale."""
 FAR_VIEWS: Final = 1_000_000

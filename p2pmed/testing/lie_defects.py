@@ -18,8 +18,6 @@ from p2pmed.testing.defects import Make, defect, nothing
 from p2pmed.testing.planting import Plant
 from p2pmed.wire import codec
 
-__all__ = ["FOR_LIARS"]
-
 _CHAIN: Final = "p2pmed.ledger.chain:Chain"
 _CHAINS: Final = "p2pmed.sync.chains"
 _LOGS: Final = "p2pmed.ledger.logs:Logs"

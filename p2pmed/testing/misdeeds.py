@@ -36,8 +36,6 @@ from p2pmed.testing.workload import GTIN
 from p2pmed.values import replace
 from p2pmed.wire import codec
 
-__all__ = ["BFT_KINDS", "LIES", "RAFT_KINDS", "stolen"]
-
 
 def _lie(name: str) -> Fault:
     def strike(mischief: Mischief) -> None:

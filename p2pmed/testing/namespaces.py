@@ -23,8 +23,6 @@ from typing import Final
 
 from p2pmed.errors import LocalProtocolError
 
-__all__ = ["Lan", "Loopback", "lan", "why_not"]
-
 PREFIX: Final = "p2pmed-"
 HOSTS_MAX: Final = 200
 COMMAND_S: Final = 20

@@ -23,8 +23,6 @@ from p2pmed.limits import SEND_QUEUE_BYTES_MAX
 from p2pmed.testing.clock import Agenda
 from p2pmed.values import Mutable, field
 
-__all__ = ["Ends", "LinkFaults", "SimNetwork"]
-
 DIAL_MS: Final = (20, 800)
 """How long after two devices reach each other they have a link."""
 NOTICE_MS_MAX: Final = 4_000

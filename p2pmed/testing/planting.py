@@ -21,8 +21,6 @@ from p2pmed.consensus.interface import ConsensusEngine
 from p2pmed.node.core.replica import Replica
 from p2pmed.values import Value
 
-__all__ = ["SHARED", "Patch", "Plant", "sown"]
-
 ANSWERS_KEPT: Final = 2_048
 """Of each shared function: a second or two of a busy village, in a few megabytes."""
 

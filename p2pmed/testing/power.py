@@ -15,8 +15,6 @@ from typing import Final, Literal
 from p2pmed.testing.faults import Mischief
 from p2pmed.testing.simulation import SimNode
 
-__all__ = ["cuts_in_votes"]
-
 CUTS: Final = (5, 30)
 APART_MS: Final = 400
 ALL_SHARE: Final = 0.7

@@ -31,17 +31,6 @@ from p2pmed.testing.forked import Forked
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE
 from p2pmed.testing.namespaces import Lan, Loopback
 
-__all__ = [
-    "NotAsked",
-    "NotKnown",
-    "RealMesh",
-    "RealNode",
-    "Refused",
-    "real_mesh",
-    "real_neighbours",
-    "until",
-]
-
 READY_S: Final = 300.0
 FORM_S: Final = 300.0
 """Only a hang takes so long: a slow start on a crowded machine is no fault."""

@@ -15,8 +15,6 @@ from typing import Any, Final
 from p2pmed.testing.scenario import SeedOptions, SeedReport, Step
 from p2pmed.testing.village import Village, run_village
 
-__all__ = ["RestoredVillage", "play"]
-
 BLOCKS_BEHIND: Final = 4
 STRIKE_MS: Final = 3_000
 WRITE_MS: Final = (50, 400)

@@ -19,19 +19,6 @@ from p2pmed.testing.faults import WEATHER
 from p2pmed.testing.simulation import Simulation
 from p2pmed.values import Value, field
 
-__all__ = [
-    "COMMITS_MIN",
-    "FAULTS_MIN",
-    "SETTLE_MS_MAX",
-    "VIRTUAL_MS_MIN",
-    "Play",
-    "SeedOptions",
-    "SeedReport",
-    "Step",
-    "report_of",
-    "state_of",
-]
-
 SETTLE_MS_MAX = 60_000
 """Bound on progress: so long after the last fault all is final and equal everywhere."""
 VIRTUAL_MS_MIN: Final = 60_000

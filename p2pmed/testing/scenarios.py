@@ -17,8 +17,6 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.testing.scenario import Play
 
-__all__ = ["SCENARIOS", "Defect", "Scenario", "defects", "play_of", "scenario_of_defect"]
-
 
 class Defect(Protocol):
     """What a row of a table of planted defects says."""

@@ -18,8 +18,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.testing.scenario import Play, SeedOptions, SeedReport, Step
 from p2pmed.values import Value, replace
 
-__all__ = ["Story", "ddmin", "read_story", "shrink", "write_story"]
-
 TRIES_MAX: Final = 400
 """Plays that one shrinking may cost."""
 STEPS_MAX: Final = 100_000

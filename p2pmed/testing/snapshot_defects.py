@@ -15,8 +15,6 @@ from p2pmed.sync.snapshots import PartRows
 from p2pmed.testing.planting import Patch, Plant
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["SNAPSHOTS"]
-
 
 def _be(value: Any) -> Callable[[Any], Any]:
     """A constant instead of another."""

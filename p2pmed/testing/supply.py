@@ -43,8 +43,6 @@ from p2pmed.testing.workload import EXPIRY_DAY, GTIN
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Supply", "play"]
-
 NODES_DEFAULT: Final = 12
 NODES_MIN: Final = 5
 VILLAGE_SIZE: Final = 5

@@ -14,8 +14,6 @@ from typing import Final
 from p2pmed.testing.network import LinkFaults
 from p2pmed.testing.simulation import FLUSH_MS
 
-__all__ = ["draw_flushes", "draw_kinds", "draw_weather"]
-
 DELAYS_MS: Final = ((1, 5), (1, 5), (5, 80), (5, 200), (1, 400))
 """Classes of links: good routers, and bad radios."""
 LIES_TOLD: Final = (1, 1, 2, 3)

@@ -18,8 +18,6 @@ from typing import Any, Final
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = ["tables"]
-
 LOOKED_MAX: Final = 16
 """Of what one table holds, so many are looked into: they are alike."""
 PLAIN: Final = (str, bytes, int, float, bool, type(None), type)

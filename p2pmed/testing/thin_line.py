@@ -20,8 +20,6 @@ from typing import Final
 from p2pmed.discovery.records import parse_address
 from p2pmed.values import Mutable
 
-__all__ = ["ThinLine", "thin_line"]
-
 PIECE_BYTES: Final = 256
 KERNEL_BYTES: Final = 4_096
 """What the system may keep of what the proxy has not read; it doubles the figure."""

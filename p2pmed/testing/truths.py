@@ -29,8 +29,6 @@ import cbor2
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
 
-__all__ = ["Truths", "certificate_fault", "sum_of_rows"]
-
 _PARENT: Final = 5
 _HEIGHT: Final = 4
 _VIEW: Final = 3

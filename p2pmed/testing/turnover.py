@@ -41,8 +41,6 @@ from p2pmed.testing.faults import Fault, Mischief
 from p2pmed.testing.simulation import SimNode
 from p2pmed.wire.codec import Wire
 
-__all__ = ["CHANGES", "Turnover", "membership_change"]
-
 ASKS: Final = 4
 ASK_MS: Final = 2_500
 """Whoever wants a seat asks again so soon, so often."""

@@ -44,8 +44,6 @@ from p2pmed.testing.turnover import CHANGES, Turnover
 from p2pmed.testing.workload import Workload
 from p2pmed.values import replace
 
-__all__ = ["Village", "play", "play_bft", "play_raft", "run_village"]
-
 SEATS: Final = (
     ("clinic-a", ("clinic",)),
     ("clinic-b", ("clinic",)),

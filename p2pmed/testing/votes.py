@@ -17,8 +17,6 @@ from p2pmed.consensus.raft import messages as raft
 from p2pmed.quorum.certificate import VoteKind
 from p2pmed.testing.network import CONSENSUS_HEAD
 
-__all__ = ["VoteWatch"]
-
 _LEDGER_AT: Final = len(CONSENSUS_HEAD) + 2
 _EPOCH_AT: Final = _LEDGER_AT + 32
 _LENGTHS: Final = {0x18: 1, 0x19: 2, 0x1A: 4, 0x1B: 8, 0x58: 1, 0x59: 2, 0x5A: 4}

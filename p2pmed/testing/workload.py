@@ -29,8 +29,6 @@ from p2pmed.testing.wrapping import SeededWrapper
 from p2pmed.values import Mutable
 from p2pmed.wire.codec import Wire
 
-__all__ = ["GTIN", "Workload"]
-
 GTIN: Final = "04012345678901"
 EXPIRY_DAY: Final = 40_000
 """Long after every simulated clock."""

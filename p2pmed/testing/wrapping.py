@@ -15,8 +15,6 @@ from nacl import bindings
 
 from p2pmed.engine import Entropy
 
-__all__ = ["SeededWrapper", "seal_base"]
-
 _KEM_SUITE: Final = b"KEM\x00\x20"
 _HPKE_SUITE: Final = b"HPKE\x00\x20\x00\x01\x00\x03"
 _BASE_MODE: Final = b"\x00"

@@ -83,8 +83,6 @@ from p2pmed.transport.proof import (
     open_proof,
 )
 
-__all__ = ["PROLOGUE", "REKEY_FRAMES", "REKEY_MS", "TRANSITIONS", "Channel", "Move", "State"]
-
 PROLOGUE: Final = b"p2pmed/1"
 REKEY_FRAMES: Final = 2**20
 REKEY_MS: Final = 10 * 60_000

@@ -8,20 +8,6 @@ from p2pmed.engine import DeadlineReached
 from p2pmed.transport.messages import Hello
 from p2pmed.values import Discreet, Value
 
-__all__ = [
-    "ChannelEffect",
-    "ChannelEvent",
-    "CloseAsked",
-    "Closed",
-    "Deliver",
-    "Established",
-    "FrameIn",
-    "FrameOut",
-    "Opened",
-    "SendMessage",
-    "Writable",
-]
-
 # --- events ---------------------------------------------------------------------------------
 
 

@@ -25,8 +25,6 @@ from p2pmed.limits import (
 from p2pmed.transport.messages import CHUNK_HEAD_BYTES, MORE, Kind, write_chunk
 from p2pmed.transport.packing import Packing
 
-__all__ = ["FRAME_FILL_BYTES", "Assembly", "Outbound"]
-
 FRAME_FILL_BYTES: Final = 32 * 1024
 """Plaintext of a full frame; above it write-buffer marks make speed erratic (measured)."""
 

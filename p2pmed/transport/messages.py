@@ -33,23 +33,6 @@ from p2pmed.limits import CREDENTIAL_CHAIN_MAX, ENTRY_BYTES_MAX, FRAME_BYTES_MAX
 from p2pmed.transport.noise import PLAINTEXT_BYTES_MAX
 from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, Wire
 
-__all__ = [
-    "CHUNK_HEAD_BYTES",
-    "LINK_BYTES_MAX",
-    "MORE",
-    "PROOF_BYTES_MAX",
-    "REASON_CHARS_MAX",
-    "Chunk",
-    "Hello",
-    "Kind",
-    "Limits",
-    "Proof",
-    "Role",
-    "parse_chunks",
-    "spell_reason",
-    "write_chunk",
-]
-
 CHUNK_HEAD_BYTES: Final = 3
 MORE: Final = 1
 """Added to the kind of a lane: the message goes on in a later chunk."""

@@ -34,17 +34,6 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import InvariantError, LocalProtocolError, RemoteProtocolError
 from p2pmed.limits import NOISE_FRAME_BYTES_MAX
 
-__all__ = [
-    "KEY_BYTES",
-    "PLAINTEXT_BYTES_MAX",
-    "PROTOCOL_NAME",
-    "TAG_BYTES",
-    "CipherState",
-    "HandshakeState",
-    "KeyPair",
-    "SymmetricState",
-]
-
 PROTOCOL_NAME: Final = b"Noise_XX_25519_ChaChaPoly_SHA256"
 KEY_BYTES: Final = 32
 TAG_BYTES: Final = 16

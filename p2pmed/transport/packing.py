@@ -15,8 +15,6 @@ from typing import Final
 
 from p2pmed.errors import RemoteProtocolError
 
-__all__ = ["PACKED_BYTES_MAX", "PACKED_BYTES_MIN", "Packing"]
-
 PACKED_BYTES_MIN: Final = 1024
 PACKED_BYTES_MAX: Final = 4 * 1024
 WINDOW_BITS: Final = -13

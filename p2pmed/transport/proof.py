@@ -23,20 +23,6 @@ from p2pmed.transport.noise import KeyPair
 from p2pmed.values import Discreet, replace
 from p2pmed.wire import codec, cose
 
-__all__ = [
-    "PACKS",
-    "PROOF_PREFIX",
-    "TWIN",
-    "VERSIONS",
-    "ChannelIdentity",
-    "Refused",
-    "agree_version",
-    "make_identity",
-    "make_proof",
-    "open_proof",
-    "renewed",
-]
-
 PROOF_PREFIX: Final = b"p2pmed-noise-v1:"
 VERSIONS: Final = (1, 2)
 """Channel versions this code speaks, ascending; from ``PACKS`` on messages may come packed."""

@@ -32,8 +32,6 @@ from p2pmed.web.guard import bearer
 from p2pmed.web.openapi import openapi
 from p2pmed.web.problems import problem, refused
 
-__all__ = ["CLOSING", "add_api"]
-
 CLOSING: Final = web.AppKey("closing", asyncio.Event)
 """Set when the server ends, so that no open stream holds it up."""
 BEAT_S: Final = 15.0

@@ -20,17 +20,6 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError
 from p2pmed.web.program import program_mark
 
-__all__ = [
-    "KEY_HEADER",
-    "PASSING",
-    "SOCKET",
-    "ask",
-    "is_served",
-    "runs_another_program",
-    "socket_path",
-    "view_of",
-]
-
 SOCKET: Final = "control"
 """Name of the socket in the home."""
 PASSING: Final = "passing"

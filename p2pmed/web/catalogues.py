@@ -16,18 +16,6 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, Final
 
-__all__ = [
-    "ANSWER",
-    "BEGUN",
-    "CHOICE",
-    "FIELD",
-    "LANGUAGES",
-    "NAME",
-    "Catalogue",
-    "catalogue",
-    "chosen",
-]
-
 LOCALE: Final = Path(__file__).parent / "locale"
 LANGUAGES: Final = {
     "en": "English",

@@ -36,8 +36,6 @@ from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.metrics import serve_metrics
 from p2pmed.web.program import CHANGED, program_mark
 
-__all__ = ["listen_at", "serve_control"]
-
 REQUEST_BYTES_MAX: Final = 1024 * 1024
 
 UNNOTICED: Final = frozenset({"general.status", "general.peers", "general.metrics"})

@@ -16,8 +16,6 @@ from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Count
 
-__all__ = ["event_id", "read_event_id"]
-
 CHARS_MAX: Final = 6_000
 """What servers and clients let through; enough for 250 logs."""
 SHORT: Final = 4

@@ -11,8 +11,6 @@ from typing import Final
 
 from aiohttp import web
 
-__all__ = ["HOST", "bearer", "host_fault", "is_ours"]
-
 HOST: Final = "127.0.0.1"
 NAMES: Final = (HOST, "localhost", "[::1]")
 

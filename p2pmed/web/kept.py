@@ -19,8 +19,6 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Kept", "Lasting"]
-
 
 class Lasting(Value, kw_only=True):
     """What is kept of a subscription."""

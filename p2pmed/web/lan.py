@@ -22,8 +22,6 @@ from p2pmed.node.pages import Shared
 from p2pmed.node.tls import SERVER_DAYS, certify, install
 from p2pmed.web.guard import HOST
 
-__all__ = ["Lan", "serve_lan"]
-
 TLS_RECORD: Final = b"\x16"
 """The first byte of every TLS connection (RFC 8446, 5.1: handshake); no HTTP request has it."""
 FIRST_BYTE_S: Final = 10.0

@@ -21,8 +21,6 @@ from p2pmed.node.node import Node
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.web.guard import HOST, bearer, host_fault
 
-__all__ = ["TOKEN_FILE", "serve_metrics"]
-
 TOKEN_FILE: Final = "metrics.token"  # noqa: S105 (a file's name)
 TOKEN_BYTES: Final = 32
 

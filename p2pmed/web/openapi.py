@@ -8,8 +8,6 @@ from typing import Any, Final
 from p2pmed import __version__
 from p2pmed.medical.function import Act, Function
 
-__all__ = ["openapi"]
-
 _PROBLEM: Final = {
     "type": "object",
     "properties": {

@@ -16,8 +16,6 @@ from p2pmed.errors import (
     RemoteProtocolError,
 )
 
-__all__ = ["problem", "refused"]
-
 STATUSES: Final[tuple[tuple[type[P2pmedError], int], ...]] = (
     (Locked, 423),
     (Denied, 403),

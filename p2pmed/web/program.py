@@ -11,8 +11,6 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import Final
 
-__all__ = ["CHANGED", "program_mark"]
-
 CHANGED: Final = "the program was changed under the running node: restart it"
 
 

@@ -27,8 +27,6 @@ from p2pmed.web.phone.trust import trust_app
 from p2pmed.web.problems import problem
 from p2pmed.web.silent import KEEP_ALIVE_S, Silent
 
-__all__ = ["serve_http"]
-
 PORTS_TRIED: Final = 20
 """From the one in the settings on: several homes of one machine each take the next."""
 REQUEST_BYTES_MAX: Final = 1024 * 1024

@@ -8,8 +8,6 @@ from typing import Final
 
 from aiohttp import StreamReader, web
 
-__all__ = ["KEEP_ALIVE_S", "Silent"]
-
 LOOK_S: Final = 1.0
 LOOKS: Final = 15
 """After so many looks without a request, or without more of its body, a connection is closed."""

@@ -18,8 +18,6 @@ from p2pmed.errors import P2pmedError
 from p2pmed.node.home.setup import load_keys
 from p2pmed.web.control import listen_at
 
-__all__ = ["wait_for_passphrase"]
-
 UNLOCK: Final = "session.unlock"
 STARTING: Final = {"locked": True, "staff": None, "locks_in_s": None, "why": "the node starts now"}
 

@@ -10,8 +10,6 @@ from typing import Final
 
 from p2pmed.errors import DecodeError
 
-__all__ = ["decode", "encode"]
-
 ALPHABET: Final = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 _VALUE: Final = {letter: value for value, letter in enumerate(ALPHABET)}
 

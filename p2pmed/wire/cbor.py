@@ -22,8 +22,6 @@ from p2pmed.errors import DecodeError, InvalidTransaction
 from p2pmed.limits import CBOR_DEPTH_MAX, CBOR_KEYS_MAX, FRAME_BYTES_MAX
 from p2pmed.wire.text import composed, is_composed
 
-__all__ = ["Value", "decode", "encode"]
-
 Value = Any
 """An integer, bytes, text, boolean, ``None``, or a list or text-keyed dict of such values."""
 

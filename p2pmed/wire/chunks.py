@@ -15,20 +15,6 @@ from typing import Final
 
 from p2pmed.wire.hashing import HASH_BYTES, digest, hash_bytes
 
-__all__ = [
-    "CHUNK_BYTES",
-    "FILE_BYTES_MAX",
-    "chunk_count",
-    "chunk_hash",
-    "file_name",
-    "is_tail",
-    "root_of",
-    "size_of_stored",
-    "span",
-    "split_tail",
-    "stored_bytes",
-]
-
 CHUNK_BYTES: Final = 64 * 1024
 """A quarter of a message, and at most this is sent again after a cut."""
 FILE_BYTES_MAX: Final = 2**31

@@ -16,24 +16,6 @@ from p2pmed.errors import DecodeError
 from p2pmed.limits import FRAME_BYTES_MAX, TEXT_CHARS_MAX
 from p2pmed.wire import cbor
 
-__all__ = [
-    "ERASABLE",
-    "Bytes16",
-    "Bytes32",
-    "Bytes64",
-    "Count",
-    "Id",
-    "OptionalId",
-    "Tagged",
-    "Text",
-    "TimeMs",
-    "Wire",
-    "convert",
-    "decode",
-    "encode",
-    "plain",
-]
-
 T = TypeVar("T")
 
 ERASABLE: Final = {"erasable": True}

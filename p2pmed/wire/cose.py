@@ -28,18 +28,6 @@ from p2pmed.values import Discreet
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "BLANK",
-    "SIGNATURE_BYTES",
-    "Signed",
-    "external_data",
-    "open_signed",
-    "sign",
-    "sign_message",
-    "verify",
-    "with_loose",
-]
-
 SIGNATURE_BYTES = 64
 KEY_BYTES = 32
 

@@ -10,8 +10,6 @@ from typing import Any, Final
 
 import msgspec
 
-__all__ = ["PATTERNS", "SAID", "in_words"]
-
 _REASON = "not a code: small letters, digits and hyphens, such as typing-error"
 PATTERNS: Final = {
     r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}\Z": "not 1 to 20 letters, digits and signs as "

@@ -21,18 +21,6 @@ from p2pmed.extras import Extra
 from p2pmed.values import Value
 from p2pmed.wire.chunks import CHUNK_BYTES, chunk_count
 
-__all__ = [
-    "FRAGMENTS_MAX",
-    "NUMBER_BYTES",
-    "Layout",
-    "check_coder",
-    "code",
-    "fragment_size",
-    "has_coder",
-    "is_fragment",
-    "restore",
-]
-
 FRAGMENTS_MAX: Final = 16
 """As many as copies: a mesh has few nodes."""
 NUMBER_BYTES: Final = 8

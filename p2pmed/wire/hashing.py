@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from hashlib import blake2b
 
-__all__ = ["HASH_BYTES", "digest", "hash_bytes"]
-
 HASH_BYTES = 32
 
 

@@ -17,8 +17,6 @@ from importlib.resources import files
 from typing import Final
 from unicodedata import category, decimal, normalize
 
-__all__ = ["mistyped", "plainly", "retyped"]
-
 DASHES: Final = str.maketrans(dict.fromkeys("‐‑‒–—―−", "-"))
 """What word processors and telephones make of a hyphen."""
 DEAD: Final = {

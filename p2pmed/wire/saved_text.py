@@ -12,8 +12,6 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 
-__all__ = ["saved_text"]
-
 MARKS: Final = (
     (BOM_UTF8, "utf-8"),
     (BOM_UTF16_LE, "utf-16-le"),

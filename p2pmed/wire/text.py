@@ -22,18 +22,6 @@ from unicodedata import combining, decimal, is_normalized, normalize
 
 from p2pmed.wire.unicode_16 import MARKS, PAIRS, RUNS, SEARCHED
 
-__all__ = [
-    "capitals",
-    "composed",
-    "digits",
-    "is_composed",
-    "is_printable",
-    "is_word",
-    "newer_apart",
-    "printable",
-    "searched",
-]
-
 _RUNS: Final = re.findall(r"([A-Za-z-])(\d*)", RUNS)
 _KINDS: Final = "".join(kind for kind, _ in _RUNS)
 _ENDS: Final = tuple(accumulate(int(count or 1) for _, count in _RUNS))

@@ -14,8 +14,6 @@ from typing import Final
 
 from p2pmed.wire.keyboards import plainly
 
-__all__ = ["is_same_code", "read_base32", "read_digits", "read_hex"]
-
 GROUP: Final = 4
 ONES_MAX: Final = 8
 """Ones in a code of which every reading is tried."""

@@ -9,8 +9,6 @@ from typing import Any
 from p2pmed.cli.demo.story import Story
 from p2pmed.testing.census import Census, take_census
 
-__all__ = ["count_all"]
-
 
 async def count_all(
     story: Story, contradictions: list[dict[str, Any]], failure: str, *, kept: bool

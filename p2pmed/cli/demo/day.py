@@ -10,8 +10,6 @@ import random
 from pathlib import Path
 from typing import Any, Final
 
-__all__ = ["write_day"]
-
 FAMILIES: Final = ("王", "李", "Sai", "Aung", "Nang", "陈", "Lway", "Khun", "赵", "Naw")
 GIVEN: Final = ("明", "芳", "Kham", "Hseng", "丽", "Mo", "强", "Leng", "Paw", "伟")
 REASONS: Final = (

@@ -16,8 +16,6 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 
-__all__ = ["folder_for"]
-
 DELETE: Final = """
 import os, shutil, sys, time
 sys.stdin.read()  # until nobody has the other end

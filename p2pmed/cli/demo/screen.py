@@ -11,9 +11,6 @@ from p2pmed.cli.columns import Lines, columns
 from p2pmed.cli.demo.stage import Actor
 from p2pmed.kinds.reasons import meaning_of
 
-__all__ = ["Screen"]
-
-
 TITLES: Final = ("", "peers", "transactions", "not final", "height", "contradictions", "")
 FIGURES: Final = ("peers", "entries", "pending", "height", "discrepancies")
 

@@ -45,8 +45,6 @@ from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.sync.founding import MeshPolicy
 
-__all__ = ["play"]
-
 PASSPHRASE_WORDS: Final = 3
 KILL_AFTER_S: Final = 0.05
 """Into the import of a patient's bundle."""

@@ -11,8 +11,6 @@ from p2pmed.errors import P2pmedError
 from p2pmed.testing.processes import RealNode
 from p2pmed.web.asking import ask
 
-__all__ = ["Actor"]
-
 ANSWER_S: Final = 300
 
 

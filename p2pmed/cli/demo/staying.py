@@ -7,8 +7,6 @@ from typing import Final
 
 from p2pmed.cli.demo.story import Story
 
-__all__ = ["stay"]
-
 PAGES: Final = (
     ("nurse", "clinic-a", "today"),
     ("pharmacist", "pharmacy", "medicines"),

@@ -12,8 +12,6 @@ from p2pmed.cli.demo.screen import Screen
 from p2pmed.cli.demo.stage import Actor
 from p2pmed.errors import ConfigError
 
-__all__ = ["PATIENCE_S", "Story", "submit", "submit_final"]
-
 PATIENCE_S: Final = 120
 """How long one scene may take before the demonstration says that it failed."""
 

@@ -10,16 +10,6 @@ from p2pmed.cli.demo.stage import Actor
 from p2pmed.cli.demo.story import PATIENCE_S, Story
 from p2pmed.errors import ConfigError
 
-__all__ = [
-    "all_anchored",
-    "all_equal",
-    "all_in_ledger",
-    "all_meet",
-    "everything_equal",
-    "has",
-    "until",
-]
-
 LOOK_S: Final = 0.25
 MESH_SIZE: Final = 4
 

@@ -37,8 +37,6 @@ from p2pmed.quorum.certificate import (
 )
 from p2pmed.wire import codec
 
-__all__ = ["AHEAD_MAX", "Ballots", "Outcome"]
-
 AHEAD_MAX: Final = SKIP_MAX + 2
 """Votes and proposals are kept for this many views beyond the current one."""
 

@@ -56,8 +56,6 @@ from p2pmed.engine import DeadlineReached, Instant, Persisted, Rng, earliest
 from p2pmed.quorum.certificate import Certificate, Epoch, Verify, VoteKind
 from p2pmed.wire import cose
 
-__all__ = ["BftEngine"]
-
 
 class BftEngine:
     """One validator of one epoch; satisfies ``ConsensusEngine``.

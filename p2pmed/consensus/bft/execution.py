@@ -14,8 +14,6 @@ from __future__ import annotations
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.interface import Application, Block, Check
 
-__all__ = ["Execution"]
-
 
 class Execution:
     """Verdicts on live blocks; the valid ones are remembered in ``Live.valid``."""

@@ -56,8 +56,6 @@ from p2pmed.consensus.interface import Recovered
 from p2pmed.engine import Instant, Rng
 from p2pmed.quorum.certificate import Epoch
 
-__all__ = ["ROUND_MAX", "Greeting", "Phase"]
-
 ROUND_MAX: Final = 2**53
 """Rounds are drawn from 1 up to here."""
 

@@ -36,8 +36,6 @@ from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
 from p2pmed.quorum.certificate import Certificate, VoteKind
 
-__all__ = ["Intake"]
-
 RACE_VIEWS: Final = 3
 """A vote this little below a floor that just moved was on its way: no answer needed."""
 

@@ -31,8 +31,6 @@ from p2pmed.quorum.certificate import Certificate
 from p2pmed.values import Mutable, field
 from p2pmed.wire import codec
 
-__all__ = ["Journal", "Memory"]
-
 _VOTE: Final = b"v"
 _CERTIFICATE: Final = b"c"
 _BLOCK: Final = b"b"

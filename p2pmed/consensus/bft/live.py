@@ -24,8 +24,6 @@ from p2pmed.consensus.interface import Block, Header, header_digest
 from p2pmed.quorum.certificate import Certificate, Epoch, VoteKind
 from p2pmed.values import Value
 
-__all__ = ["KEPT_VIEWS", "Footing", "Lacks", "Live", "Parent", "drop_views"]
-
 T = TypeVar("T")
 
 KEPT_VIEWS: Final = 64

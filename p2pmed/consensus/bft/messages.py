@@ -23,26 +23,6 @@ from p2pmed.quorum.certificate import Certificate, VoteKind
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Bytes64, Count, Wire
 
-__all__ = [
-    "ASK_BLOCKS_MAX",
-    "CERTIFICATES_MAX",
-    "CONTENT_BYTES_MAX",
-    "JUSTIFICATION_MAX",
-    "VOTES_MAX",
-    "Ask",
-    "Body",
-    "Certificates",
-    "Decided",
-    "Hello",
-    "Message",
-    "Proposal",
-    "Standing",
-    "Vote",
-    "Votes",
-    "decode_message",
-    "encode_message",
-]
-
 JUSTIFICATION_MAX: Final = 17
 """What admits the parent, and sixteen skipped views; older gaps are asked for (R2)."""
 

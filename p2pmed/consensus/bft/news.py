@@ -31,8 +31,6 @@ from p2pmed.engine import Instant
 from p2pmed.quorum.certificate import Certificate
 from p2pmed.values import Value
 
-__all__ = ["ANSWER_MS", "ASK_MS", "Claim", "Limit", "News"]
-
 ASK_MS: Final = DELTA_MS // 2
 ANSWER_MS: Final = DELTA_MS // 8
 GREET_MS: Final = 5

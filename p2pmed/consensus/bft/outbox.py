@@ -5,8 +5,6 @@ from __future__ import annotations
 from p2pmed.consensus.bft.messages import Message, encode_message
 from p2pmed.consensus.interface import Broadcast, ConsensusEffect, SendTo
 
-__all__ = ["Outbox"]
-
 
 class Outbox:
     """A list that knows how to spell messages."""

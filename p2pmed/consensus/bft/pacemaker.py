@@ -40,8 +40,6 @@ from typing import Final
 from p2pmed.engine import Instant, Rng
 from p2pmed.limits import PING_MS
 
-__all__ = ["DELTA_MS", "DOUBLINGS_MAX", "LIVE_VIEWS_MAX", "Pacemaker"]
-
 DELTA_MS: Final = 200
 """One message and one flush on a poor machine, with room."""
 DOUBLINGS_MAX: Final = 4

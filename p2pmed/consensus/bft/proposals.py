@@ -24,8 +24,6 @@ from p2pmed.consensus.interface import Application, Block, Check, Header, header
 from p2pmed.errors import LocalProtocolError
 from p2pmed.quorum.certificate import Epoch, VoteKind
 
-__all__ = ["Proposals"]
-
 
 class Proposals:
     """Making and judging blocks, for one seat."""

@@ -35,8 +35,6 @@ from p2pmed.consensus.interface import ReadAt, ReadFailed
 from p2pmed.engine import Instant, Rng
 from p2pmed.quorum.certificate import Epoch
 
-__all__ = ["READS_MAX", "READ_MS", "Reads", "head_of"]
-
 READ_MS: Final = 10 * DELTA_MS
 """A round that takes longer has no quorum."""
 

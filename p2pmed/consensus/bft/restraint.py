@@ -18,8 +18,6 @@ from p2pmed.consensus.bft.messages import Vote
 from p2pmed.quorum.certificate import VoteKind
 from p2pmed.values import Mutable
 
-__all__ = ["SKIP_MAX", "Restraint"]
-
 SKIP_MAX: Final = 6
 """Views of silent leaders that are given up in advance, with the vote in the view before.
 

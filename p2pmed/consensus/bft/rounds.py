@@ -19,8 +19,6 @@ from p2pmed.consensus.interface import Application, Decide, Header
 from p2pmed.engine import Instant
 from p2pmed.quorum.certificate import Certificate, VoteKind
 
-__all__ = ["Rounds"]
-
 
 class Rounds:
     """The course of views, for one seat."""

@@ -15,8 +15,6 @@ from typing import Final, NamedTuple
 
 from p2pmed.quorum.certificate import VoteKind
 
-__all__ = ["Ballot", "Tally"]
-
 _OPPOSITE: Final = {VoteKind.NULLIFY: VoteKind.FINALIZE, VoteKind.FINALIZE: VoteKind.NULLIFY}
 """Kinds that exclude each other within one view: the second rule of safety (section 3.5)."""
 

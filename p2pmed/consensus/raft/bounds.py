@@ -11,31 +11,6 @@ from typing import Final
 
 from p2pmed.limits import BATCH_BYTES_MAX, FRAME_BYTES_MAX, SEND_QUEUE_BYTES_MAX
 
-__all__ = [
-    "BEHIND_MS",
-    "BLOCKS_AT_ONCE_MAX",
-    "BLOCKS_IN_FLIGHT_MAX",
-    "CHECKS_PER_STEP_MAX",
-    "ELECTION_BEATS_MAX",
-    "ELECTION_BEATS_MIN",
-    "ENTRY_RAW_BYTES_MAX",
-    "HEARTBEAT_MS",
-    "IDLE_AFTER_MS",
-    "IDLE_HEARTBEAT_MS",
-    "INFLIGHT_BYTES_MAX",
-    "INFLIGHT_MESSAGES_MAX",
-    "LOG_BYTES_MAX",
-    "LOG_ENTRIES_MAX",
-    "LOG_KEEP_BYTES",
-    "LOG_KEEP_ENTRIES",
-    "PATIENCE_MS",
-    "PATIENCE_MS_MAX",
-    "READS_MAX",
-    "READ_MS",
-    "RESENT_ATTESTATIONS_MAX",
-    "UNDECIDED_BYTES_MAX",
-]
-
 HEARTBEAT_MS: Final = 100
 """A LAN round trip and a slow flush fit in several times over."""
 assert 50 <= HEARTBEAT_MS <= 150

@@ -24,8 +24,6 @@ from p2pmed.consensus.interface import (
 )
 from p2pmed.values import Mutable, field
 
-__all__ = ["Desk", "Flush"]
-
 
 class Flush(Mutable):
     """A ``Store`` on its way to the disk, and what waits for it."""

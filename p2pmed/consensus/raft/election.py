@@ -20,8 +20,6 @@ from p2pmed.consensus.raft.bounds import HEARTBEAT_MS
 from p2pmed.consensus.raft.messages import AskPreVote, AskVote, PreVote, TimeoutNow, Vote
 from p2pmed.consensus.raft.replica import Handler, Replica, Role
 
-__all__ = ["Election"]
-
 
 class Election:
     """Asks for votes, and answers who asks."""

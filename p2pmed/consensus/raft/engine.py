@@ -81,8 +81,6 @@ from p2pmed.errors import DecodeError, LocalProtocolError
 from p2pmed.quorum.certificate import Certificate, Epoch, Verify
 from p2pmed.wire import cose
 
-__all__ = ["RaftEngine"]
-
 _TIMELESS: Final = (Attest, CertificateKnown, AskPreVote, PreVote, AskVote)
 """They prove themselves, or settle terms by rules of their own."""
 

@@ -48,8 +48,6 @@ from p2pmed.quorum.certificate import (
     vote_bytes,
 )
 
-__all__ = ["Finality"]
-
 
 @dataclass(slots=True, repr=False)
 class _Tally:

@@ -21,8 +21,6 @@ from p2pmed.consensus.raft.replica import Replica, Role
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
 
-__all__ = ["Following"]
-
 
 class Following:
     """The follower's half of replication."""

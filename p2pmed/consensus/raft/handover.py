@@ -24,8 +24,6 @@ from p2pmed.consensus.raft.progress import Progress
 from p2pmed.consensus.raft.replica import Replica
 from p2pmed.engine import Instant, earliest
 
-__all__ = ["HandOver"]
-
 
 class HandOver:
     """One leader's leaving."""

@@ -33,8 +33,6 @@ from p2pmed.consensus.raft.replica import Replica, Role
 from p2pmed.consensus.raft.sending import Sending
 from p2pmed.engine import Instant, earliest
 
-__all__ = ["Leadership", "certificate_message"]
-
 
 class Leadership:
     """One term of one leader."""

@@ -22,8 +22,6 @@ from p2pmed.values import Discreet
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Count, OptionalId, Wire
 
-__all__ = ["Entry", "FloorRow", "Log", "Slot", "make_slot", "open_slot"]
-
 _VERSION = Annotated[int, msgspec.Meta(ge=1, le=1)]
 
 

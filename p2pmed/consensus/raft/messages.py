@@ -19,30 +19,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, Count, OptionalId, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "Append",
-    "Appended",
-    "AskPreVote",
-    "AskRead",
-    "AskVote",
-    "Attest",
-    "Attestation",
-    "CertificateKnown",
-    "Confirm",
-    "Confirmed",
-    "Floor",
-    "HigherTerm",
-    "Message",
-    "Mismatch",
-    "PreVote",
-    "ReadIndex",
-    "TimeoutNow",
-    "Vote",
-    "decode",
-    "encode",
-    "mesh_tag",
-]
-
 
 class AskPreVote(Wire, tag=1):
     """Would you vote for me? Promises nothing, costs nothing (Raft thesis, section 9.6)."""

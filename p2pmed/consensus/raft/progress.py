@@ -18,8 +18,6 @@ from p2pmed.consensus.raft.bounds import INFLIGHT_BYTES_MAX, INFLIGHT_MESSAGES_M
 from p2pmed.engine import Instant
 from p2pmed.values import Mutable, field
 
-__all__ = ["Pace", "Progress"]
-
 
 class Pace(Enum):
     """How a follower is being served."""

@@ -26,8 +26,6 @@ from p2pmed.consensus.raft.replica import Handler, Replica, Role
 from p2pmed.engine import Instant, earliest
 from p2pmed.values import Mutable
 
-__all__ = ["Reading"]
-
 _NUMBER_MAX: Final = 2**48
 """First numbers are dice, so that an answer to a former life of this member is nobody's."""
 

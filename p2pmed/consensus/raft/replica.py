@@ -44,8 +44,6 @@ from p2pmed.engine import Instant, Rng, earliest
 from p2pmed.quorum.certificate import Certificate, Epoch
 from p2pmed.wire import codec
 
-__all__ = ["Handler", "Replica", "Role"]
-
 Handler: TypeAlias = Callable[[Any, int], None]
 """Takes a message of one kind, and the seat it came from."""
 

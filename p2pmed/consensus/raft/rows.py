@@ -18,8 +18,6 @@ from p2pmed.values import Discreet
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Count, Wire
 
-__all__ = ["BallotRow", "Memory", "ballot_key", "entry_key", "floor_key", "load", "lost_key"]
-
 _PREFIX: Final = b"raft/"
 _BALLOT, _FLOOR, _ENTRY, _LOST = b"\x01", b"\x02", b"\x03", b"\x04"
 _HEAD_BYTES: Final = len(_PREFIX) + 9

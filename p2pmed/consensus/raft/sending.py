@@ -12,8 +12,6 @@ from p2pmed.consensus.raft.progress import Pace, Progress
 from p2pmed.consensus.raft.replica import Replica
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 
-__all__ = ["Sending"]
-
 
 class Sending:
     """A leader's voice to its followers."""

@@ -12,8 +12,6 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, Literal
 
-__all__ = ["Agreement", "agreement", "is_relative", "name_words", "who"]
-
 Agreement = Literal["same", "unclear", "other"]
 BABIES: Final = frozenset(
     {

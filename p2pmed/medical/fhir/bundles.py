@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.references import Links, Place
 from p2pmed.medical.fhir.schema import NESTED_MAX, check_resource
 from p2pmed.values import Discreet, Mutable
 
-__all__ = ["Leaf", "Numbers", "leaves_of", "links_of", "urls_of"]
-
 _UNSET: Final = msgspec.UNSET
 DELETE: Final = "DELETE"
 

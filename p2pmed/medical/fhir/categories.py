@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.json import as_objects, as_text
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.types import CATEGORY_CODES, CATEGORY_OF, SENSITIVE_CODES
 
-__all__ = ["LABORATORY_TESTS", "amended_category", "category_of"]
-
 FINDINGS: Final = frozenset({"Observation", "DiagnosticReport"})
 """Types that any department writes."""
 

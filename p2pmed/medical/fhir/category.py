@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-__all__ = ["Category"]
-
 
 class Category(StrEnum):
     """A part of a record that a patient can share separately; the values are in the protocol."""

@@ -13,8 +13,6 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["FHIR_1"]
-
 FHIR_1: Final = (
     b'","issued":"","valueQuantity":{"value":"},"effectiveDateTime":"",\n                    "e'
     b'nd": ""}]}],"total":[{"category":{"coding":[{"system":"http://terminology.hl7.org/CodeSy'

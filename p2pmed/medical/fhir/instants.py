@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-__all__ = ["day_of", "instant_of"]
-
 
 def _moment(moment_ms: int) -> datetime:
     # Within the calendar, whatever a clock said.

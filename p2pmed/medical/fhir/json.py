@@ -19,20 +19,6 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 
-__all__ = [
-    "Number",
-    "as_objects",
-    "as_text",
-    "canonical_json",
-    "gunzip_bounded",
-    "in_words",
-    "no_json",
-    "parse",
-    "refuse_empty",
-    "spelled",
-    "typed",
-]
-
 T = TypeVar("T")
 
 _GZIP_WBITS: Final = 31

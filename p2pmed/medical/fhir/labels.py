@@ -15,19 +15,6 @@ from typing import Any, Final
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.types import SENSITIVE_CODES
 
-__all__ = [
-    "KEPT",
-    "LEVELS",
-    "NARROWEST",
-    "as_written",
-    "confidentiality",
-    "kept_as",
-    "labelled_category",
-    "labels_in",
-    "meta_of",
-    "of_whole",
-]
-
 LEVELS: Final = "ULMNRV"
 """HL7's confidentiality codes, from unrestricted to very restricted."""
 NORMAL: Final = "N"

@@ -16,8 +16,6 @@ from p2pmed.medical.fhir.bundles import Numbers, leaves_of
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Deleted
 from p2pmed.medical.fhir.splitting import ENTRIES_MAX, cut_out, may_be_person, told
 
-__all__ = ["is_lines", "split_lines"]
-
 LOOKED_AT: Final = 3
 """Lines of which one must be a resource: the first may be the odd one."""
 

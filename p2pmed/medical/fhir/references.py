@@ -14,17 +14,6 @@ from urllib.parse import unquote
 
 from p2pmed.values import Discreet
 
-__all__ = [
-    "Links",
-    "Place",
-    "Pointer",
-    "is_everywhere",
-    "is_uuid",
-    "names_of",
-    "read_pointer",
-    "read_search",
-]
-
 _POINTER: Final = re.compile(
     r"(?P<base>.*/)?(?P<type>[A-Z][A-Za-z]*)/(?P<id>[A-Za-z0-9.\-]{1,64})(?:/_history/.*)?",
     re.ASCII,

@@ -27,16 +27,6 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import in_words, refuse_empty
 from p2pmed.values import Value
 
-__all__ = [
-    "NESTED_MAX",
-    "check_resource",
-    "codes_of",
-    "is_resource_type",
-    "needed",
-    "spellings",
-    "value_set_of",
-]
-
 NESTED_MAX: Final = 8
 """Resources within resources: a bundle in a bundle, or contained; real ones have two or three."""
 

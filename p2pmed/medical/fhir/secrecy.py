@@ -16,8 +16,6 @@ from typing import Final
 from p2pmed.medical.fhir import secrecy_lists as lists
 from p2pmed.medical.fhir.category import Category
 
-__all__ = ["hints_at", "is_of_pregnancy", "names_any", "secret_of"]
-
 _UNWRITTEN: Final = re.compile(
     "[\u00ad\u0300-\u036f\u0640\u064b-\u065f\u0670\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]"
 )

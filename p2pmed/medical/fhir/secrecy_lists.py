@@ -11,8 +11,6 @@ from typing import Final
 
 from p2pmed.medical.fhir.category import Category
 
-__all__ = ["ALONE", "CODES", "HARMLESS", "MEDICINES", "PREGNANCY", "WORDS"]
-
 CODES: Final = {
     Category.HIV_STI: (
         "A5 A60 A63 A64 B20 B21 B22 B23 B24 F024 O981 O982 O983 O987 R75 Z113 Z114 Z202 Z206 "

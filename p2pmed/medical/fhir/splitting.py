@@ -24,17 +24,6 @@ from p2pmed.medical.fhir.resources import (
 from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.values import replace
 
-__all__ = [
-    "BUNDLE_BYTES_MAX",
-    "ENTRIES_MAX",
-    "WHOLE",
-    "closed",
-    "cut_out",
-    "may_be_person",
-    "split_bundle",
-    "told",
-]
-
 BUNDLE_BYTES_MAX: Final = 128 * 1024 * 1024
 """One document: twice the longest resource; a patient's whole life is under 40 MiB."""
 ENTRIES_MAX: Final = 65_536

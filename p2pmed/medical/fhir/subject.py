@@ -16,8 +16,6 @@ from p2pmed.medical.fhir.references import read_pointer, read_search
 from p2pmed.medical.fhir.types import ACTOR_FIELDS, PATIENT_FIELDS
 from p2pmed.values import Discreet
 
-__all__ = ["Named", "is_number", "numbers_of", "subjects_of"]
-
 NO_NUMBER: Final = frozenset(
     {
         *("na", "nan", "nil", "none", "null", "no", "unk", "unknown", "notknown", "notavailable"),

@@ -11,15 +11,6 @@ from typing import Final
 
 from p2pmed.medical.fhir.category import Category
 
-__all__ = [
-    "ACTOR_FIELDS",
-    "CATEGORY_CODES",
-    "CATEGORY_OF",
-    "OCCURRED_FIELDS",
-    "PATIENT_FIELDS",
-    "SENSITIVE_CODES",
-]
-
 _TYPES_OF: Final = {
     Category.DEMOGRAPHICS: "Patient Person RelatedPerson",
     Category.MEDICATION: (

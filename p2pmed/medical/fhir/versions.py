@@ -15,8 +15,6 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.subject import numbers_of
 
-__all__ = ["is_partial", "is_withdrawn", "order", "speak_of_one"]
-
 WITHDRAWN: Final = "entered-in-error"
 THINGS: Final = (
     *("code", "vaccineCode", "medicationCodeableConcept", "medicationReference"),

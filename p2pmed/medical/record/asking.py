@@ -36,8 +36,6 @@ from p2pmed.medical.record.terms import (
 )
 from p2pmed.values import Discreet
 
-__all__ = ["PersonQuery"]
-
 WHOLE: Final = frozenset({Field.LETTERS, Field.SOUNDS})
 NAME_LIKENESS_MIN: Final = 55
 NAME_POINTS: Final = 50

@@ -42,21 +42,6 @@ from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX, chunk_count
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.fragments import FRAGMENTS_MAX, Layout, fragment_size
 
-__all__ = [
-    "ATTACHMENT_BYTES_MAX",
-    "DICOM",
-    "PLAIN_BYTES",
-    "Attached",
-    "ChunkCipher",
-    "FragmentsLink",
-    "Link",
-    "attached_in",
-    "link_to",
-    "plain_count",
-    "read_link",
-    "sealed_size",
-]
-
 VERSION, FRAGMENTS_VERSION = 1, 2
 """Of a link: to a file, and to one in fragments."""
 NONCE_BYTES: Final = 24

@@ -15,8 +15,6 @@ from typing import Final
 from p2pmed.medical.record.names import pieces
 from p2pmed.medical.record.romanise import han_words, is_han, latin, pinyin
 
-__all__ = ["asked_beginnings", "begins", "written_names"]
-
 HAN_MAX: Final = 16
 """Characters of a Chinese name that are looked at."""
 

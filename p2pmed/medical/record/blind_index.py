@@ -35,28 +35,6 @@ from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Count, Text, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.text import composed
 
-__all__ = [
-    "INDEX_PURPOSE",
-    "KINDS",
-    "PERSON_TOKENS",
-    "RECORD_TOKENS",
-    "SCOPES",
-    "SPREAD",
-    "TOKEN_BYTES",
-    "Field",
-    "IndexEntry",
-    "IndexKey",
-    "IndexUse",
-    "ScopeRow",
-    "drawn_tokens",
-    "index_ring",
-    "may_begin",
-    "query_tokens",
-    "scope_id",
-    "scope_row",
-    "split_tokens",
-]
-
 TOKEN_BYTES: Final = 5
 """At 50,000 people and 16 tokens each, one foreign token in 1.4 million lookups (clause 12)."""
 PERSON_TOKENS: Final = 16

@@ -22,17 +22,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.typed_dates import Parts, date_parts
 from p2pmed.wire.keyboards import plainly
 
-__all__ = [
-    "CLOCK_HINT",
-    "EPOCH",
-    "Calendar",
-    "age_date",
-    "asked_about",
-    "calendar_day",
-    "lived_date",
-    "typed_date",
-]
-
 
 class Calendar(StrEnum):
     """A calendar in which a clinic may write its dates."""

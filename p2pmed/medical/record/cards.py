@@ -36,33 +36,6 @@ from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.keyboards import retyped
 
-__all__ = [
-    "CARD_PREFIX",
-    "CARD_TEXT_CHARS_MAX",
-    "EMERGENCY_PREFIX",
-    "KINDS",
-    "NUMBER_DIGITS",
-    "Card",
-    "CardIssue",
-    "CardKind",
-    "CardRevoke",
-    "CardRow",
-    "EmergencySet",
-    "SignedCard",
-    "card_row",
-    "card_secret_key",
-    "cards_by_number",
-    "cards_of",
-    "fallback_number",
-    "is_emergency",
-    "open_master",
-    "parse_card",
-    "parse_emergency",
-    "print_card",
-    "print_emergency",
-    "wrap_master",
-]
-
 CARD_PREFIX: Final = "P2PC1:"
 EMERGENCY_PREFIX: Final = "P2PE1:"
 CARD_TEXT_CHARS_MAX: Final = 300

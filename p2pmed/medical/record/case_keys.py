@@ -26,18 +26,6 @@ from p2pmed.values import Discreet
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 
-__all__ = [
-    "PARTIES_MAX",
-    "RECORDS_MAX",
-    "CaseKeys",
-    "RecordKey",
-    "new_case_key",
-    "open_case",
-    "open_lent",
-    "record_key",
-    "wrap_case",
-]
-
 PARTIES_MAX: Final = 8
 """Who may be given one case: the sender, its facility, the receiver, the patient, some more."""
 RECORDS_MAX: Final = 128

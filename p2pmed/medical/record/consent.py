@@ -53,24 +53,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "EPOCHS",
-    "EPOCH_KEYS",
-    "EPOCH_PURPOSE",
-    "KINDS",
-    "AccessGrant",
-    "AccessRevoke",
-    "AccessRotate",
-    "Grant",
-    "Purpose",
-    "current_epoch",
-    "grant_in_force",
-    "grant_row",
-    "grants",
-    "readers",
-    "rotation_due",
-]
-
 EPOCH_PURPOSE: Final = "epoch"
 """What a revocation's wraps to the survivors are bound to."""
 GRANT_EPOCH_MAX: Final = 2**30

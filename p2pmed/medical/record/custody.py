@@ -33,22 +33,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "CARDS_RENEWED_MAX",
-    "KINDS",
-    "RELEASE_PURPOSE",
-    "CardRelease",
-    "CardRequest",
-    "CardRequestRow",
-    "MasterWrap",
-    "PatientRekey",
-    "ReleaseRow",
-    "card_request_row",
-    "card_requests",
-    "release_digest",
-    "releases",
-]
-
 CARDS_RENEWED_MAX: Final = 16
 RELEASES_MIN: Final = 2
 """Shares, and people who answer for them."""

@@ -36,25 +36,6 @@ from p2pmed.medical.record.scopes import Told
 from p2pmed.wire.codec import ERASABLE, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = [
-    "DELEGATIONS",
-    "DELEGATION_DEPTH_MAX",
-    "DELEGATION_PURPOSE",
-    "KINDS",
-    "REQUESTS",
-    "REQUEST_PURPOSE",
-    "AccessDelegate",
-    "AccessRequest",
-    "AskedOf",
-    "DelegationRow",
-    "RequestRow",
-    "answer_requests",
-    "delegation_fault",
-    "delegation_holds",
-    "delegation_row",
-    "period_under",
-]
-
 DELEGATION_DEPTH_MAX: Final = 2
 """Links below the patient's own: the guardian, and the guardian's stand-in."""
 DELEGATION_PURPOSE: Final = "FAMRQT"

@@ -16,8 +16,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = ["DISPUTES", "DisputeRow", "answer_disputes", "dispute_row", "disputes_of"]
-
 
 class DisputeRow(Wire):
     """State of a dispute: the patient's and its transaction id's row."""

@@ -25,16 +25,6 @@ from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = [
-    "KINDS",
-    "WORDS_BYTES_MAX",
-    "WORDS_TYPE",
-    "DisputeAnswer",
-    "RecordDispute",
-    "check_words",
-    "read_words",
-]
-
 WORDS_TYPE: Final = "p2pmed/words"
 """Type of a sealed body that is plain text in UTF-8."""
 WORDS_BYTES_MAX: Final = 8 * 1024

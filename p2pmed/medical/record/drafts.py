@@ -16,8 +16,6 @@ from p2pmed.medical.record.delegation import DELEGATION_PURPOSE, AccessDelegate
 from p2pmed.medical.record.patients import REGISTRATION_PURPOSE, PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordDraft
 
-__all__ = ["part_drafts", "record_drafts", "wraps_in"]
-
 
 def record_drafts(
     sealed: RecordDraft,

@@ -36,30 +36,6 @@ from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "EMERGENCIES",
-    "EMERGENCY_MS_MAX",
-    "EMERGENCY_SCOPE",
-    "KINDS",
-    "OPEN_PURPOSE",
-    "REVIEW_MS",
-    "SHARE_DOMAIN",
-    "EmergencyClose",
-    "EmergencyKey",
-    "EmergencyOpen",
-    "EmergencyReview",
-    "EmergencyRow",
-    "Finding",
-    "Holder",
-    "Reason",
-    "current_emergency_key",
-    "emergency_keys",
-    "emergency_of",
-    "emergency_row",
-    "open_digest",
-    "review_digest",
-]
-
 EMERGENCY_MS_MAX: Final = 4 * 3_600_000
 REVIEW_MS: Final = 72 * 3_600_000  # within which somebody who was not involved looks at it
 EMERGENCY_SCOPE: Final = "emergency"  # both signers are qualified for it, if there is a register

@@ -33,18 +33,6 @@ from p2pmed.medical.record.patients import about_patient
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
-__all__ = [
-    "ASKS",
-    "KINDS",
-    "PARTIALS_MAX",
-    "PARTIAL_DOMAIN",
-    "EmergencyAsk",
-    "EmergencyAskRow",
-    "EmergencySecond",
-    "Given",
-    "asked_row",
-]
-
 PARTIAL_DOMAIN: Final = "partial"
 PARTIALS_MAX: Final = 256
 """Wraps of one patient to emergency keys: twenty years of new epochs."""

@@ -29,21 +29,6 @@ from p2pmed.medical.record.policy import Audience, Policy, read_policy
 from p2pmed.wire.codec import Bytes32, Count, Text, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "FACILITY_EPOCHS_MAX",
-    "KINDS",
-    "MEMBERS_MAX",
-    "FacilityKey",
-    "FacilityKeyRow",
-    "FacilityPolicy",
-    "current_facility_key",
-    "facility_keys",
-    "facility_of",
-    "open_facility_secrets",
-    "policy_of",
-    "wrap_facility_secrets",
-]
-
 MEMBERS_MAX: Final = 32
 SECRETS_KEPT_MAX: Final = 64
 """Epochs whose keys a device that joins is given: who left sixty-four times ago is history."""

@@ -19,8 +19,6 @@ from p2pmed.ledger.state import View
 from p2pmed.wire.chunks import FILE_BYTES_MAX
 from p2pmed.wire.codec import Bytes32, Text, Wire
 
-__all__ = ["COPIES_MAX", "FILES", "KINDS", "AttachmentAdd", "AttachmentDrop", "FileRow"]
-
 COPIES_MAX: Final = 16
 
 Size = Annotated[int, msgspec.Meta(ge=1, le=FILE_BYTES_MAX)]

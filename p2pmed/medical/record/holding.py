@@ -28,19 +28,6 @@ from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "CUSTODIANS_MAX",
-    "GENERATIONS_MAX",
-    "NOBODY",
-    "Holding",
-    "PatientSecrets",
-    "Share",
-    "hold",
-    "join_master",
-    "open_share",
-    "open_vault",
-]
-
 CUSTODIANS_MAX: Final = 3
 THRESHOLD: Final = 2
 GENERATIONS_MAX: Final = 32

@@ -23,17 +23,6 @@ from p2pmed.medical.record.patients import about_patient, patient_row
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 
-__all__ = [
-    "GROUP_MAX",
-    "KINDS",
-    "Link",
-    "LinkRow",
-    "PatientLink",
-    "PatientUnlink",
-    "links_of",
-    "person_of",
-]
-
 GROUP_MAX: Final = 32
 """Pseudonyms of one person that are read together; more are somebody's mistake."""
 ReasonCode = Annotated[str, msgspec.Meta(pattern=r"\A[a-z][a-z0-9-]{1,31}\Z")]

@@ -16,8 +16,6 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.medical.record.calendars import CLOCK_HINT, asked_about
 
-__all__ = ["check_lived", "has_happened"]
-
 _EFFECTIVE: Final = ("effectiveDateTime", "effectiveInstant", "effectivePeriod.start", "issued")
 HAPPENED: Final = {
     "AllergyIntolerance": ("onsetDateTime", "lastOccurrence", "recordedDate"),

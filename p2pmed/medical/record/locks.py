@@ -20,8 +20,6 @@ from p2pmed.identity.stretching import USUAL, Cost, stretch
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
 
-__all__ = ["LOCKED_BYTES", "Lock", "join_locked", "part_lock", "part_locked"]
-
 SALT_BYTES: Final = 16
 HEAD_BYTES: Final = 1 + SALT_BYTES + 2 + 32
 """Version, salt, passes, memory, public key."""

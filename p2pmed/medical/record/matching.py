@@ -45,22 +45,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import ERASABLE, Bytes16, Count, Wire
 from p2pmed.wire.text import composed
 
-__all__ = [
-    "CANDIDATE_SCORE_MIN",
-    "KINDS",
-    "Encoding",
-    "Match",
-    "MatchEntry",
-    "Person",
-    "blocks_of",
-    "candidates",
-    "compare",
-    "encode_person",
-    "likeness_of",
-    "open_encoding",
-    "seal_encoding",
-]
-
 FILTER_BITS: Final = 512
 FILTER_BYTES: Final = FILTER_BITS // 8
 HASHES: Final = 12

@@ -19,8 +19,6 @@ from p2pmed.medical.record.shredding import SHREDS, ShredReason, ShredRow
 from p2pmed.medical.record.telling import name_of
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = ["KINDS", "NAMES", "NameShred"]
-
 NAMES: Final = b"shred names"
 """Row of ``Space.LOCAL``, before the id of a shred of this device: secrets of 32 bytes, of which
 the names were made under which more is written about the patient. It is there until that is erased,

@@ -24,29 +24,6 @@ from typing import Final
 from p2pmed.medical.record.romanise import han_words, is_han, is_syllabic, latin, pinyin
 from p2pmed.wire.text import capitals, composed, is_word, newer_apart, searched
 
-__all__ = [
-    "ALIKE_MIN",
-    "NAME_CHARS_MAX",
-    "Name",
-    "are_one_name",
-    "birth_variants",
-    "days_of",
-    "divided_words",
-    "folded",
-    "identifier",
-    "is_estimated",
-    "letters",
-    "likeness",
-    "may_be_one_birth",
-    "name_words",
-    "pieces",
-    "resident_id",
-    "resident_id_fault",
-    "sounds",
-    "undivided_words",
-    "whole_sounds",
-]
-
 NAME_CHARS_MAX: Final = 256
 ALIKE_MIN: Final = 80
 """From here on two names are one name written twice: 84 for *Mr. Zaw Tun*, 77 for Wang Mei and

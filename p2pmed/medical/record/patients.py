@@ -29,28 +29,6 @@ from p2pmed.medical.record.sealed import Sealed
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "GRANTS",
-    "KINDS",
-    "PATIENTS",
-    "PATIENT_KEYS",
-    "REGISTRATION_PURPOSE",
-    "WRAPS_MAX",
-    "GrantRow",
-    "PatientKeyRow",
-    "PatientRegister",
-    "PatientRow",
-    "about_patient",
-    "granted",
-    "key_fault",
-    "key_made_by",
-    "patient_keys",
-    "patient_row",
-    "readers_fault",
-    "registration_grant",
-    "wraps_fault",
-]
-
 WRAPS_MAX: Final = 32
 """Readers named by one transaction; a village clinic has fewer staff."""
 REGISTRATION_PURPOSE: Final = "register"

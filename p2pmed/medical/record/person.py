@@ -35,9 +35,6 @@ from p2pmed.medical.record.typed_fields import (
 )
 from p2pmed.values import Discreet, Value
 
-__all__ = ["Correction", "Version", "put_together", "versions_of"]
-
-
 SPELLINGS: Final = ("text", "_family", "_given")
 """Of a name: what repeats or annotates its parts."""
 

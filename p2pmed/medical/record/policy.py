@@ -15,8 +15,6 @@ from typing import Final
 
 from p2pmed.medical.record.keyring import Category
 
-__all__ = ["DEFAULT_POLICY", "SENSITIVE", "Audience", "Policy", "read_policy"]
-
 
 class Audience(StrEnum):
     """Who beside the patient gets the key of a category at registration."""

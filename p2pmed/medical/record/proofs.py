@@ -15,8 +15,6 @@ import msgspec
 from p2pmed.wire import cbor, cose
 from p2pmed.wire.hashing import digest
 
-__all__ = ["Proof", "is_proven", "said"]
-
 Proof = Annotated[bytes, msgspec.Meta(max_length=64)]
 """An Ed25519 signature, or empty."""
 

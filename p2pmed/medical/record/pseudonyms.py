@@ -20,8 +20,6 @@ from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.wire import cbor
 
-__all__ = ["PURPOSES", "mixed", "purpose_pseudonym"]
-
 PURPOSES: Final = {
     Purpose.PAYMENT: Category.INSURANCE,
     Purpose.RESEARCH: Category.GENERAL,

@@ -31,18 +31,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "GRANTS_TOLD_MAX",
-    "KINDS",
-    "READS_MAX",
-    "AuditRead",
-    "Gate",
-    "ReadDetails",
-    "make_read",
-    "open_details",
-    "read_leaf",
-]
-
 READS_MAX: Final = 1_024
 """Records in one entry; a longer batch is several, in one submission."""
 GRANTS_TOLD_MAX: Final = 16

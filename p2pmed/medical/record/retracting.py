@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.fhir.resources import Resource
     from p2pmed.medical.ports import Records
 
-__all__ = ["amendment", "retraction"]
-
 
 def amendment(
     node: Records,

@@ -16,8 +16,6 @@ from functools import cache
 from importlib.resources import files
 from typing import Final
 
-__all__ = ["han_words", "is_han", "is_syllabic", "latin", "pinyin"]
-
 
 def _table(text: str) -> dict[str, str]:
     """From ``ж:zh ь:``: each left of the colon as it is read."""

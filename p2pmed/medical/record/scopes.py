@@ -22,8 +22,6 @@ from p2pmed.wire.codec import Bytes32, Text, Wire
 if TYPE_CHECKING:
     from p2pmed.medical.record.keyring import CategoryKey
 
-__all__ = ["TOLD_BYTES_MAX", "Told", "key_of_told", "open_told", "seal_told"]
-
 TOLD_BYTES_MAX: Final = 8 * 1024
 PAD_BYTES: Final = 256
 """One category or twelve have one length."""

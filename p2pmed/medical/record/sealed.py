@@ -35,19 +35,6 @@ from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "OpenedBody",
-    "Part",
-    "Place",
-    "Sealed",
-    "SealedDraft",
-    "body_key",
-    "body_keys",
-    "open_body",
-    "open_body_with",
-    "seal_body",
-]
-
 CONTENT_VERSION: Final = 1
 RAW, DEFLATED, FHIR_DEFLATED = 0, 1, 2
 """How a content's bytes are spelled; new ones are written as the first or the last."""

@@ -23,8 +23,6 @@ from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, Count, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = ["KINDS", "SEARCHED_MAX", "SEARCHES", "AuditSearch", "day_key", "is_told", "make_search"]
-
 SEARCHED_MAX: Final = 1_024
 """Records in one entry; a longer search is several."""
 SEARCHES: Final = digest("searches", b"")[:16]

@@ -39,25 +39,6 @@ from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "KINDS",
-    "RECORDS_MAX",
-    "SHREDS",
-    "SHRED_PURPOSE",
-    "SIGNERS",
-    "ReceiptRow",
-    "RecordShred",
-    "ShredReason",
-    "ShredReceipt",
-    "ShredRow",
-    "covered",
-    "is_erased",
-    "leads_on",
-    "receipts",
-    "shred_digest",
-    "shreds",
-]
-
 RECORDS_MAX: Final = 512
 """Named by one transaction; whoever has more of them erased says it again."""
 SIGNERS: Final = 2

@@ -23,8 +23,6 @@ from p2pmed.medical.record.delegation import DELEGATION_PURPOSE, delegation_hold
 from p2pmed.medical.record.facilities import facility_of
 from p2pmed.medical.record.patients import GRANTS, REGISTRATION_PURPOSE, GrantRow, patient_keys
 
-__all__ = ["MANAGING", "is_grantee", "is_manager", "is_reader", "may_close", "own_grants"]
-
 MANAGING: Final = frozenset({REGISTRATION_PURPOSE, DELEGATION_PURPOSE})
 """Purposes of grants that come with the right to make new keys."""
 

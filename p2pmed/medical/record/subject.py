@@ -20,8 +20,6 @@ from p2pmed.medical.fhir.types import PATIENT_FIELDS
 from p2pmed.medical.record.names import Name, are_one_name, identifier, name_words
 from p2pmed.values import Discreet, replace
 
-__all__ = ["Subject", "differences", "led_to", "subject_of"]
-
 NO_NAMES: Final = frozenset({"he", "patient", "she", "subject", "the", "unknown"})
 """What is written where a name would stand."""
 PATIENT: Final = "Patient"

@@ -19,20 +19,6 @@ from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "NAMES_AT_ONCE",
-    "READERS_MAX",
-    "SECRET_BYTES",
-    "Told",
-    "Use",
-    "key_of_one",
-    "name_of",
-    "names_for",
-    "secrets_for",
-    "tell_key",
-    "told_key",
-]
-
 READERS_MAX: Final = 9
 """Keys of the place that writes, and of another one."""
 Told: TypeAlias = Annotated[tuple[Wrapped, ...], msgspec.Meta(max_length=READERS_MAX)]

@@ -32,19 +32,6 @@ from p2pmed.medical.record.names import (
 from p2pmed.values import Discreet
 from p2pmed.wire.text import capitals, digits
 
-__all__ = [
-    "Term",
-    "birth_as_written",
-    "code_term",
-    "name_terms",
-    "names_as_written",
-    "person_of_resource",
-    "person_terms",
-    "phone_term",
-    "record_terms",
-    "word_terms",
-]
-
 NAMES_MAX: Final = 3
 NUMBERS_MAX: Final = 4
 """Identity numbers, and as many telephones, by which a person is found."""

@@ -19,8 +19,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.records import amendments, record_row
 
-__all__ = ["LATE_MS", "Mark", "causal_order", "is_ahead", "is_late", "rivals_of"]
-
 LATE_MS: Final = 2 * 86_400_000
 """A date without a time counts from its beginning: two days are at least one whole day late."""
 

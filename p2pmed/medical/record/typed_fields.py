@@ -22,49 +22,6 @@ from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.values import Discreet
 from p2pmed.wire.text import digits
 
-__all__ = [
-    "ATC",
-    "CODE_CHARS_MAX",
-    "CVX",
-    "DIED",
-    "ICD_10",
-    "LOINC",
-    "NAMES_MAX",
-    "SNOMED_CT",
-    "TERMINOLOGY",
-    "UCUM",
-    "VIAL",
-    "Code",
-    "Coding",
-    "Identifier",
-    "PatientName",
-    "Quantity",
-    "Resource",
-    "When",
-    "check_birth_date",
-    "check_code",
-    "check_died",
-    "check_number",
-    "check_one_of",
-    "check_patient",
-    "check_period",
-    "check_phone",
-    "check_several",
-    "check_text",
-    "coded",
-    "concept",
-    "deceased",
-    "fhir_json",
-    "fhir_time",
-    "filled",
-    "measured",
-    "numbered",
-    "reference",
-    "refuse",
-    "telephones",
-    "value_member",
-]
-
 ICD_10: Final = "http://hl7.org/fhir/sid/icd-10"
 LOINC: Final = "http://loinc.org"
 ATC: Final = "http://www.whocc.no/atc"

@@ -46,8 +46,6 @@ from p2pmed.medical.record.typed_fields import (
 if TYPE_CHECKING:
     from p2pmed.medical.record.typed import Clinical
 
-__all__ = ["as_typed"]
-
 Members = Mapping[str, Any]
 
 

@@ -46,8 +46,6 @@ from p2pmed.values import Mutable
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["audit_bundle"]
-
 READ_BYTES: Final = 256 * 1024
 LEDGERS_MAX: Final = 256
 """As many as a node keeps."""

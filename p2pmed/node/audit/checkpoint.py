@@ -20,8 +20,6 @@ from p2pmed.storage.home import look_into
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["audit_from"]
-
 
 def audit_from(home: Path, text: str) -> dict[str, Any]:
     """Check a ledger of the home at ``home`` from the checkpoint ``text`` to its head.

@@ -14,8 +14,6 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.values import Value
 from p2pmed.world import Space
 
-__all__ = ["DO_HOME", "DO_ROW", "Finding", "Findings", "log_name", "place_name"]
-
 FINDINGS_MAX: Final = 1_000
 
 DO_ROW: Final = (

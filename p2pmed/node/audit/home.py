@@ -45,8 +45,6 @@ from p2pmed.sync.placing import is_placing
 from p2pmed.wire import cbor, codec
 from p2pmed.world import Space
 
-__all__ = ["audit_home", "newest_block_time"]
-
 BOOT_FIELDS: Final = 5
 
 

@@ -31,8 +31,6 @@ from p2pmed.values import Mutable, field
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
-__all__ = ["BlockChecks", "Ledger", "audit_ledgers"]
-
 
 class Ledger(Mutable):
     """A ledger whose founding holds."""

@@ -23,8 +23,6 @@ from p2pmed.values import Mutable
 from p2pmed.wire import codec, cose
 from p2pmed.world import Space
 
-__all__ = ["audit_logs"]
-
 PLACE_BYTES: Final = 12
 BRANCH: Final = b"branch"
 """Of LOCAL: the index of entries that stand beside a forked log (``ledger/logs.py``)."""

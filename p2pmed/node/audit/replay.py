@@ -39,8 +39,6 @@ from p2pmed.sync.chains import Chains
 from p2pmed.wire import codec
 from p2pmed.world import Space
 
-__all__ = ["audit_home_ledger"]
-
 DIFFERENCES_MAX: Final = 100
 """Rows of one space that are named one by one."""
 

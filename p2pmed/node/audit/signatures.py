@@ -10,8 +10,6 @@ from typing import Final
 from p2pmed.ledger.transaction import Entry
 from p2pmed.wire import cose
 
-__all__ = ["SignatureChecks"]
-
 CHUNK: Final = 128
 CHUNK_BYTES_MAX: Final = 1024 * 1024
 CHUNKS_WAITING_MAX: Final = 8

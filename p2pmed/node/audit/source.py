@@ -21,8 +21,6 @@ from p2pmed.node.audit.findings import DO_ROW, Findings, place_name
 from p2pmed.storage.schema import APPLICATION_ID, SCHEMA_VERSION, checksum, table_of
 from p2pmed.world import BULKY_SPACES, Space
 
-__all__ = ["Row", "Source", "open_source"]
-
 PAGE_ROWS: Final = 512
 DAMAGE_MAX: Final = 20
 """Complaints of SQLite's own check that are passed on."""

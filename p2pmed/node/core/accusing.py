@@ -57,8 +57,6 @@ from p2pmed.sync.chains import Chains
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["Accusing", "kept_evidence"]
-
 REPORT: Final = "evidence.report"
 KEPT: Final = b"evidence"
 PASSED: Final = b"passed"

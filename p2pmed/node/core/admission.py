@@ -46,8 +46,6 @@ from p2pmed.node.core.urgent import Urgent
 from p2pmed.quorum.certificate import Verify
 from p2pmed.world import Space, World
 
-__all__ = ["Admission"]
-
 
 class Admission:
     """The gate of the author logs. ``spread`` hands an event to gossip and carries it out.

@@ -41,8 +41,6 @@ from p2pmed.node.core.trust import Trust
 from p2pmed.sync.chains import Chains
 from p2pmed.world import Disk, Space, World
 
-__all__ = ["Anchoring", "county_alarms"]
-
 ANCHOR_MS: Final = 1_000
 """How often a county looks for village blocks to execute."""
 ANCHOR_REFUSED_MS: Final = 60_000

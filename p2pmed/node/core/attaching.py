@@ -29,8 +29,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Count, Wire
 from p2pmed.world import Disk, Space, World, rows_under
 
-__all__ = ["Attaching", "is_told"]
-
 WANTED: Final = b"files.want"
 """Before a file's name: an entry told of it."""
 AUTHOR: Final = b"files.author"

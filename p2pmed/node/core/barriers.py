@@ -22,8 +22,6 @@ from p2pmed.errors import LocalProtocolError, P2pmedError
 from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
 
-__all__ = ["Barriers", "Unconfirmed"]
-
 READERS_MAX: Final = 1_024
 
 

@@ -30,8 +30,6 @@ from p2pmed.quorum.certificate import Verify
 from p2pmed.values import Mutable
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
 
-__all__ = ["BranchAsk", "BranchEntries", "Branches"]
-
 ASK_MS: Final = 2_000
 """Patience with one peer."""
 ANSWER_MS: Final = 100

@@ -33,8 +33,6 @@ from p2pmed.sync.snapshots import (
     PartRows,
 )
 
-__all__ = ["FREE", "PRICES", "price"]
-
 PRICES: Final[dict[type[Any], int]] = {
     # Read, packed and hashed: 8,000 rows, one part, a page of blocks, a batch of entries.
     OutlineAsk: 512,

@@ -14,8 +14,6 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.membership import LogOpen, proves_keys
 
-__all__ = ["Sights"]
-
 Chain = tuple[bytes, ...]
 
 

@@ -22,8 +22,6 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.core.step import Turn
 from p2pmed.world import Disk, Space
 
-__all__ = ["OWED_MAX", "Owed"]
-
 OWED_MAX: Final = 1_024
 """Logs: more than a van meets clinics."""
 _ROW: Final = b"owed"

@@ -16,8 +16,6 @@ from p2pmed.sync.founding import Accept
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["carry_out"]
-
 
 def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
     """Give ``command`` to its part. Raises ``StorageError`` or ``InvariantError`` only."""

@@ -37,8 +37,6 @@ from p2pmed.values import Mutable, field
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["Compare", "CompareGive", "CompareMessage", "Compared", "Comparing"]
-
 DAY_MS: Final = 24 * 3_600_000
 FIRST_MS: Final = 3_600_000
 """After a start, and up to twice that by the device key: neighbours that start together do not ask

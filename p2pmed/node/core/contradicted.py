@@ -9,8 +9,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.node.core.events import Alarm
 
-__all__ = ["contradictions_in"]
-
 
 def contradictions_in(
     decided: Decided, state: Readable, contradicting: Container[str]

@@ -29,8 +29,6 @@ from p2pmed.sync.chains import Chains
 from p2pmed.values import Value
 from p2pmed.world import Disk, Space
 
-__all__ = ["COUNTY_ROLES", "AnchorWatch", "VillageBlocks", "index_tips", "is_county"]
-
 _HEIGHT: Final = b"watch height"
 _LANE: Final = b"watch lane"
 _VILLAGE: Final = b"watch village"

@@ -27,8 +27,6 @@ from p2pmed.node.core.given_logs import GivenLogs
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["EndedLogs"]
-
 REVOKE: Final = "credential.revoke"
 HELD: Final = "log.held"
 ENTRIES_MAX: Final = 1_024

@@ -16,8 +16,6 @@ from typing import Final
 
 from p2pmed.ledger.transaction import Entry, LaneKey
 
-__all__ = ["RUNS_MAX", "GivenLogs"]
-
 RUNS_MAX: Final = 16
 """Of one log; what older ones gave counts as held."""
 

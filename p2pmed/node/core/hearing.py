@@ -28,8 +28,6 @@ from p2pmed.sync.snapshots import BodyAsk, SnapshotMessage
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["hear"]
-
 QUESTIONS: Final = (Want, Resume, More, BodyAsk, chains.ChainAsk)
 """Answered by reading logs or blocks, and by nothing else."""
 GOSSIP: Final = frozenset(get_args(GossipMessage | OverlayMessage))

@@ -63,8 +63,6 @@ from p2pmed.world import Space, World
 if TYPE_CHECKING:
     from p2pmed.node.core.anchoring import Anchoring
 
-__all__ = ["HomeLedger"]
-
 FORKED: Final = b"ledger fork"
 """Row of ``Space.LOCAL``, before a ledger's id: a certified block against the one kept here."""
 LEDGER_FORKED: Final = "two certified blocks at one height"

@@ -14,8 +14,6 @@ from p2pmed.identity.manifest import Manifest
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.values import Discreet
 
-__all__ = ["MUTED", "Identity"]
-
 MUTED: Final = b"muted"
 """META row: this home went back in time and has not been given its voice back."""
 

@@ -56,8 +56,6 @@ from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.world import Space, World
 
-__all__ = ["GENESIS", "Ledgers"]
-
 HOME: Final = b"home"
 """META row: the ledger this node lives in."""
 GENESIS: Final = b"genesis"

@@ -39,8 +39,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.world import Disk, Space, World
 
-__all__ = ["Meeting"]
-
 SIGHT_MS: Final = 500
 """How often a node without a ledger looks at who is in sight, while anybody is."""
 KEEP_MS: Final = 1_000

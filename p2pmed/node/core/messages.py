@@ -22,8 +22,6 @@ from p2pmed.sync.snapshots import SnapshotMessage
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
-__all__ = ["ConsensusFrame", "NodeMessage", "decode_message"]
-
 
 class ConsensusFrame(Wire, tag=40):
     """A message of an engine, opaque here; engines of two epochs never hear each other."""

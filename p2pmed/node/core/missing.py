@@ -24,8 +24,6 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["Missing"]
-
 
 class Missing:
     """What one node lacks of its logs; ``gaps`` says where."""

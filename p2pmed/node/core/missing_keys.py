@@ -25,8 +25,6 @@ from p2pmed.node.core.step import Turn
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["LooseAsk", "LooseKeys", "Mending"]
-
 ASKED_MAX: Final = 256
 """Keys in one message: 17 kB."""
 ANSWERS_MAX: Final = 32

@@ -32,8 +32,6 @@ from p2pmed.quorum.possession import prove
 from p2pmed.wire import codec
 from p2pmed.world import Disk
 
-__all__ = ["OwnLog", "last_hlc", "shows"]
-
 
 class OwnLog:
     """Signs drafts in order."""

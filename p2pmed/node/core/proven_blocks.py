@@ -21,8 +21,6 @@ from p2pmed.ledger.chain import Chain
 from p2pmed.ledger.stored import StoredBlock
 from p2pmed.limits import BLOCK_ENTRIES_MAX
 
-__all__ = ["ENTRIES_A_TURN", "WAITING_BLOCKS_MAX", "ProvenBlocks"]
-
 WAITING_BLOCKS_MAX: Final = 512
 """Decided blocks kept while their bodies arrive; the rest is asked for again."""
 ENTRIES_A_TURN: Final = BLOCK_ENTRIES_MAX

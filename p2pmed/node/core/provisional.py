@@ -12,8 +12,6 @@ from p2pmed.ledger.state import BlockContext, Readable, StateMachine
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.world import Clock
 
-__all__ = ["make_overlay"]
-
 
 def make_overlay(
     *,

@@ -48,8 +48,6 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["Pruning", "keepers"]
-
 DAY_MS: Final = 86_400_000
 ASK_MS: Final = 10_000
 

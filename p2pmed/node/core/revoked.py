@@ -20,8 +20,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.world import Disk
 
-__all__ = ["ENDING", "Endings"]
-
 ENDING: Final = ("credential.revoke", "roots.retire")
 """Types by which credentials end."""
 _NAMES: Final = tuple(kind.encode("ascii") for kind in ENDING)

@@ -38,8 +38,6 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.node.core.home_ledger import HomeLedger
 
-__all__ = ["Again"]
-
 EARLY_MAX: Final = 1_024
 """Entries that wait for what they refer to, looked at after each block; more are found after the
 next start."""

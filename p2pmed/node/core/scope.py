@@ -32,8 +32,6 @@ from p2pmed.node.core.identity import Identity
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["Scope"]
-
 
 EVERYWHERE: Final = frozenset({"authority", "regulator", "county"})
 """Roles whose logs everybody holds: control goes everywhere."""

@@ -40,8 +40,6 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["Scrubbing"]
-
 REPAIRED: Final = (Space.CONSENSUS, Space.TIP, Space.VERDICT, Space.STATE)
 """What ``repair.py`` makes again."""
 BLOCKS: Final = 16

@@ -47,8 +47,6 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.node.core.ledgers import Ledgers
 
-__all__ = ["Tending"]
-
 LOOK_MS: Final = 1_000
 """After a block, until the seats are looked at: in a rush there are many blocks."""
 TURN_MS: Final = 5_000

@@ -39,8 +39,6 @@ from p2pmed.sync import chains as chain_events
 if TYPE_CHECKING:
     from p2pmed.node.core.ledgers import Ledgers
 
-__all__ = ["Seating"]
-
 SEAL_MS: Final = 500
 """A peer that speaks of another epoch is answered so often: its engine says much at once."""
 CLOCK_MS: Final = 6 * 3_600_000

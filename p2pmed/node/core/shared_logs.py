@@ -42,8 +42,6 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["PATIENTS_MAX", "Openings"]
-
 ValueT = TypeVar("ValueT")
 
 PATIENTS_MAX: Final = 16_384

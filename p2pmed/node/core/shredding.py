@@ -52,8 +52,6 @@ from p2pmed.node.core.step import Turn
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["Shredding"]
-
 SHRED: Final = "record.shred"
 SHREDDING: Final = frozenset({SHRED, "name.shred"})
 HEARD: Final = b"shred"

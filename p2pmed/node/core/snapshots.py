@@ -58,8 +58,6 @@ from p2pmed.world import Disk, Space
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-__all__ = ["Snapshots"]
-
 BLOCKS_BEHIND: Final = 1_024
 """Executing fewer is sooner done than fetching a state."""
 STUCK_MS: Final = 300_000

@@ -35,8 +35,6 @@ from p2pmed.node.core.urgent import UrgentMessage
 from p2pmed.sync import chains as chain_events
 from p2pmed.world import Clock
 
-__all__ = ["Spreading"]
-
 EntryMessage: TypeAlias = UrgentMessage | CompareMessage
 
 

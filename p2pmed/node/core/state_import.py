@@ -35,8 +35,6 @@ if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.core.snapshots import Snapshots
 
-__all__ = ["StateImport"]
-
 SILENT_MS: Final = 60_000
 
 

@@ -15,8 +15,6 @@ from p2pmed.gossip.events import Grew
 from p2pmed.node.core.events import DropLink, NodeEffect, Notice, Notify, SendFrame
 from p2pmed.wire import cbor, codec
 
-__all__ = ["Flushes", "Turn"]
-
 
 class Turn:
     """Collects the effects of one step, in order."""

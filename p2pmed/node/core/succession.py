@@ -25,8 +25,6 @@ from p2pmed.sync.chains import Chains
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.world import Disk, Space
 
-__all__ = ["CHOSEN", "Succession", "check_elder"]
-
 CHOSEN: Final = b"chosen heir"
 """Row of ``Space.LOCAL``: the successor to which a node is on its way, as it lacks what that begins
 with: its operator sent it, or it lived there before rows rotted (``node/home/repair.py``)."""

@@ -39,8 +39,6 @@ from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Verify
 from p2pmed.world import World
 
-__all__ = ["Trust"]
-
 Linked = Mapping[bytes, tuple[bytes, ...]]
 """Connected peers, with their credential chains."""
 

@@ -29,8 +29,6 @@ from p2pmed.node.core.step import Turn
 if TYPE_CHECKING:
     from p2pmed.node.core.ledgers import Ledgers
 
-__all__ = ["Updating"]
-
 
 class Updating:
     """What one node does about its home ledger's rules."""

@@ -45,8 +45,6 @@ from p2pmed.values import Mutable
 from p2pmed.wire.codec import Bytes16, Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["AHEAD_BYTES_MAX", "Urgent", "UrgentAsk", "UrgentEntry", "UrgentMessage", "UrgentNames"]
-
 GRACE_MS: Final = 200
 """As in gossip: the usual way is faster on any LAN."""
 NAMES_MAX: Final = 16

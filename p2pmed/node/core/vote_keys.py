@@ -24,8 +24,6 @@ from p2pmed.node.core.identity import MUTED
 from p2pmed.quorum.possession import ProvenKey, prove
 from p2pmed.world import Disk, Space
 
-__all__ = ["VoteKeys", "forget_votes"]
-
 _SEED: Final = b"vote seed"
 """Row of ``Space.LOCAL``, before a public vote key: nonce (24) and sealed seed."""
 _RETIRED: Final = b"vote retired"

@@ -14,8 +14,6 @@ from p2pmed.consensus.raft.engine import RaftEngine
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.world import Disk, Space
 
-__all__ = ["ENGINES", "Engines", "forget_rows", "row_key", "rows_of"]
-
 Engines: TypeAlias = dict[str, type[BftEngine] | type[RaftEngine]]
 
 ENGINES: Final[Engines] = {"bft": BftEngine, "raft": RaftEngine}

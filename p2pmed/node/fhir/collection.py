@@ -14,8 +14,6 @@ import msgspec
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.record.subject import led_to
 
-__all__ = ["collection"]
-
 
 def collection(
     resources: Sequence[tuple[str, bytes]], pseudonym: bytes, who: bytes | None, url: str

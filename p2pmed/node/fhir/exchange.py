@@ -27,8 +27,6 @@ from p2pmed.values import Value, asdict
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["Exported", "Exports", "Imported", "Imports"]
-
 PATHS_MAX: Final = 10_000
 PASSED_OVER_MAX: Final = 20
 """Files that are named of those that no import reads."""

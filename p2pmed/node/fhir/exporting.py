@@ -44,8 +44,6 @@ if TYPE_CHECKING:
     from p2pmed.ledger.state import Readable
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Exporter"]
-
 RECORDS_A_SLICE: Final = 32
 """Opened before other tasks get their turn: some milliseconds."""
 REPORT_S: Final = 0.1

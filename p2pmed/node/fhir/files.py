@@ -17,8 +17,6 @@ from p2pmed.node.fhir.sources import ENDINGS
 from p2pmed.storage.files import disk_error
 from p2pmed.storage.system import PRIVATELY
 
-__all__ = ["open_folder", "safe_name", "write_contents"]
-
 PLAIN: Final = ".json"
 PACKED: Final = ".json.gz"
 NAME_BYTES_MAX: Final = 200

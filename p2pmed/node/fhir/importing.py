@@ -40,8 +40,6 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Importer", "Refused", "was_erased"]
-
 
 REPORT_S: Final = 0.1
 NAMED_MAX: Final = 20

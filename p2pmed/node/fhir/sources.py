@@ -24,8 +24,6 @@ from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.medical.fhir.splitting import BUNDLE_BYTES_MAX, ENTRIES_MAX
 from p2pmed.values import Discreet, Value, replace
 
-__all__ = ["ENDINGS", "Contents", "Found", "FoundFile", "Reader", "find_files"]
-
 ENDINGS: Final = (".json", ".json.gz", ".ndjson", ".ndjson.gz", ".jsonl", ".jsonl.gz")
 REFUSED: Final = ".xml"
 """Records too, which are not read: each is named, and not passed by."""

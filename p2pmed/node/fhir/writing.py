@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Counts", "Writer"]
-
 BATCH_MAX: Final = 240
 """Transactions of one submission; ``Node.submit_drafts`` takes a few more."""
 BATCH_BYTES_MAX: Final = 4 * 1024 * 1024

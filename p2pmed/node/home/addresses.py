@@ -16,8 +16,6 @@ from p2pmed.wire.codec import Text, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
 from p2pmed.world import Clock, Disk, Space
 
-__all__ = ["Addresses"]
-
 KEY_BYTES: Final = 32
 OF_PEER_MAX: Final = 4
 """A laptop that is carried between clinic and hospital finds the others in both."""

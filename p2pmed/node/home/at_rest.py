@@ -37,8 +37,6 @@ from p2pmed.sync.placing import is_placing
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
 
-__all__ = ["status_at_rest"]
-
 
 def status_at_rest(folder: Path) -> dict[str, Any]:
     """As ``Node.status`` of the home ``folder``, which no node runs.

@@ -67,16 +67,6 @@ from p2pmed.storage.schema import (
 )
 from p2pmed.storage.system import PRIVATELY, hold
 
-__all__ = [
-    "SUFFIX",
-    "back_up_stopped",
-    "backed_up",
-    "copy_home",
-    "is_running",
-    "place_of",
-    "restore_home",
-]
-
 SUFFIX: Final = ".p2pmed-backup"
 ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
 

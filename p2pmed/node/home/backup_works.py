@@ -19,8 +19,6 @@ from p2pmed.medical.care.terminology.rows import SCHEMA_VERSION
 from p2pmed.node.library import FILE, open_library
 from p2pmed.values import Value
 
-__all__ = ["Packed", "pack_works", "unpack_works"]
-
 WHOLE: Final = ("Questionnaire", "PlanDefinition", "ValueSet")
 """Types that are one row of the library each; the first are the last to be left out."""
 LETTERS_MAX: Final = 32 * 1024 * 1024

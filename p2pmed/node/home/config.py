@@ -23,8 +23,6 @@ from p2pmed.values import Value, field
 from p2pmed.wire.faults import in_words
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["DEFAULT_PORT", "EVERY_FUNCTION", "Config", "read_config", "write_config"]
-
 DEFAULT_PORT: Final = 7_420
 DEFAULT_WEB: Final = 7_480
 EVERY_FUNCTION: Final = ("all",)

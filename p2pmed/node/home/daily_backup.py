@@ -26,8 +26,6 @@ from p2pmed.node.home.setup import read_chain
 from p2pmed.storage.disks import mount_of, share_a_disk, sticks
 from p2pmed.storage.home import HomeFile, read_home
 
-__all__ = ["daily_file", "keep_backing_up", "renew"]
-
 log = logging.getLogger("p2pmed.node")
 
 LOOK_S: Final = 300

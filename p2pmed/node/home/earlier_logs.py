@@ -13,8 +13,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.membership import incarnations
 
-__all__ = ["former_logs"]
-
 
 def former_logs(
     state: Readable,

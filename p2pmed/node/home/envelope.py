@@ -35,8 +35,6 @@ from p2pmed.wire.typed_codes import read_base32
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["change_start", "first_envelope", "make_envelope", "open_envelope"]
-
 WORDS_BYTES: Final = 15
 """120 bits: nobody guesses them, and a person reads them out in a minute."""
 WORDS_SIGNS: Final = WORDS_BYTES * 8 // 5

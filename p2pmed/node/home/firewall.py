@@ -11,8 +11,6 @@ import subprocess
 from collections.abc import Sequence
 from typing import Final
 
-__all__ = ["open_firewall"]
-
 MDNS_PORT: Final = 5353
 WAIT_S: Final = 20
 

@@ -10,8 +10,6 @@ from typing import Any, Final
 
 from p2pmed.kinds.registry import Kind
 
-__all__ = ["GROUP", "discovered_kinds", "each_once", "installed"]
-
 GROUP: Final = "p2pmed.transactions"
 
 

@@ -18,8 +18,6 @@ from p2pmed.identity.manifest import PRACTICE
 from p2pmed.node.home.setup import DAY_MS, enrol, request_text
 from p2pmed.wire.hashing import digest
 
-__all__ = ["enrol_to_practise", "practice_issuer"]
-
 CREATED_MS: Final = 1_767_225_600_000
 """2026-01-01: the same for everybody, as all else in the manifest."""
 YEARS_DAYS: Final = 3_650

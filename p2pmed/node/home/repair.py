@@ -58,8 +58,6 @@ from p2pmed.sync.placing import forget_placing
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["MARK", "repair"]
-
 MARK: Final = "rotten"
 """File of a home in which something rotten was met: it is looked through when it opens."""
 DERIVED: Final = (Space.STATE, Space.VERDICT, Space.TIP)

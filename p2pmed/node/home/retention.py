@@ -11,8 +11,6 @@ from p2pmed.errors import LocalProtocolError
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
 
-__all__ = ["keep_pruning"]
-
 log = logging.getLogger("p2pmed.node")
 
 FIRST_S: Final = 600

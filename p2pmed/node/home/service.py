@@ -24,8 +24,6 @@ from p2pmed.storage.home import HomeFile, read_home
 from p2pmed.storage.system import is_root
 from p2pmed.values import Value
 
-__all__ = ["Installed", "install", "keeps_passphrase", "remove", "unit_text"]
-
 UNITS: Final = Path("/etc/systemd/system")
 SECRETS: Final = Path("/etc/p2pmed")
 WAIT_S: Final = 60

@@ -37,25 +37,6 @@ from p2pmed.storage.files import FILE_BYTES_MAX, make_folder, read_file, replace
 from p2pmed.storage.home import HomeFile, create_home, lock_home, read_home, write_home
 from p2pmed.wire import codec
 
-__all__ = [
-    "answer_request",
-    "check_passphrase",
-    "create_network",
-    "create_successor",
-    "enrol",
-    "init_home",
-    "load_keys",
-    "read_chain",
-    "read_retirements",
-    "remember_retirements",
-    "request_text",
-    "retired_in",
-    "root_folders",
-    "seal_secret",
-    "self_enrol",
-    "sign_retirement",
-]
-
 AUTHORITY_FILE: Final = "authority"
 MANIFEST_FILE: Final = "manifest"
 RETIRED_FILE: Final = "retired"

@@ -27,24 +27,6 @@ from p2pmed.storage.files import make_folder, read_file, replace_file
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "DEFAULT_NAME",
-    "ENVELOPE",
-    "PIN_TRIES_MAX",
-    "STAFF_MAX",
-    "create_staff",
-    "every_staff",
-    "file_of",
-    "forget_tries",
-    "is_staff",
-    "keep_staff",
-    "next_try",
-    "pack_staff",
-    "pepper_of",
-    "remove_staff",
-    "unpack_staff",
-]
-
 FOLDER: Final = "staff"
 PEPPER: Final = "pepper"
 SUFFIX: Final = ".staff"

@@ -14,8 +14,6 @@ import unicodedata
 from functools import cache
 from typing import Final
 
-__all__ = ["drawn"]
-
 KINDS: Final = {"L": "L", "R": "R", "AL": "R", "NSM": "M", "EN": "N", "AN": "N", "ET": "T"}
 """What counts of a character's direction: left, right, a mark on a letter, a digit, or a sign that
 belongs to a number, such as % or °."""

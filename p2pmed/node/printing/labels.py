@@ -16,8 +16,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.node.printing.bidi import drawn
 from p2pmed.node.printing.sheets import FONTS
 
-__all__ = ["labelled_png", "labelled_svg"]
-
 MODULE_PIXELS: Final = 8
 LINE_PIXELS: Final = 40
 CHAR_WIDTH: Final = 0.62

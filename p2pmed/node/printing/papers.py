@@ -9,8 +9,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["PAPERS", "Paper"]
-
 ROLL_POINTS_MAX: Final = 14_400.0
 """The longest page that PDF viewers show (ISO 32000-1, Annex C): five metres."""
 

@@ -30,8 +30,6 @@ from p2pmed.node.printing.bidi import drawn
 from p2pmed.node.printing.papers import PAPERS, Paper
 from p2pmed.values import replace
 
-__all__ = ["PAGES_MAX", "Sheet", "marked_lines", "print_sheet"]
-
 PAGES_MAX: Final = 20
 NO_FONT: Final = "(this machine has no font for the name: print again with --font)"
 MARK: Final = "[!]"

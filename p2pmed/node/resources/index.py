@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Index"]
-
 log = logging.getLogger("p2pmed.node")
 
 PEOPLE_AT_ONCE: Final = 512

@@ -25,8 +25,6 @@ from p2pmed.medical.fhir.rest.terms import terms
 from p2pmed.node.resources.record import Held, How
 from p2pmed.values import Discreet, Value
 
-__all__ = ["IndexTable", "Looked", "Row", "in_memory"]
-
 ADDED: Final = (
     "INSERT INTO resource (type, id, patient, record, version, updated, how, marks) "
     "VALUES (?, ?, ?, ?, ?, ?, ?, ?)"

@@ -12,8 +12,6 @@ from p2pmed.node.tokens import FHIR_READ
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["keep_index"]
-
 LOOK_S: Final = 5.0
 
 log = logging.getLogger("p2pmed.node")

@@ -20,8 +20,6 @@ from p2pmed.wire.hashing import digest
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["known_to_ledger"]
-
 PLACE: Final = "urn:p2pmed:place"
 PERSON: Final = "urn:p2pmed:person"
 

@@ -30,8 +30,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.timeline import TimelineItem
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["changed_by", "leave_ends_ms", "read_record", "read_some"]
-
 ROWS_A_SLICE: Final = 64
 CHANGES: Final = frozenset({"record.add", "record.amend", "record.retract"})
 """Kinds that change one resource."""

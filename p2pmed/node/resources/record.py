@@ -23,19 +23,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.timeline import TimelineItem
     from p2pmed.medical.ports import Clinic
 
-__all__ = [
-    "AND_DELETED",
-    "DELETED",
-    "Held",
-    "How",
-    "chains",
-    "directory_of",
-    "held",
-    "is_deletion",
-    "marks_of",
-    "person",
-]
-
 DELETED: Final = "deleted"
 """The reason of a retraction that a client asked for by DELETE."""
 AND_DELETED: Final = "-del"

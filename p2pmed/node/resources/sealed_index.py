@@ -31,8 +31,6 @@ try:
 except ImportError:  # no wheel for this system, or not wanted
     sealed_sqlite = None
 
-__all__ = ["SealedIndex"]
-
 KEY_BYTES: Final = 32
 DOMAIN: Final = "fhir index"
 CACHE_KIB: Final = 65_536

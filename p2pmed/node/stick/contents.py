@@ -20,17 +20,6 @@ from p2pmed.sync.bundle_summary import BundleSummary, inspect_bundle
 from p2pmed.values import Value, field
 from p2pmed.wire.chunks import size_of_stored
 
-__all__ = [
-    "NOTHING",
-    "READ_BYTES",
-    "Known",
-    "describe_fault",
-    "describe_known",
-    "describe_summary",
-    "inspect_file",
-    "read_known",
-]
-
 READ_BYTES: Final = 256 * 1024
 KNOWN_JSON_BYTES_MAX: Final = 64 * 1024 * 1024
 

@@ -54,8 +54,6 @@ from p2pmed.sync.bundle import (
 from p2pmed.values import Mutable, field
 from p2pmed.wire import codec
 
-__all__ = ["import_bundle"]
-
 PASSES_MAX: Final = 8
 """Readings of one file; each must have brought something new to be followed by another."""
 TOLD_MAX: Final = 100

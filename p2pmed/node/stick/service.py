@@ -17,8 +17,6 @@ from p2pmed.node.stick.writing import export_bundle
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator
 
-__all__ = ["Bundles"]
-
 
 class Bundles:
     """``node.service("bundles")``: carry records between nodes as a file on a USB drive."""

@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from p2pmed.node.core.snapshots import Snapshots
     from p2pmed.node.ports import Machine, Operator
 
-__all__ = ["StateReader", "line_of", "order_pieces", "state_height", "state_pieces", "wants_bodies"]
-
 BATCH: Final = 16
 """Parts of a state, or pages of orderings, for one flush: a megabyte."""
 

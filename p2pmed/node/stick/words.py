@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.errors import counted
 from p2pmed.medical.columns import same_disk_lines, size_text, utc_text
 
-__all__ = ["contents", "exported", "held", "imported"]
-
 
 def exported(answer: Mapping[str, Any]) -> list[str]:
     """What an export wrote, and what is not in it."""

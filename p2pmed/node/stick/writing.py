@@ -36,8 +36,6 @@ from p2pmed.sync.bundle import SNAPSHOT_VERSION, BundleWriter, Counts, bundle_ex
 from p2pmed.values import Mutable
 from p2pmed.wire import codec, cose
 
-__all__ = ["export_bundle"]
-
 WRITE_BYTES: Final = 1024 * 1024
 """Pieces are gathered to this size before a thread writes them."""
 

@@ -23,8 +23,6 @@ from p2pmed.errors import Locked
 from p2pmed.medical.record.vault import messages as m
 from p2pmed.medical.record.vault.face import Vault
 
-__all__ = ["Child", "receive", "send", "spawn"]
-
 HEAD_BYTES: Final = 4
 WAIT_S: Final = 30.0
 """A slow machine stretches a passphrase in three seconds; nothing else takes a tenth."""

@@ -19,8 +19,6 @@ from p2pmed.medical.record.vault import messages as m
 from p2pmed.medical.record.vault.core import VaultCore
 from p2pmed.node.vault.child import receive, send
 
-__all__ = ["main", "serve"]
-
 _ASKS: Final = msgspec.msgpack.Decoder(m.Ask)
 
 

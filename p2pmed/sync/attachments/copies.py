@@ -22,8 +22,6 @@ from p2pmed.wire.chunks import stored_bytes
 from p2pmed.wire.fragments import is_fragment
 from p2pmed.world import Disk
 
-__all__ = ["Copies"]
-
 HOUR_MS: Final = 3_600_000
 NO_WISH: Final = Wish(0, 0)
 

@@ -56,8 +56,6 @@ from p2pmed.sync.attachments.step import Jobs, Step
 from p2pmed.wire.chunks import stored_bytes
 from p2pmed.world import Disk
 
-__all__ = ["AttachmentEngine"]
-
 LOOK_MS: Final = 50
 LOOK_FILES: Final = 256
 """Files looked at in one go: some milliseconds."""

@@ -13,29 +13,6 @@ from p2pmed.engine import DeadlineReached
 from p2pmed.sync.attachments.messages import AttachmentMessage
 from p2pmed.values import Discreet, Value
 
-__all__ = [
-    "Added",
-    "Answer",
-    "AttachmentEffect",
-    "AttachmentEvent",
-    "Blame",
-    "Done",
-    "Fetch",
-    "Files",
-    "Grown",
-    "LeavesOut",
-    "MakeRoom",
-    "PeerDown",
-    "PeerUp",
-    "Prefer",
-    "Received",
-    "Say",
-    "Staged",
-    "Unwanted",
-    "Wanted",
-    "Work",
-]
-
 
 class Files(Protocol):
     """Files by name, whole or in parts (``storage/shelf.py``, ``testing/files.py``)."""

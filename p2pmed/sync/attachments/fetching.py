@@ -37,8 +37,6 @@ from p2pmed.wire.chunks import (
 )
 from p2pmed.wire.hashing import HASH_BYTES
 
-__all__ = ["FETCHES_MAX", "Fetching"]
-
 FETCHES_MAX: Final = 8
 PIECE_BYTES: Final = (4 * 1024, CHUNK_BYTES)
 FIRST_PIECE_BYTES: Final = 16 * 1024

@@ -15,8 +15,6 @@ from p2pmed.sync.attachments.messages import PAGE_FILES_MAX, AskBytes, FileBytes
 from p2pmed.sync.attachments.step import Jobs, Step
 from p2pmed.wire.chunks import chunk_count
 
-__all__ = ["SCRUB_MS", "Giving"]
-
 SERVING_MAX: Final = 4
 """Pieces for one peer that are being read from the disk."""
 SCRUB_MS: Final = 60_000

@@ -12,19 +12,6 @@ import msgspec
 from p2pmed.wire.chunks import CHUNK_BYTES, FILE_BYTES_MAX, stored_bytes
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Wire
 
-__all__ = [
-    "CHANGES_MAX",
-    "PAGE_FILES_MAX",
-    "AskBytes",
-    "AskKeep",
-    "AskShelf",
-    "AttachmentMessage",
-    "FileBytes",
-    "Keep",
-    "ShelfHead",
-    "ShelfPage",
-]
-
 CHANGES_MAX: Final = 64
 """Changes told with a head; after more of them the list is asked for."""
 PAGE_FILES_MAX: Final = 1_024

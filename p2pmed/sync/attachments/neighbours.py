@@ -21,8 +21,6 @@ from p2pmed.sync.attachments.step import Step
 from p2pmed.values import Mutable, field
 from p2pmed.world import Disk, Space
 
-__all__ = ["FILES_MAX", "Neighbour", "Neighbours"]
-
 HELD: Final = b"files.held"
 """Before a device's key and a file's name: it says that it holds it."""
 SEEN: Final = b"files.seen"

@@ -14,8 +14,6 @@ from typing import Final
 from p2pmed.values import Value
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["COPIES", "DEFAULTS", "AttachmentPolicy", "rank", "takers"]
-
 COPIES: Final = 3
 """Two may burn down."""
 MEBIBYTE: Final = 1024 * 1024

@@ -30,8 +30,6 @@ from p2pmed.values import Mutable, field
 from p2pmed.wire.chunks import chunk_count, span
 from p2pmed.wire.hashing import digest
 
-__all__ = ["RELEASES_MAX", "Releasing", "keep_proof"]
-
 RELEASES_MAX: Final = 8
 PATIENCE_MS: Final = 30_000
 """For all answers to one attempt."""

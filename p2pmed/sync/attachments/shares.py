@@ -17,8 +17,6 @@ from typing import Final
 from p2pmed.values import Mutable, Value, field
 from p2pmed.wire.chunks import stored_bytes
 
-__all__ = ["SPARE", "Shares", "Wish"]
-
 SPARE: Final = 10
 """A node with less than this part of its room free is pressed."""
 

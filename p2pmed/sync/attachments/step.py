@@ -9,8 +9,6 @@ from p2pmed.engine import Instant
 from p2pmed.sync.attachments.events import AttachmentEffect, Done, Files, Say, Work
 from p2pmed.sync.attachments.messages import AttachmentMessage
 
-__all__ = ["Jobs", "Step"]
-
 
 class Step:
     """Collects effects in order."""

@@ -15,8 +15,6 @@ from typing import Final
 
 from p2pmed.errors import LocalProtocolError
 
-__all__ = ["FINGERPRINT_BYTES", "ITEMS_MAX", "ItemSet", "item_key", "varint"]
-
 ID_BYTES: Final = 32
 KEY_BYTES: Final = 8 + ID_BYTES
 FINGERPRINT_BYTES: Final = 16

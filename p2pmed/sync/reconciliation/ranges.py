@@ -22,8 +22,6 @@ from p2pmed.errors import LocalProtocolError, RemoteProtocolError
 from p2pmed.sync.reconciliation.items import FINGERPRINT_BYTES, ItemSet, varint
 from p2pmed.values import Mutable, field
 
-__all__ = ["FRAME_BYTES_MIN", "VERSION", "Difference", "Reconciler"]
-
 VERSION: Final = 0x61
 SKIP, FINGERPRINT, ID_LIST = 0, 1, 2
 """How a range is told."""

@@ -29,8 +29,6 @@ from p2pmed.testing.core.plots_raft import (
 if TYPE_CHECKING:
     from p2pmed.testing.core.faults import CoreMischief
 
-__all__ = ["AIMED"]
-
 AIMED: Final = MappingProxyType[str, Callable[["CoreMischief", Random], bool]](
     {
         "torn leaders": torn_leaders,

@@ -18,8 +18,6 @@ from p2pmed.testing.core.keys import LEDGER
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["Counters"]
-
 BLOCK_ITEMS_MAX: Final = 8
 """Counters in one block: a backlog then needs several."""
 

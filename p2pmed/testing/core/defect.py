@@ -7,8 +7,6 @@ from typing import Any
 from p2pmed.testing.core.patching import Patch, Plant
 from p2pmed.values import Value
 
-__all__ = ["CoreDefect", "defect"]
-
 
 class CoreDefect(Value, kw_only=True):
     """A mistake of one rule; ``testing/scenarios.py`` reads it."""

@@ -16,8 +16,6 @@ from p2pmed.consensus.interface import Block, Record
 from p2pmed.quorum.certificate import Certificate
 from p2pmed.values import Mutable, field
 
-__all__ = ["REMEMBERS", "CoreDisk", "Proved"]
-
 Proved: TypeAlias = tuple[Block, Certificate | None]
 """A decided block; without a certificate if a descendant's proves it."""
 

@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from p2pmed.testing.core.member import Member
     from p2pmed.testing.core.world import CoreWorld
 
-__all__ = ["DAY_MS", "KINDS", "CoreMischief", "draw_weather"]
-
 T = TypeVar("T")
 
 DAY_MS: Final = 86_400_000

@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from p2pmed.testing.core.faults import CoreMischief
     from p2pmed.testing.core.member import Member
 
-__all__ = ["figure_8"]
-
 
 def figure_8(mischief: CoreMischief, dice: Random) -> bool:
     """Begin it, if everybody is here."""

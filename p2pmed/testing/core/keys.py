@@ -20,8 +20,6 @@ from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import cose
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["LEDGER", "SignatureBook", "make_epoch"]
-
 LEDGER: Final = hash_bytes(b"the ledger of a simulated mesh")
 """What the first block of every simulated mesh stands on."""
 

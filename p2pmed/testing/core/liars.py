@@ -33,8 +33,6 @@ from p2pmed.wire.hashing import hash_bytes
 if TYPE_CHECKING:
     from p2pmed.testing.core.world import CoreWorld
 
-__all__ = ["Liar"]
-
 KEPT: Final = 40
 """Blocks, certificates and messages that a liar remembers."""
 ACT_MS: Final = (20, 160)

@@ -43,8 +43,6 @@ from p2pmed.values import Mutable
 if TYPE_CHECKING:
     from p2pmed.testing.core.world import CoreWorld
 
-__all__ = ["Member"]
-
 ABSTAINS_VIEWS = 8
 """A seat that recovered from amnesia says nothing in so many views, or fewer (R12)."""
 

@@ -12,8 +12,6 @@ from typing import Final
 
 from p2pmed.values import Mutable
 
-__all__ = ["Net", "Weather"]
-
 
 class Weather(Mutable, kw_only=True):
     """How bad the wires and disks are; milliseconds, and chances from 0 to 1."""

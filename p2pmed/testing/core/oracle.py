@@ -34,8 +34,6 @@ if TYPE_CHECKING:
     from p2pmed.testing.core.member import Member
     from p2pmed.testing.core.world import CoreWorld
 
-__all__ = ["FINALIZE", "NOTARIZE", "NULLIFY", "Oracle", "read_message"]
-
 NOTARIZE, NULLIFY, FINALIZE = 1, 2, 3
 """Kinds of vote, as they are spelt on the wire (certificate page, clause 2)."""
 

@@ -23,8 +23,6 @@ from p2pmed.testing.core.world import Violation
 if TYPE_CHECKING:
     from p2pmed.testing.core.member import Member
 
-__all__ = ["BftOracle"]
-
 PROPOSAL = 1
 """Tags on the wire are those of clause 2: 2 vote, 3 certificates, 4 decided, 6 body,
 7 votes, 9 standing."""

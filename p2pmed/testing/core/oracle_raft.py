@@ -25,8 +25,6 @@ from p2pmed.testing.core.world import Violation
 if TYPE_CHECKING:
     from p2pmed.testing.core.member import Member
 
-__all__ = ["RaftOracle"]
-
 _HEAD = 14
 """Of a key: ``raft/``, the epoch (8), the kind (1); an entry's index follows (8)."""
 BALLOT, FLOOR, ENTRY = 1, 2, 3

@@ -12,8 +12,6 @@ from typing import Any, TypeAlias
 
 from p2pmed.errors import InvariantError
 
-__all__ = ["Patch", "Plant", "patched"]
-
 Patch: TypeAlias = Callable[[Any, str, Any], None]
 """``patch(owner, name, value)``."""
 Plant: TypeAlias = Callable[[Patch], None]

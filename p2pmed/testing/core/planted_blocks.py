@@ -23,8 +23,6 @@ from p2pmed.quorum.certificate import Certificate, Epoch, vote_bytes
 from p2pmed.testing.core.defect import CoreDefect, defect, set_to
 from p2pmed.testing.core.patching import Patch
 
-__all__ = ["BLOCK_DEFECTS"]
-
 
 def _any_parent(self: Live, header: Header) -> Any:
     if header.parent != self.tip_digest and header.parent not in self.blocks:

@@ -26,8 +26,6 @@ from p2pmed.quorum.certificate import Epoch
 from p2pmed.testing.core.defect import CoreDefect, defect, set_to
 from p2pmed.testing.core.patching import Patch
 
-__all__ = ["ELECTION_DEFECTS"]
-
 
 def _half(patch: Patch) -> None:
     patch(Epoch, "quorum", property(lambda self: max(1, len(self.validators) // 2)))

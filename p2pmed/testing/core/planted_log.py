@@ -21,8 +21,6 @@ from p2pmed.consensus.raft.replica import Replica
 from p2pmed.testing.core.defect import CoreDefect, defect, set_to
 from p2pmed.testing.core.patching import Patch
 
-__all__ = ["LOG_DEFECTS"]
-
 
 def _answer_early(patch: Patch) -> None:
     real = Replica.append

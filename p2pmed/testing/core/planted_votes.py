@@ -22,8 +22,6 @@ from p2pmed.quorum.certificate import Epoch
 from p2pmed.testing.core.defect import CoreDefect, defect, set_to
 from p2pmed.testing.core.patching import Patch
 
-__all__ = ["VOTE_DEFECTS"]
-
 
 def _small_quorum(patch: Patch) -> None:
     real = Epoch.quorum.fget  # type: ignore[attr-defined]

@@ -15,8 +15,6 @@ if TYPE_CHECKING:
     from p2pmed.testing.core.faults import CoreMischief
     from p2pmed.testing.core.member import Member
 
-__all__ = ["laggard_amnesia", "leader_amnesia", "lonely_amnesia"]
-
 NOTARIZE: Final = 1
 """As it is spelt on the wire."""
 

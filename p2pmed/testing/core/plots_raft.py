@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from p2pmed.testing.core.faults import CoreMischief
     from p2pmed.testing.core.member import Member
 
-__all__ = ["late_words", "newcomer_leads", "torn_leaders", "untold"]
-
 Letters = Mapping[int, Sequence[bytes]]
 """Place of the other end -> what was held on its way."""
 

@@ -14,21 +14,6 @@ if TYPE_CHECKING:
     from p2pmed.testing.core.member import Member
     from p2pmed.testing.core.world import CoreWorld
 
-__all__ = [
-    "ELECTED_MS",
-    "all_but",
-    "all_durable",
-    "begin",
-    "cut",
-    "join",
-    "leader_of",
-    "progress_of",
-    "sever",
-    "stands",
-    "time_out",
-    "view_of",
-]
-
 ELECTED_MS: Final = 6_000
 """So long a plot waits for a leader."""
 TIMEOUT_MS: Final = 2_000

@@ -19,8 +19,6 @@ from p2pmed.testing.core.planted_votes import VOTE_DEFECTS
 from p2pmed.testing.core.story import Run, draw_cast, draw_story
 from p2pmed.testing.scenario import SeedOptions, SeedReport
 
-__all__ = ["BFT_DEFECTS", "DEFECTS", "RAFT_DEFECTS", "play_bft", "play_raft"]
-
 
 def play_bft(seed: int, options: SeedOptions) -> SeedReport:
     """One seed of a BFT mesh. Raises ``KeyError`` for an unknown defect."""

@@ -42,8 +42,6 @@ from p2pmed.testing.core.world import CoreWorld, Factory, Violation
 from p2pmed.testing.scenario import COMMITS_MIN, VIRTUAL_MS_MIN, SeedReport, Step
 from p2pmed.values import Value
 
-__all__ = ["SETTLE_MS_MAX", "Cast", "Run", "draw_cast", "draw_story"]
-
 SETTLE_MS_MAX: Final = {
     "bft": 20 * (DELTA_MS << DOUBLINGS_MAX),
     "raft": 10 * ELECTION_BEATS_MAX * HEARTBEAT_MS,

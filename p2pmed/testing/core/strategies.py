@@ -29,8 +29,6 @@ from p2pmed.testing.core.liars import Liar
 from p2pmed.testing.core.member import Member
 from p2pmed.wire.hashing import hash_bytes
 
-__all__ = ["STRATEGIES", "TWINS", "Twin"]
-
 Twisted = Iterable[tuple[int | None, bytes]] | None
 
 TWINS: Final = "twins"

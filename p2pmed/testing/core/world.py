@@ -26,8 +26,6 @@ from p2pmed.testing.core.network import Net
 if TYPE_CHECKING:
     from p2pmed.testing.core.oracle import Oracle
 
-__all__ = ["CoreWorld", "Factory", "Violation"]
-
 Factory = Callable[..., ConsensusEngine]
 """Makes an engine from the keywords that both engines take."""
 

@@ -15,8 +15,6 @@ from p2pmed.testing.overlay.node import LightNode
 from p2pmed.testing.overlay.world import World
 from p2pmed.values import Mutable, field
 
-__all__ = ["REACHED_MS", "SHARES", "Large"]
-
 REACHED_MS: Final[Mapping[int, int]] = {0: 10_000, 10: 10_000, 50: 10_000, 70: 30_000, 90: 30_000}
 """By percent killed."""
 SHARES: Final = tuple(REACHED_MS)

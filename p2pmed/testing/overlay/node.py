@@ -9,8 +9,6 @@ from p2pmed.discovery.peerbook import PeerBook
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.ledger.transaction import LaneKey
 
-__all__ = ["LightNode", "Logs"]
-
 
 class Logs:
     """The author logs of one node: how far each reaches. All nodes share the entries."""

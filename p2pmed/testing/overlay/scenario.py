@@ -20,8 +20,6 @@ from p2pmed.testing.overlay.large import Large
 from p2pmed.testing.overlay.world import World
 from p2pmed.testing.scenario import FAULTS_MIN, VIRTUAL_MS_MIN, SeedOptions, SeedReport, Step
 
-__all__ = ["CONNECTED_MS", "EQUAL_MS", "play"]
-
 CONNECTED_MS: Final = 5_000
 EQUAL_MS: Final = 10_000
 """Networking notes, goal 5."""

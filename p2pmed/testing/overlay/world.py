@@ -28,8 +28,6 @@ from p2pmed.testing.bounds import overgrown
 from p2pmed.testing.clock import seeded
 from p2pmed.testing.overlay.node import LightNode
 
-__all__ = ["World"]
-
 FLUSH_MS: Final = 2
 BOUNDS_EVERY_STEPS: Final = 1_024
 HANDSHAKE_WAYS: Final = 4

@@ -35,8 +35,6 @@ from p2pmed.web.epcis.pages import Pages
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["RESOURCES", "Asking"]
-
 QUERIES_MAX: Final = 1_000
 NAMES_A_PAGE: Final = 100
 """All of GS1's own words."""

@@ -26,8 +26,6 @@ from p2pmed.web.epcis.pages import Pages
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Capturing"]
-
 JOBS_MAX: Final = 1_000
 """That are remembered; what they captured stays."""
 BEHAVIOURS: Final = ("rollback", "proceed")

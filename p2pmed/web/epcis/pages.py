@@ -19,8 +19,6 @@ from p2pmed.web.epcis.answers import Asked, EpcisError
 if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
 
-__all__ = ["Page", "Pages"]
-
 PER_PAGE: Final = 30
 PER_PAGE_MAX: Final = 1_000
 TOKENS_MAX: Final = 64

@@ -31,8 +31,6 @@ from p2pmed.web.guard import bearer
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["add_epcis"]
-
 READS: Final = ("GET", "HEAD", "OPTIONS")
 TAKEN: Final = ("json", "*/*", "application/*", "text/event-stream")
 """One of these in ``Accept`` takes what is given here."""

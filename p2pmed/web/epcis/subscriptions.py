@@ -32,8 +32,6 @@ from p2pmed.web.kept import Kept, Lasting
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Subscriptions"]
-
 SUBSCRIPTIONS_MAX: Final = 64
 TOGETHER_S: Final = 0.2
 """What is written within this time is told at once."""

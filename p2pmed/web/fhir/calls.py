@@ -9,8 +9,6 @@ import msgspec
 from p2pmed.medical.fhir.json import typed
 from p2pmed.values import Discreet, field
 
-__all__ = ["Called", "read_parameters"]
-
 
 class Called(Discreet, kw_only=True):
     """An operation, as it was called."""

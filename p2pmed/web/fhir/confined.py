@@ -21,8 +21,6 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.web.fhir.requests import Asked
 
-__all__ = ["confined", "is_given", "limit", "reading_only"]
-
 OPERATIONS: Final = frozenset({"$everything", "$summary"})
 """Those that are about one patient."""
 KINDS: Final = frozenset((kind,) for kind in types())

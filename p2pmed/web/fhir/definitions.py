@@ -26,8 +26,6 @@ from p2pmed.wire.hashing import digest
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Definitions"]
-
 AFTER: Final = "_after"
 """In a link to the next page: the id of the last one before it."""
 

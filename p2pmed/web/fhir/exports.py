@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from p2pmed.node.node import Node
     from p2pmed.web.fhir.store import Store
 
-__all__ = ["EXPORT", "Exports"]
-
 EXPORT: Final = "$export"
 JOBS_MAX: Final = 8
 OPENED_AT_ONCE: Final = 200

@@ -25,8 +25,6 @@ from p2pmed.web.fhir.writing import Writing
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Operations"]
-
 GRADES: Final = ((95, "certain"), (80, "probable"), (0, "possible"))
 """Words of R4 for how surely two are one person, by the score from which they are used."""
 GRADE: Final = "http://hl7.org/fhir/StructureDefinition/match-grade"

@@ -19,23 +19,6 @@ from p2pmed.node.tokens import FHIR_WRITE, Token
 from p2pmed.values import Discreet
 from p2pmed.web.fhir.store import Given
 
-__all__ = [
-    "READS",
-    "ROOT",
-    "Answer",
-    "Asked",
-    "base_of",
-    "headers_of",
-    "json_answer",
-    "one",
-    "only_reads",
-    "path_of",
-    "read_asked",
-    "version_entry",
-    "version_of",
-    "within",
-]
-
 ROOT: Final = "/fhir"
 BODY_BYTES_MAX: Final = 64 * 1024 * 1024
 """A patient's whole life in one transaction is some megabytes."""

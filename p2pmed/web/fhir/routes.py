@@ -62,8 +62,6 @@ from p2pmed.web.guard import bearer
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["add_fhir"]
-
 
 WELL_KNOWN: Final = (".well-known", "smart-configuration")
 AGAIN_S: Final = "10"

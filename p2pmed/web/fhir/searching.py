@@ -39,8 +39,6 @@ from p2pmed.web.fhir.store import PATIENT, Given, Store
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["Searching"]
-
 OPEN_MAX: Final = 64
 """Searches whose further pages can be had; the oldest goes first."""
 INCLUDED_MAX: Final = 1_000

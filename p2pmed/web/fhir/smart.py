@@ -23,8 +23,6 @@ from p2pmed.values import Discreet, Value
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["AUTHORIZE", "EXCHANGE", "Launch", "Smart", "configuration", "read_launch"]
-
 AUTHORIZE: Final = "/smart/authorize"
 EXCHANGE: Final = "/smart/token"
 _HERE: Final = re.compile(

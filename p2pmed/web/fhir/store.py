@@ -25,8 +25,6 @@ from p2pmed.web.fhir.confined import is_given
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
 
-__all__ = ["PATIENT", "Given", "Store"]
-
 PATIENT: Final = "Patient"
 ROWS_A_SLICE: Final = 64
 

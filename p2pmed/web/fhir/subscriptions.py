@@ -37,8 +37,6 @@ if TYPE_CHECKING:
     from p2pmed.node.node import Node
     from p2pmed.web.fhir.store import Store
 
-__all__ = ["SUBSCRIPTION", "Subscriptions"]
-
 SUBSCRIPTION: Final = "Subscription"
 SUBSCRIPTIONS_MAX: Final = 64
 WAITING_MAX: Final = 1_000

@@ -39,8 +39,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.node.node import Node
 
-__all__ = ["Transactions"]
-
 STEPS_A_SLICE: Final = 64
 FRAME_MAX: Final = 400
 """Resources named by one frame: it then fits one transaction of the ledger."""

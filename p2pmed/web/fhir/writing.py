@@ -41,8 +41,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.node.node import Node
 
-__all__ = ["CHANGED", "Writing"]
-
 CHANGED: Final = "corrected"
 """The reason of an amendment by PUT."""
 

@@ -25,8 +25,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import Sent, sent
 from p2pmed.wire.saved_text import saved_text
 
-__all__ = ["add_acts"]
-
 Listed: TypeAlias = tuple[Function, list[Act]]
 
 

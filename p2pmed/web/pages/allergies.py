@@ -15,8 +15,6 @@ from p2pmed.medical.fhir.display.no_allergy import ALL, none_of
 from p2pmed.medical.patient.chart import ALLERGY, Item, must_not_have
 from p2pmed.values import Discreet
 
-__all__ = ["Allergies", "Allergy", "allergies"]
-
 
 class Allergy(Discreet, kw_only=True):
     """One entry."""

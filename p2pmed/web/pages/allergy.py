@@ -14,8 +14,6 @@ from p2pmed.medical.record.typed_fields import SNOMED_CT
 from p2pmed.web.pages.prescribe import open_despite
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_allergy"]
-
 NONE: Final = Coding(NONE_KNOWN, SNOMED_CT, "No known allergy")
 
 

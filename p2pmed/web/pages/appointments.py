@@ -20,8 +20,6 @@ from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import picked_day
 
-__all__ = ["add_appointments"]
-
 MODULE: Final = 2
 """Pixels of a dot of the code."""
 

@@ -15,8 +15,6 @@ from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import choice, picked_day
 
-__all__ = ["add_certificates", "show_paper"]
-
 BLANK: Final = dict.fromkeys(
     (
         *("since", "until", "light", "purpose", "result", "limits"),

@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.values import Discreet, Value
 
-__all__ = ["Chart", "Line", "Measured", "begins", "charts"]
-
 CODES: Final[Mapping[str, tuple[str, int]]] = {
     "8480-6": ("pressure", 0),
     "8462-4": ("pressure", 1),

@@ -22,8 +22,6 @@ from p2pmed.web.pages.person import GONE, Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import moment_of
 
-__all__ = ["add_claiming"]
-
 LINES: Final = 4
 VISITS_MAX: Final = 8
 RECENT_MS: Final = 90 * DAY_MS

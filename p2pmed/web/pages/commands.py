@@ -12,8 +12,6 @@ from markupsafe import Markup, escape
 from p2pmed.medical.function import Act
 from p2pmed.node.functions import functions
 
-__all__ = ["linked"]
-
 COMMAND: Final = re.compile(r"`(?:p2pmed )?([^`]+)`")
 
 

@@ -26,8 +26,6 @@ from p2pmed.web.pages.pictures import SHOWN
 from p2pmed.web.pages.rights import is_of_here
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_consulting"]
-
 LISTED_MAX: Final = 100
 PHOTOS_MAX: Final = 6
 SIDES: Final = (2_000, 1_600, 1_200, 800)

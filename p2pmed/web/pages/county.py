@@ -29,8 +29,6 @@ from p2pmed.web.pages.mesh import news_of
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_county"]
-
 SILENT_DAYS: Final = 3
 WEEK_MS: Final = 7 * DAY_MS
 CLAIMS_MAX: Final = 200

@@ -14,8 +14,6 @@ from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.values import Discreet
 
-__all__ = ["Curve", "curves", "is_curve"]
-
 SECOND: Final = 50
 HEIGHT: Final = 72
 MARGIN: Final = 6

@@ -20,8 +20,6 @@ from p2pmed.values import Discreet
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_dispensing"]
-
 FIELDS: Final = ("code", "quantity", "packs", "medicine", "reason", "because")
 
 

@@ -13,8 +13,6 @@ from typing import Final
 
 from p2pmed.medical.care.prescriptions.quantities import Unit
 
-__all__ = ["amount_in", "amounts_in", "dose_in", "sentences"]
-
 UNITS: Final = {
     unit.value: (f"%(num)s {unit.value}", f"%(num)s {unit.value}s")
     for unit in Unit

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-__all__ = ["act_of"]
-
 ACTS: Final = {
     "/register": "patient.register",
     "/p/{handle}/who": "patient.correct",

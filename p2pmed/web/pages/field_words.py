@@ -11,8 +11,6 @@ from typing import Any, Final
 
 from p2pmed.medical.function import Act, Parameter
 
-__all__ = ["asked", "called", "offered", "passed_over"]
-
 HERE: Final = {
     "attach.add.type": "file type",
     "card.enrol.pin": "PIN of the new card",

@@ -19,8 +19,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import picked_day
 from p2pmed.web.pages.uploads import sent
 
-__all__ = ["add_files", "send_file", "xrays_of"]
-
 PIECE: Final = 1024 * 1024
 PATIENCE_S: Final = 3.0
 """How long a page waits for a file that comes from a neighbour."""

@@ -21,8 +21,6 @@ from p2pmed.web.pages.register import blank
 from p2pmed.web.pages.site import Site
 from p2pmed.wire.typed_codes import read_digits
 
-__all__ = ["add_finding"]
-
 TYPED_CHARS_MAX: Final = 512
 """A card's text has at most 300."""
 

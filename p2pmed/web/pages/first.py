@@ -27,8 +27,6 @@ from p2pmed.web.pages.withheld import add_withheld
 from p2pmed.web.phone.day import add_day
 from p2pmed.web.phone.desk import add_phones
 
-__all__ = ["add_pages"]
-
 
 def add_pages(app: web.Application, node: Node) -> Site:
     """Add all pages to ``app``."""

@@ -22,8 +22,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import sent
 from p2pmed.web.pages.visit import typed_form
 
-__all__ = ["add_forms", "answers_of"]
-
 TIMES_MAX: Final = 100
 """Of a group that repeats."""
 

@@ -12,8 +12,6 @@ import secrets
 from p2pmed.errors import LocalProtocolError
 from p2pmed.node.sessions import Sessions
 
-__all__ = ["Handles", "UnknownHandle"]
-
 
 class UnknownHandle(LocalProtocolError):
     """An address of an earlier session, or a mistyped one."""

@@ -20,8 +20,6 @@ from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_identity"]
-
 FIELDS: Final = ("name", "born", "sex", "phone", "address", "died")
 ABOUT: Final = {"birth": "born", "death": "died", "name": "name"}
 """Which field a fault is about, by a word of its sentence."""

@@ -30,8 +30,6 @@ from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import choice
 
-__all__ = ["add_medicines"]
-
 FIELDS: Final = (
     "pack",
     "serial",

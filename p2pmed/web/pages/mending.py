@@ -23,18 +23,6 @@ from p2pmed.node.node import Node
 from p2pmed.web.pages.person import GONE, Person
 from p2pmed.web.pages.rights import is_of_here, may_write
 
-__all__ = [
-    "REASONS",
-    "answer_objections",
-    "correct",
-    "left_of_visit",
-    "may_mend",
-    "numbers_of",
-    "objections_to",
-    "parts_of_visit",
-    "take_back",
-]
-
 REASONS: Final = ("wrong-patient", "written-twice", "never-happened", "typing-error")
 """Why something should not have been written; the template has the words."""
 WRITTEN: Final = frozenset({"record.add", "record.amend"})

@@ -23,8 +23,6 @@ from p2pmed.values import Value
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_mesh", "news_of"]
-
 PLACES_MAX: Final = 60
 ROOM_BYTES: Final = 512 * 1024 * 1024
 CLOCK_APART_MS: Final = 5 * 60_000

@@ -13,8 +13,6 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import MEDICINES, chart_of, orders_of
 from p2pmed.values import Discreet
 
-__all__ = ["Held", "Now", "holding", "now"]
-
 GIVEN_ONCE: Final = "MedicationAdministration"
 """It says what was given, not what is taken."""
 

@@ -20,8 +20,6 @@ from aiohttp import web
 from p2pmed.node.node import Node
 from p2pmed.node.resources.index import QUIET
 
-__all__ = ["FIELD", "Once", "SentBefore", "claim", "with_tokens"]
-
 FIELD: Final = "once"
 KEPT_MAX: Final = 10_000
 """Forms that are remembered, the newest ones."""

@@ -12,8 +12,6 @@ from typing import Final
 
 from p2pmed.node.node import Node
 
-__all__ = ["OpenedForms"]
-
 OPENED: Final = b"opened.."
 DIGEST_BYTES: Final = 16
 KEPT_MS: Final = 12 * 3_600_000

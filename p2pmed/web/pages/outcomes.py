@@ -19,8 +19,6 @@ from p2pmed.web.pages.certificate import drawn
 from p2pmed.web.pages.languages import warns
 from p2pmed.web.pages.site import Site
 
-__all__ = ["outcome"]
-
 RECEIPT: Final = frozenset({"id", "level", "verdict", "contradicts", "height", "ledger", "meaning"})
 """Fields of whatever an act has written."""
 PATIENTS: Final = frozenset({"patient", "one", "other"})

@@ -39,8 +39,6 @@ from p2pmed.web.pages.refer import places_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import is_aside, story, told
 
-__all__ = ["add_own", "opened_card"]
-
 IDLE_S: Final = 180.0
 """Without a touch for so long, whoever held the card has gone."""
 ENTRIES: Final = 30

@@ -21,8 +21,6 @@ from p2pmed.values import Discreet
 from p2pmed.web.pages.person import age, telephones
 from p2pmed.web.pages.site import Site
 
-__all__ = ["Row", "rows_of", "search"]
-
 WAITING_MAX: Final = 4_096
 """Records indexed before a search says that there is nobody: seconds, once after an import."""
 

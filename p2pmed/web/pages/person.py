@@ -26,8 +26,6 @@ from p2pmed.node.node import Node
 from p2pmed.values import Discreet, replace
 from p2pmed.web.pages.allergies import Allergies, allergies
 
-__all__ = ["GONE", "Person", "age", "person_of", "telephones"]
-
 GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
 """Marks of what does not stand: readable on the timeline, and nowhere else."""
 

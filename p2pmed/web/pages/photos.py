@@ -21,8 +21,6 @@ from p2pmed.medical.supply.drugs.elements import GTIN, elements_of
 from p2pmed.values import Discreet
 from p2pmed.web.pages.uploads import BYTES_MAX, parts
 
-__all__ = ["Upload", "opened_photo", "posted", "read_form", "read_photo"]
-
 PIXELS_MAX: Final = 65_000_000
 """A picture may unpack to a thousand times its file. Phones of 64 megapixels make 9248 by 6936."""
 FORMATS: Final = ("JPEG", "PNG", "WEBP")

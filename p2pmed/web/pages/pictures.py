@@ -17,8 +17,6 @@ from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.record.attachments import DICOM, Link, read_link
 from p2pmed.values import Discreet
 
-__all__ = ["SHOWN", "Picture", "pictures"]
-
 SHOWN: Final = frozenset(
     {
         *("image/jpeg", "image/png", "image/gif", "image/webp", "image/bmp"),

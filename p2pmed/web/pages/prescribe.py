@@ -26,8 +26,6 @@ from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_prescribing", "open_despite"]
-
 FIELDS: Final = (
     *("medicine", "dose", "times", "days", "unit", "quantity", "directions", "repeats"),
     *("pharmacy", "phone", "because", "second", "warned"),

@@ -8,8 +8,6 @@ from p2pmed.medical.supply.products import product_of
 from p2pmed.node.node import Node
 from p2pmed.values import Value
 
-__all__ = ["RecalledHere", "recalled_here"]
-
 
 class RecalledHere(Value, kw_only=True):
     """A recalled lot."""

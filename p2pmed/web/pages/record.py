@@ -38,8 +38,6 @@ from p2pmed.web.pages.rights import is_of_here, may_write, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import days, is_aside, moment_of, story, told
 
-__all__ = ["add_record"]
-
 SHOWN: Final = 40
 """Entries on the first page; a tap shows all."""
 

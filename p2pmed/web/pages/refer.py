@@ -36,8 +36,6 @@ from p2pmed.web.pages.rights import is_of_here, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import Happening, is_shown, moment_of, story, told
 
-__all__ = ["add_referrals", "places_of"]
-
 LISTED_MAX: Final = 100
 ALONG_MAX: Final = 100
 """Records that go along: a letter has room for 128, and says who the patient is besides."""

@@ -15,8 +15,6 @@ from p2pmed.medical.record.calendars import age_date, lived_date
 from p2pmed.web.pages.people import rows_of
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_registration", "blank"]
-
 FIELDS: Final = ("name", "landmark", "sex", "years", "day", "month", "year", "phone", "same")
 REFUSED: Final = {
     "PatientName.text": "name",

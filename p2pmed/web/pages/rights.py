@@ -8,8 +8,6 @@ from p2pmed.identity.roles import Role
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 
-__all__ = ["desk_of", "is_of_here", "may_write", "oversees", "place_named"]
-
 TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
 OVERSEEING: Final = frozenset({Role.COUNTY, Role.INSURER})
 

@@ -17,8 +17,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, picked_day
 from p2pmed.web.pages.visit import NUMBERS, Typed, before_visit, texts_of, typed_form
 
-__all__ = ["add_saved_visit"]
-
 
 def add_saved_visit(site: Site, saved: Saved) -> None:
     """``/p/HANDLE/visit/saved``."""

@@ -21,8 +21,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.web.pages.today import choice
 
-__all__ = ["add_shelf"]
-
 SOON_DAYS: Final = 90
 
 

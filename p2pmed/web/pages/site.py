@@ -34,8 +34,6 @@ from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desk_of, place_named
 from p2pmed.web.pages.visitors import Visitors
 
-__all__ = ["Site", "template_folders"]
-
 HERE: Final = Path(__file__).parent
 STATIC: Final = {"style.css": "text/css", "page.js": "text/javascript"}
 """The files that every page loads, and their types."""

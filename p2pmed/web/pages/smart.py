@@ -12,8 +12,6 @@ from p2pmed.web.fhir.smart import AUTHORIZE, EXCHANGE, Smart, read_launch
 from p2pmed.web.pages.people import rows_of, search
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_smart"]
-
 
 def add_smart(site: Site, app: web.Application) -> None:
     """The page, and the address at which a program exchanges its code."""

@@ -18,8 +18,6 @@ from p2pmed.values import Discreet
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 
-__all__ = ["Form", "Shows", "Told", "add_room", "second_person", "staff_of", "told_of"]
-
 Form: TypeAlias = Mapping[str, str]
 """What was typed; a field that the page does not have is empty."""
 

@@ -30,20 +30,6 @@ from p2pmed.web.pages.curves import is_curve
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.pictures import Picture, pictures
 
-__all__ = [
-    "Day",
-    "Happening",
-    "Kept",
-    "Withdrawn",
-    "days",
-    "is_aside",
-    "is_shown",
-    "kept",
-    "moment_of",
-    "story",
-    "told",
-]
-
 NEVER: Final = frozenset({"refuted", "entered in error", "not done", "did not come"})
 """How a record stands that says what was not so."""
 OTHERS: Final = frozenset(

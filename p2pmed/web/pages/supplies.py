@@ -18,8 +18,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 from p2pmed.wire.hashing import digest
 
-__all__ = ["add_supplies"]
-
 STEPS: Final = 12
 CODE_CHARS: Final = 40
 

@@ -22,8 +22,6 @@ from p2pmed.sentences import say
 from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_theatre"]
-
 LISTED_MAX: Final = 100
 USUAL_STEPS: Final = ("incision", "count", "complication", "closure")
 

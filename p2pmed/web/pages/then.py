@@ -16,8 +16,6 @@ from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import days, story, told
 
-__all__ = ["add_then"]
-
 MINUTE_MS: Final = 60_000
 MOMENTS_MAX: Final = 1_000
 

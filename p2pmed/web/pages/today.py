@@ -32,8 +32,6 @@ from p2pmed.web.pages.recalls import recalled_here
 from p2pmed.web.pages.rights import is_of_here, oversees
 from p2pmed.web.pages.site import Site
 
-__all__ = ["Saved", "add_today", "choice", "picked_day", "picked_moment"]
-
 ChoiceT = TypeVar("ChoiceT", bound=Enum)
 COUNTED: Final = 1_000
 """Entries looked at, the newest."""

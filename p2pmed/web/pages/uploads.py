@@ -20,8 +20,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.values import Discreet
 from p2pmed.web.pages.once import FIELD, claim
 
-__all__ = ["BYTES_MAX", "Sent", "parts", "sent"]
-
 BYTES_MAX: Final = 64 * 1024 * 1024
 """Of all files together; a terminal takes larger ones."""
 IN_MEMORY: Final = Path("/dev/shm")  # noqa: S108 (a new private folder below it)

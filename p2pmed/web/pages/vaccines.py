@@ -36,8 +36,6 @@ from p2pmed.web.pages.certificate import show_paper
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import choice, picked_day
 
-__all__ = ["add_vaccines"]
-
 FIELDS: Final = (
     *("vaccine", "vial", "lot", "site", "on", "because", "reason", "source", "record"),
     *("item", "team", "village", "late", "symptoms", "serious", "began"),

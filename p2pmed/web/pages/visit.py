@@ -25,8 +25,6 @@ from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment
 
-__all__ = ["NUMBERS", "Typed", "add_visit", "before_visit", "texts_of", "typed_form"]
-
 NUMBERS: Final = tuple(each.name for each in usual().measurements)
 Typed = Mapping[str, Sequence[str]]
 

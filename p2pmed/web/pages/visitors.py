@@ -18,8 +18,6 @@ from aiohttp import web
 from p2pmed.node.node import Node
 from p2pmed.web.pages.opened_forms import OpenedForms
 
-__all__ = ["Visitors"]
-
 
 class _Browser:
     """One that somebody signed in with."""

@@ -9,8 +9,6 @@ from p2pmed.web.pages.own import opened_card
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 
-__all__ = ["add_withheld"]
-
 
 def add_withheld(site: Site) -> None:
     """``/p/HANDLE/visit/complete``."""

@@ -19,8 +19,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
 from p2pmed.values import Discreet
 
-__all__ = ["BYTES_MAX", "XRay", "about", "drawn"]
-
 BYTES_MAX: Final = 128 * 1024 * 1024
 PIXELS_MAX: Final = 32_000_000
 """A mammogram has 20 million."""

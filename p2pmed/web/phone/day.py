@@ -21,8 +21,6 @@ from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.site import Site
 from p2pmed.web.problems import problem, refused
 
-__all__ = ["add_day"]
-
 STATIC: Final = Path(__file__).parent / "static"
 SCRIPTS: Final = ("day.js", "form.js", "seal.js", "store.js")
 STYLE: Final = Path(__file__).parents[1] / "pages" / "static" / "style.css"

@@ -18,8 +18,6 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved
 from p2pmed.web.pages.visit import Typed, texts_of, typed_form
 
-__all__ = ["add_phones"]
-
 
 def add_phones(site: Site, saved: Saved) -> None:
     """``/phones``, and what belongs to it."""

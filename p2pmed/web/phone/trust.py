@@ -16,8 +16,6 @@ from p2pmed.web.problems import problem
 if TYPE_CHECKING:
     from p2pmed.web.pages.site import Site
 
-__all__ = ["trust_app"]
-
 CERTIFICATE: Final = "/clinic.crt"
 
 

@@ -45,8 +45,6 @@ from p2pmed.medical.record.sealed import Place
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Appointments"]
-
 SOON_MS: Final = 30 * DAY_MS
 
 

@@ -16,8 +16,6 @@ from p2pmed.medical.record.telling import Use, key_of_one, names_for
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Visitor", "key_of", "names_of", "open_visitor", "seal_visitor", "tell_key", "told_key"]
-
 DOMAIN: Final = "appointment"
 KIND: Final = "p2pmed/appointment"
 CONTENT_BYTES_MAX: Final = 8 * 1024

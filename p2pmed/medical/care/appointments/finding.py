@@ -26,18 +26,6 @@ from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment
 
-__all__ = [
-    "find_booking",
-    "is_cancelled",
-    "number_of",
-    "place_of",
-    "scanned",
-    "slots_near",
-    "time_of",
-    "visit_of",
-    "visitor_of",
-]
-
 DIGITS: Final = 8
 PAST_MS: Final = 31 * DAY_MS
 FUTURE_MS: Final = 400 * DAY_MS

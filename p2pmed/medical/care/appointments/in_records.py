@@ -22,8 +22,6 @@ from p2pmed.medical.record.typed_fields import fhir_json, reference
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["APPOINTMENT", "BOOKED", "appointment_json", "booked_entries", "booked_notes"]
-
 
 BOOKED: Final = "slot.book"
 

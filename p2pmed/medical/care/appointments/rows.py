@@ -21,21 +21,6 @@ from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "MINUTES_MAX",
-    "NOTES",
-    "SLOTS",
-    "Note",
-    "NoteRow",
-    "Slot",
-    "SlotRow",
-    "State",
-    "add_slot",
-    "find_slot",
-    "slot_id",
-    "slots_between",
-]
-
 MINUTES_MAX: Final = 90 * 24 * 60
 """A bed for three months."""
 

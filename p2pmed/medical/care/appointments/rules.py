@@ -39,8 +39,6 @@ from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
-__all__ = ["KINDS", "SLOTS_MAX", "SlotBook", "SlotNote", "SlotOffer", "SlotRefusal", "refused"]
-
 SLOTS_MAX: Final = 64
 """Times in one offer."""
 NOTES_MAX: Final = 48

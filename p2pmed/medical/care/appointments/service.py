@@ -41,8 +41,6 @@ from p2pmed.medical.finding import built, find_row
 from p2pmed.medical.function import Says, act
 from p2pmed.values import Moment
 
-__all__ = ["AppointmentDesk", "Booking", "SlotName", "free_slots"]
-
 WEEKS: Final = 6
 LATE_MS: Final = 30 * 60_000
 """After that a time is over for whoever did not come."""

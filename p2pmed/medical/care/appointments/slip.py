@@ -16,8 +16,6 @@ from p2pmed.values import Value
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
 
-__all__ = ["PREFIX", "CheckedSlip", "Slip", "parse_slip", "print_slip"]
-
 PREFIX: Final = "P2PA1:"
 CHARS_MAX: Final = 1_600
 DOMAIN: Final = "appointment"

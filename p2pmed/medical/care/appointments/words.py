@@ -22,18 +22,6 @@ SENTENCES: Final = {
 }
 """What a person has to know; the pages translate it."""
 
-__all__ = [
-    "SENTENCES",
-    "booked",
-    "counted",
-    "free",
-    "lasts",
-    "offered",
-    "printed",
-    "received",
-    "visits",
-]
-
 
 def lasts(minutes: int) -> str:
     """How long a time is, in words."""

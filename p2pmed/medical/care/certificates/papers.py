@@ -25,23 +25,6 @@ from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.text import composed
 
-__all__ = [
-    "PREFIX",
-    "Certificate",
-    "CheckedCertificate",
-    "Fitness",
-    "Paper",
-    "birth",
-    "check_birth",
-    "death",
-    "fitness",
-    "parse_certificate",
-    "print_certificate",
-    "sick_note",
-    "vaccination",
-    "vaccination_card",
-]
-
 PREFIX: Final = "P2PC1:"
 CHARS_MAX: Final = 1_600
 DOMAIN: Final = "certificate"

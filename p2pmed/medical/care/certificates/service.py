@@ -49,8 +49,6 @@ from p2pmed.values import Moment
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Certificates"]
-
 
 class Certificates:
     """``node.certificates``: issue and verify signed sick notes and other certificates."""

@@ -9,8 +9,6 @@ from p2pmed.medical.care.certificates.papers import Certificate, Paper
 from p2pmed.medical.columns import day, who
 from p2pmed.medical.finding import day_text
 
-__all__ = ["SENTENCES", "TITLES", "issued", "lines_of", "read"]
-
 TITLES: Final = {
     Paper.SICK_NOTE.value: "Sick note",
     Paper.FITNESS.value: "Fitness",

@@ -23,8 +23,6 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 
-__all__ = ["KEEP", "KEEP_ANY", "SHIFT_DAYS_MAX", "STRIP", "deidentified"]
-
 SHIFT_DAYS_MAX: Final = 365
 KEEP_ANY: Final = frozenset({"resourceType", "status", "code", "category", "subject", "patient"})
 KEEP: Final[Mapping[str, frozenset[str]]] = {

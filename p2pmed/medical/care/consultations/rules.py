@@ -30,26 +30,6 @@ from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
 
-__all__ = [
-    "CONSULTS",
-    "CONSULT_PURPOSE",
-    "KINDS",
-    "QUESTION_TYPE",
-    "REPLIES",
-    "REPLY_TYPE",
-    "WORDS_MAX",
-    "Attachment",
-    "ConsultClose",
-    "ConsultReply",
-    "ConsultRequest",
-    "ConsultRow",
-    "ConsultTeach",
-    "Question",
-    "Reply",
-    "consult_row",
-    "teaching_leave",
-]
-
 CONSULT_PURPOSE: Final = "consult"
 """What a consultation's wraps are bound to."""
 QUESTION_TYPE: Final = "p2pmed/question"

@@ -75,8 +75,6 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Answered", "Consultation", "Consultations"]
-
 
 class Consultation(Discreet, kw_only=True):
     """One consultation, as the ledger shows it to everybody."""

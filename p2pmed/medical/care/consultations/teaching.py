@@ -15,8 +15,6 @@ from p2pmed.medical.record.access.files import FHIR_TYPE
 if TYPE_CHECKING:
     pass
 
-__all__ = ["without_identifiers"]
-
 OLDEST_YEARS: Final = 89
 
 

@@ -7,8 +7,6 @@ from typing import Any
 
 from p2pmed.sentences import say, say_count
 
-__all__ = ["listed"]
-
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """A line for each consultation."""

@@ -15,8 +15,6 @@ from p2pmed.medical.care.forms.questionnaire import Condition, Item, Quantity
 from p2pmed.medical.care.forms.reading import Member
 from p2pmed.medical.care.terminology import Coding
 
-__all__ = ["OPERATORS", "is_met"]
-
 COMPARED: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
     "=": eq,
     "!=": ne,

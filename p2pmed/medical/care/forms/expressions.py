@@ -29,17 +29,6 @@ from p2pmed.medical.care.forms.operations import (
 from p2pmed.medical.care.forms.syntax import Tree, parsed
 from p2pmed.values import Value
 
-__all__ = [
-    "NEEDS_UNKNOWN",
-    "Budget",
-    "Chosen",
-    "Found",
-    "Unknown",
-    "calculate",
-    "check_expression",
-    "names_in",
-]
-
 STEPS_MAX: Final = 200_000
 """Of one expression."""
 FORM_STEPS_MAX: Final = 2_000_000

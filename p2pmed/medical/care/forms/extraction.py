@@ -21,8 +21,6 @@ from p2pmed.medical.care.forms.reading import Member, shown
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.schema import is_resource_type, spellings
 
-__all__ = ["check_extraction", "extracted", "unused_definitions"]
-
 OBSERVATION: Final = "sdc-questionnaire-observationExtract"
 CATEGORY: Final = "sdc-questionnaire-observation-extract-category"
 DEFINITION: Final = "sdc-questionnaire-definitionExtract"

@@ -41,8 +41,6 @@ from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.record.calendars import Calendar
 from p2pmed.values import Mutable, Value, field, replace
 
-__all__ = ["Asked", "Filled", "Offer", "fill"]
-
 Path = tuple[str | int, ...]
 """Which item: its linkId; within a group that repeats, the group's and the number before it."""
 

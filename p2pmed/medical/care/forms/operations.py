@@ -17,19 +17,6 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.values import Value
 
-__all__ = [
-    "SINGLE",
-    "TEXT_MAX",
-    "Amount",
-    "amount_of",
-    "applied",
-    "computed",
-    "is_number",
-    "is_time",
-    "ordered",
-    "rounded",
-]
-
 TEXT_MAX: Final = 100_000
 _WRONG: Final = "a value is of the wrong type"
 SINGLE: Final[Mapping[str, tuple[int, ...]]] = {

@@ -17,8 +17,6 @@ from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
 from p2pmed.values import Value, field, replace
 
-__all__ = ["Answer", "Condition", "Expression", "Extension", "Item", "Questionnaire", "read_form"]
-
 
 class _Element(Value, rename="camel", omit_defaults=True, kw_only=True):
     """A part of a FHIR resource; members without a field here are ignored."""

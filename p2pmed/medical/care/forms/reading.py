@@ -21,8 +21,6 @@ from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.record.calendars import Calendar, typed_date
 from p2pmed.values import Value, replace
 
-__all__ = ["Clock", "Fault", "Option", "given", "options_of", "read_answer", "shown"]
-
 TEXT_MAX: Final = 20_000
 _NUMBER: Final = re.compile(r"([+-]?\d{1,15}(?:\.\d{1,9})?)\s*(.*)", re.DOTALL)
 _THOUSANDS: Final = re.compile(r"[+-]?\d{1,3}(?:,\d{3})+(?!\d)")

@@ -57,8 +57,6 @@ from p2pmed.medical.record.typed_fields import reference
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Forms"]
-
 QUESTIONNAIRE: Final = "Questionnaire"
 CODES: Final = ("CodeSystem", "ValueSet", "ConceptMap")
 OPTIONS_MAX: Final = 200

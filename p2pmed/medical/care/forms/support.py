@@ -17,8 +17,6 @@ from p2pmed.medical.care.forms.extraction import check_extraction, unused_defini
 from p2pmed.medical.care.forms.filling import ASKED_IF, CALCULATED, INITIAL, Offer
 from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Item, Questionnaire
 
-__all__ = ["ITEMS_MAX", "TYPES", "VARIABLES", "check_form", "lacking", "unweighed"]
-
 ITEMS_MAX: Final = 2_000
 EXPRESSIONS_MAX: Final = 200_000
 TYPES: Final = frozenset(

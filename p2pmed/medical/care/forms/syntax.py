@@ -14,8 +14,6 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.values import Value
 
-__all__ = ["Tree", "parsed"]
-
 LENGTH_MAX: Final = 4_000
 """Characters of an expression. The longest in HL7's examples has about 600."""
 _WRAPPERS: Final = frozenset(

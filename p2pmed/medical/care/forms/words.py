@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, verdict_lines
 from p2pmed.sentences import joined, say
 
-__all__ = ["filled", "listed", "loaded", "shown"]
-
 
 def _form(form: Mapping[str, Any]) -> tuple[str, ...]:
     title = f"{form['title']} {form['version']}".strip()

@@ -13,8 +13,6 @@ from enum import StrEnum
 from p2pmed.medical.care.pathways.plan import Plan, Step
 from p2pmed.values import Value, replace
 
-__all__ = ["Compared", "Done", "How", "compare"]
-
 
 class How(StrEnum):
     """How a step stands."""

@@ -19,8 +19,6 @@ from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
 from p2pmed.values import Value, field, replace
 
-__all__ = ["Plan", "Step", "Wait", "read_plan"]
-
 UNITS: Final = {
     "d": 1, "day": 1, "days": 1, "wk": 7, "week": 7, "weeks": 7,
     "mo": -1, "month": -1, "months": -1, "a": -12, "year": -12, "years": -12,

@@ -13,8 +13,6 @@ from typing import Any, Final
 from p2pmed.medical.care.pathways.comparing import Done
 from p2pmed.medical.care.pathways.plan import codings_of
 
-__all__ = ["done_of"]
-
 _RESULT: Final = ("preliminary", "final", "amended", "corrected")
 HAPPENED: Final[Mapping[str, tuple[str, ...]]] = {
     "Observation": _RESULT,

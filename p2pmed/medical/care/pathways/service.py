@@ -50,8 +50,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.timeline import TimelineItem
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Pathways"]
-
 PLAN: Final = "PlanDefinition"
 
 PathwayName: TypeAlias = Annotated[str, Says(help="the pathway: its address or title")]

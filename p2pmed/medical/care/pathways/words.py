@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import verdict_lines
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = ["begun", "deviating", "listed", "progress"]
-
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """One line for each pathway, and what of it is not understood."""

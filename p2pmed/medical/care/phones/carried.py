@@ -18,22 +18,6 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.sealing import derive
 from p2pmed.values import Discreet, field
 
-__all__ = [
-    "CODE_CHARS",
-    "CarriedList",
-    "CarriedPerson",
-    "CarriedVisit",
-    "NewPerson",
-    "keys_of",
-    "new_code",
-    "new_secret",
-    "open_visit",
-    "public_of",
-    "read_visit",
-    "seal_list",
-    "typed_code",
-]
-
 ROUNDS: Final = 600_000
 """OWASP's advice of 2023 for PBKDF2 with SHA-256: half a second on a phone."""
 SALT: Final = b"p2pmed/1 day's list"

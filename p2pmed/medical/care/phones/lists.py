@@ -31,8 +31,6 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Writing
 
-__all__ = ["Carried", "Lent", "PhoneRows", "Secrets", "State", "Step"]
-
 LISTS: Final = b"phone.l"
 VISITS: Final = b"phone.v"
 PEOPLE: Final = b"phone.p"

@@ -50,8 +50,6 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Phones"]
-
 DOMAIN: Final = "list on a phone"
 HOUR_MS: Final = 3_600_000
 HOURS: Final = 14

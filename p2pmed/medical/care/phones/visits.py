@@ -29,8 +29,6 @@ from p2pmed.wire.hashing import digest
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["PhoneVisits", "Saved"]
-
 ALIKE_MAX: Final = 3
 ENDED: Final = "The clinic ended this list before the phone came back: is the visit real?"
 DIED: Final = "The record says that this person has died."

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment
 from p2pmed.sentences import say, say_count
 
-__all__ = ["came", "lent", "listed"]
-
 
 def lent(answer: Mapping[str, Any]) -> list[str]:
     """The code for the slip, and what to do with it."""

@@ -10,8 +10,6 @@ import re
 import unicodedata
 from typing import Final
 
-__all__ = ["plainly", "share_a_word"]
-
 COMMON: Final = (
     "allergy allergic allergies intolerance intolerant reaction known severe mild rash history "
     "medicine medicines medication drug drugs and the for with from not after type group class "

@@ -13,16 +13,6 @@ from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "PrescriptionEnd",
-    "PrescriptionGive",
-    "PrescriptionHold",
-    "PrescriptionIssue",
-    "PrescriptionRefusal",
-    "PrescriptionRelease",
-    "PrescriptionUndo",
-]
-
 
 class PrescriptionRefusal(RefusalReason):
     """Why an act on a prescription is refused; the last two are contradictions."""

@@ -17,18 +17,6 @@ from p2pmed.medical.care.prescriptions.quantities import spelled
 from p2pmed.medical.care.prescriptions.tables import Dose, Level, Substance
 from p2pmed.values import Discreet
 
-__all__ = [
-    "ASK",
-    "COMPARE",
-    "Checked",
-    "Finding",
-    "Order",
-    "against_allergies",
-    "check",
-    "named_in",
-    "to_ask",
-]
-
 NEAR_WEEKS: Final = 4
 """A course may last into the weeks in which a medicine does harm."""
 ASK: Final = "Ask: has any medicine ever made you ill?"

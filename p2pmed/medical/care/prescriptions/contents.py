@@ -23,18 +23,6 @@ from p2pmed.medical.record.telling import Use, key_of_one, names_for
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
 
-__all__ = [
-    "Handed",
-    "Prescribed",
-    "key_of",
-    "names_of",
-    "open_handed",
-    "open_prescribed",
-    "seal_contents",
-    "tell_key",
-    "told_key",
-]
-
 DOMAIN: Final = "prescription"
 KIND: Final = "p2pmed/prescription"
 CONTENT_BYTES_MAX: Final = 64 * 1024

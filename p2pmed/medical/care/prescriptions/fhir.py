@@ -22,8 +22,6 @@ from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 
-__all__ = ["DISPENSE", "REQUEST", "dispense_json", "request_json"]
-
 REQUEST: Final = "MedicationRequest"
 DISPENSE: Final = "MedicationDispense"
 SYSTEM: Final = "urn:p2pmed:prescription"

@@ -20,17 +20,6 @@ from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
 
-__all__ = [
-    "PRESCRIBERS",
-    "Found",
-    "find_prescription",
-    "is_ours",
-    "opened",
-    "place_of",
-    "renewed",
-    "written_at",
-]
-
 PRESCRIBERS: Final = roles(Role.CLINIC, Role.HOSPITAL)
 SCAN_IT: Final = "scan the code on the sheet: it holds the whole prescription"
 

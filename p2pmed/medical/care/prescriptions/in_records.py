@@ -27,15 +27,6 @@ from p2pmed.medical.record.patients import PATIENTS
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = [
-    "GAVE",
-    "PRESCRIBED",
-    "patient_of",
-    "prescribed_entries",
-    "prescribed_notes",
-    "prescriptions_of",
-]
-
 PRESCRIBED: Final = "prescription.issue"
 GAVE: Final = "prescription.give"
 

@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Item, State, chart_of
 from p2pmed.values import Discreet
 
-__all__ = ["CHILD_MONTHS", "Allergy", "Known", "Measured", "Taken", "known_of"]
-
 GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", "collaps", "shock")
 FILTRATION: Final = frozenset(
     {

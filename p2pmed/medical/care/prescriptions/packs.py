@@ -24,8 +24,6 @@ from p2pmed.medical.supply.products import product_of
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Ledger
 
-__all__ = ["hand_out", "take_back"]
-
 GTIN_DIGITS = 14
 
 

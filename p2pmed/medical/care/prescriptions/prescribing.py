@@ -60,8 +60,6 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Prescriptions"]
-
 LINES_MAX: Final = 8
 """Of what could not be checked, on a prescription."""
 

@@ -16,8 +16,6 @@ from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.record.category_keys import Category
 
-__all__ = ["ASK_OTHERS", "CONSIDERED", "for_sheet", "is_for_prescriber", "own_words", "secret_in"]
-
 CONSIDERED: Final = "Something else in the record was considered."
 ASK_OTHERS: Final = "Ask about other medicines and illnesses."
 REASON: Final = " Reason: "

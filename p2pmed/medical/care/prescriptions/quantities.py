@@ -19,19 +19,6 @@ from p2pmed.medical.typed_numbers import typed_number
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly
 
-__all__ = [
-    "Course",
-    "Strength",
-    "Unit",
-    "amount",
-    "exact",
-    "in_units",
-    "spelled",
-    "strength_of",
-    "unit_for",
-    "unit_in",
-]
-
 _MICROGRAMS: Final = {"mg": 1_000, "g": 1_000_000, "mcg": 1, "μg": 1, "ug": 1}
 """By the unit in small letters: the sign for micro becomes the Greek letter then."""
 MASSES: Final = "mg|g|mcg|µg|μg|ug"

@@ -18,16 +18,6 @@ from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.care.prescriptions.tables import Level, substances
 from p2pmed.medical.desk import Desk
 
-__all__ = [
-    "Against",
-    "BoxUnseen",
-    "ask_about",
-    "ask_about_allergies",
-    "left_of",
-    "refusal",
-    "refuse_alone",
-]
-
 ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""
 

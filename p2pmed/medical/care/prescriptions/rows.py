@@ -18,22 +18,6 @@ from p2pmed.medical.care.prescriptions.supplies import HOLD_DAYS, Gift, Standing
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, Wire
 
-__all__ = [
-    "ENDED",
-    "GIVEN",
-    "HELD",
-    "PRESCRIPTIONS",
-    "EndRow",
-    "Facts",
-    "GivenRow",
-    "HoldRow",
-    "State",
-    "Terms",
-    "TermsRow",
-    "Units",
-    "facts_of",
-]
-
 Units = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 
 

@@ -50,8 +50,6 @@ from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
-__all__ = ["KINDS", "refused"]
-
 GIFTS_MAX: Final = 48
 """Of one prescription: all of them fit among an entry's references."""
 

@@ -8,8 +8,6 @@ from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.care.prescriptions.quantities import exact
 from p2pmed.medical.finding import day_text
 
-__all__ = ["counted", "how_taken", "why_not"]
-
 
 def counted(prescribed: Prescribed | None, count: int) -> str:
     """``2 tablets``, or ``2 units`` to whoever may not read of what."""

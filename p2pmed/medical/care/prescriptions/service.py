@@ -52,8 +52,6 @@ from p2pmed.medical.record.sealed import Place
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Counter", "Prescription"]
-
 PACKS_MAX: Final = 20
 WAIT_S: Final = 4.0
 """For the hold to be final: whoever has no answer by then is cut off."""

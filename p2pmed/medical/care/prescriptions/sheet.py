@@ -21,17 +21,6 @@ from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.typed_codes import read_hex
 
-__all__ = [
-    "PREFIX",
-    "Scanned",
-    "Sheet",
-    "fitted",
-    "number_of",
-    "parse_sheet",
-    "print_sheet",
-    "typed_number",
-]
-
 PREFIX: Final = "P2PRX:"
 CHARS_MAX: Final = 2_000
 """As of a summary's code: what a telephone still reads from paper."""

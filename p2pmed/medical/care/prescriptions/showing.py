@@ -20,8 +20,6 @@ from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.sealed import Place
 
-__all__ = ["OVER", "handed_of", "line", "shown", "unfinished"]
-
 OVER: Final = frozenset({State.FILLED, State.CLOSED, State.CANCELLED, State.EXPIRED})
 LISTED_MAX: Final = 200
 """Opened for one list: a fifth of a second."""

@@ -26,8 +26,6 @@ from p2pmed.medical.care.prescriptions.quantities import (
 )
 from p2pmed.values import Discreet
 
-__all__ = ["Substitute", "count_in", "substitute"]
-
 _FIGURES: Final = re.compile(rf"({NUMBER}) ?(%|(?:mg|mcg|[µμu]g|g|ml|iu|ui)\b)?", re.IGNORECASE)
 _SLOW: Final = re.compile(
     r"\b(?:[sxmec]r|xl|lp|retard|(?:slow|modified|prolonged|extended|sustained)[ -]release)\b"

@@ -12,8 +12,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["HOLD_DAYS", "Gift", "Standing", "Supply", "excess", "standing"]
-
 EARLY_DAYS: Final = 7
 """So long before the last supply runs out the next one is due; a quarter of a short one."""
 HOLD_DAYS: Final = 2

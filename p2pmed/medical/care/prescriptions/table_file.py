@@ -23,8 +23,6 @@ from p2pmed.medical.finding import built
 from p2pmed.medical.json_tables import Fields
 from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
 
-__all__ = ["SHEET", "example", "read_table", "undefined"]
-
 NEARLY: Final = 0.85
 """How alike two names are if one is a slip for the other."""
 LEVELS: Final = {each.name.lower(): each for each in Level}

@@ -21,20 +21,6 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 
-__all__ = [
-    "KINDS",
-    "SUBSTANCES_MAX",
-    "Dose",
-    "Kidneys",
-    "Level",
-    "MedicineFacts",
-    "Related",
-    "Substance",
-    "Together",
-    "Unborn",
-    "substances",
-]
-
 SUBSTANCES_MAX: Final = 200
 """In one transaction."""
 

@@ -10,8 +10,6 @@ from p2pmed.medical.columns import columns, verdict_lines
 from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say
 
-__all__ = ["ended", "gave", "held", "issued", "listed", "printed", "published", "shown"]
-
 
 def shown(answer: Mapping[str, Any]) -> list[str]:
     """A prescription, first of all whether it may be given."""

@@ -16,8 +16,6 @@ from p2pmed.medical.care.prescriptions.quantities import (
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.values import Value
 
-__all__ = ["Wanted", "dose_of", "terms_of"]
-
 VALID_DAYS: Final = 90
 VALID_CONTROLLED_DAYS: Final = 28
 """Also for what is owed of it."""

@@ -23,8 +23,6 @@ from p2pmed.medical.care.referrals.exams import DEFAULT_DAYS, WINDOW_DAYS
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = ["CODES_MAX", "DAYS_MAX", "KINDS", "ExamWindows", "windows_at"]
-
 DAYS_MAX: Final = 36_500
 """For life."""
 CODES_MAX: Final = 512

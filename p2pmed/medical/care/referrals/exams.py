@@ -18,18 +18,6 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.typed_fields import LOINC
 from p2pmed.values import Discreet, Moment, field
 
-__all__ = [
-    "DEFAULT_DAYS",
-    "DUPLICATE",
-    "WINDOW_DAYS",
-    "Examined",
-    "Warned",
-    "codes_of",
-    "newest_results",
-    "undated_codes",
-    "warnings",
-]
-
 DUPLICATE: Final = "exam.duplicate"
 """The warning's name."""
 DEFAULT_DAYS: Final = 30

@@ -20,8 +20,6 @@ from p2pmed.medical.record.case_keys import RecordKey
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["lend"]
-
 TITLES: Final = {section.name: section.title for section in SECTIONS}
 LINE_CHARS_MAX: Final = 400
 

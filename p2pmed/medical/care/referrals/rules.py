@@ -29,22 +29,6 @@ from p2pmed.medical.record.patients import about_patient, wraps_fault
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
 
-__all__ = [
-    "KINDS",
-    "LETTER_TYPE",
-    "REFERRALS",
-    "REFERRAL_PURPOSE",
-    "RESULTS",
-    "Letter",
-    "ReferralAccept",
-    "ReferralClose",
-    "ReferralRow",
-    "ReferralSend",
-    "ResultReturn",
-    "Urgency",
-    "referral_row",
-]
-
 REFERRAL_PURPOSE: Final = "referral"
 """What a referral's wraps are bound to."""
 LETTER_TYPE: Final = "p2pmed/referral"

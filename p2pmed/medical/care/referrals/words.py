@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import death, field_lines
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["agreed", "examined", "listed", "sent", "shown"]
-
 
 def sent(answer: Mapping[str, Any]) -> list[str]:
     """What was sent, and what its sender should know."""

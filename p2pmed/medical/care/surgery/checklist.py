@@ -13,8 +13,6 @@ from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final
 
-__all__ = ["ITEMS", "QUESTIONS", "ROLES", "SCOPE_OF_ROLE", "STEPS", "Answer", "Phase", "TeamRole"]
-
 
 class Phase(IntEnum):
     """A phase of the WHO surgical safety checklist, in the order in which they are done."""

@@ -43,8 +43,6 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Operation", "OperationId", "Operations"]
-
 
 def _surgery(desk: Desk, text: str) -> bytes:
     hint = "see `p2pmed surgery list`"

@@ -17,8 +17,6 @@ from p2pmed.medical.care.surgery.rules import SurgeryClose
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.json import parse, spelled
 
-__all__ = ["note_words", "operation_report"]
-
 DONE: Final = "done"
 TAKEN: Final = ("code", "subject", "reasonCode", "bodySite", "note")
 """What an order says that an operation says too."""

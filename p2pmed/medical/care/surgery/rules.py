@@ -43,28 +43,6 @@ from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, TimeMs, Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "CHECKLIST_PURPOSE",
-    "CLOSE_PURPOSE",
-    "COUNTS",
-    "KINDS",
-    "NUMBER_MAX",
-    "SURGERIES",
-    "Signed",
-    "SurgeryChecklist",
-    "SurgeryClose",
-    "SurgeryEvent",
-    "SurgeryNote",
-    "SurgeryPlan",
-    "SurgeryRow",
-    "checklist_digest",
-    "close_digest",
-    "counts_of",
-    "lacking",
-    "signers_fault",
-    "surgery_row",
-]
-
 CHECKLIST_PURPOSE: Final = "surgery.checklist"
 CLOSE_PURPOSE: Final = "surgery.close"
 """What people's words are bound to."""

@@ -17,8 +17,6 @@ from p2pmed.mesh.qualifications import qualified
 if TYPE_CHECKING:
     pass
 
-__all__ = ["Signers", "refuse_slips", "unfit"]
-
 Signers: TypeAlias = Annotated[
     Sequence[tuple[Signer, TeamRole]],
     Says(name="person_files", form="people", roles=TeamRole, items=12, help="a person's keys"),

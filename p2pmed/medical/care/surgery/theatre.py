@@ -25,8 +25,6 @@ from p2pmed.medical.care.surgery.rules import (
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = ["AHEAD_MS", "LATE_MS", "SURGERY_BODIES", "Told", "Written", "assess", "number_of"]
-
 LATE_MS: Final = 15 * 60_000
 """Recorded so long after it happened, an entry of an operation is late."""
 AHEAD_MS: Final = 5 * 60_000

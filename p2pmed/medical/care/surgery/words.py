@@ -9,8 +9,6 @@ from p2pmed.medical.care.surgery.checklist import QUESTIONS
 from p2pmed.medical.columns import moment
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["listed", "shown"]
-
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """A line for each operation."""

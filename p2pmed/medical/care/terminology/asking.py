@@ -30,8 +30,6 @@ from p2pmed.medical.care.terminology.sets import Query, find_work, members, syst
 from p2pmed.medical.care.terminology.spelling import searchable
 from p2pmed.medical.desk import Rows
 
-__all__ = ["PAGE_MAX", "expand", "look_up", "translate", "validate"]
-
 PAGE_MAX: Final = 1_000
 """Codes in one answer."""
 RELATED_MAX: Final = 200

@@ -23,8 +23,6 @@ from p2pmed.medical.care.terminology.spelling import (
 )
 from p2pmed.medical.desk import Rows
 
-__all__ = ["find_codes"]
-
 WORDS_MAX: Final = 8
 LIKE_MAX: Final = 8
 """Words that a misspelt one may be."""

@@ -26,8 +26,6 @@ from p2pmed.medical.care.terminology.spelling import keys, searchable
 from p2pmed.medical.desk import Rows
 from p2pmed.values import replace
 
-__all__ = ["Outcome", "put", "remove", "works"]
-
 Outcome: TypeAlias = Literal["loaded", "replaced", "there already"]
 
 BATCH: Final = 5_000

@@ -13,8 +13,6 @@ from p2pmed.medical.desk import Rows
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
 
-__all__ = ["bare_codings", "name_codings"]
-
 
 def bare_codings(members: Any) -> Iterator[dict[str, Any]]:
     """Codings within a resource of which neither their author nor this program has words."""

@@ -20,8 +20,6 @@ from p2pmed.medical.care.terminology.resources import kind_of
 from p2pmed.medical.fhir.json import typed
 from p2pmed.values import Value, replace
 
-__all__ = ["FILE_BYTES_MAX", "Package", "open_package"]
-
 FILE_BYTES_MAX: Final = 512 * 1024 * 1024
 KEPT: Final = frozenset({"CodeSystem", "ValueSet", "ConceptMap", "Questionnaire", "PlanDefinition"})
 """Types that somebody here reads: a package of FHIR itself has thousands of others."""

@@ -16,25 +16,6 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import typed
 from p2pmed.values import Value, field
 
-__all__ = [
-    "KINDS",
-    "CodeSystem",
-    "Coding",
-    "Compose",
-    "Concept",
-    "ConceptMap",
-    "Contained",
-    "Designation",
-    "Filter",
-    "Include",
-    "Property",
-    "Resource",
-    "ValueSet",
-    "kind_of",
-    "read",
-    "written",
-]
-
 T = TypeVar("T")
 
 

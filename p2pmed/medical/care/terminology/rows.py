@@ -11,8 +11,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["SCHEMA", "SCHEMA_VERSION", "WORK", "Work", "name_id"]
-
 SCHEMA_VERSION: Final = 1
 
 SCHEMA: Final = (

@@ -34,8 +34,6 @@ from p2pmed.medical.desk import Desk, Rows
 from p2pmed.medical.function import Says, act
 from p2pmed.values import Moment
 
-__all__ = ["Codes"]
-
 CODES: Final = "type NOT IN ('Questionnaire', 'PlanDefinition')"
 """The library has forms and care pathways, too."""
 

@@ -20,8 +20,6 @@ from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.desk import Rows
 from p2pmed.values import Value
 
-__all__ = ["Query", "find_work", "given_set", "members", "system_of"]
-
 DEPTH_MAX: Final = 16
 """Value sets within value sets."""
 PARTS_MAX: Final = 2_000

@@ -17,8 +17,6 @@ from unicodedata import category
 from p2pmed.medical.record.names import folded, sounds
 from p2pmed.wire.text import is_word
 
-__all__ = ["KEYED_MIN", "distance", "keys", "may_be", "searchable", "typed_words"]
-
 CHARS_MAX: Final = 256
 """Of a name that is searched; a longer one is found by its beginning."""
 KEYED_MIN: Final = 4

@@ -26,8 +26,6 @@ from p2pmed.medical.care.terminology.resources import (
 from p2pmed.medical.care.terminology.sets import find_work, system_of
 from p2pmed.medical.desk import Rows
 
-__all__ = ["weights_of"]
-
 NAMES: Final = ("ordinalValue", "itemWeight")
 _Weights = Iterator[tuple[tuple[str, str], Decimal]]
 

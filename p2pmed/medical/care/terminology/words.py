@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns
 from p2pmed.sentences import say
 
-__all__ = ["expanded", "found", "loaded", "looked_up", "shelf", "translated", "validated"]
-
 
 def loaded(answer: Mapping[str, Any]) -> list[str]:
     """What a file brought."""

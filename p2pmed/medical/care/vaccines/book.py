@@ -35,8 +35,6 @@ from p2pmed.medical.record.shredding import shreds
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["VaccineBook", "born_within"]
-
 RECORDS: Final = frozenset({"record.add", "record.amend"})
 TELLING: Final = ("record.", "patient.", "access.", "facility.", "shred.", "emergency.")
 """Kinds after which a record says more or less, or opens."""

@@ -22,16 +22,6 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.typed_fields import CVX, VIAL
 from p2pmed.values import Discreet, replace
 
-__all__ = [
-    "Child",
-    "Dose",
-    "NotVaccinated",
-    "VaccineSite",
-    "dose_of",
-    "given_in",
-    "twice",
-]
-
 CVX_DIGITS: Final = 3
 TWICE_DAYS: Final = 14
 """Two doses of a vaccine so near to each other were given by people who did not know."""

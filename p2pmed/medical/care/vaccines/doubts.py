@@ -25,8 +25,6 @@ from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.patient.chart import Pregnancy, age_of
 from p2pmed.values import replace
 
-__all__ = ["CheckFirst", "against", "against_in_pregnancy", "judged"]
-
 TOO_EARLY: Final = (Verdict.TOO_YOUNG, Verdict.ZERO, Verdict.TOO_SOON, Verdict.LIVE)
 TD_FROM_MONTHS: Final = 48
 """No clinician has confirmed it."""

@@ -17,19 +17,6 @@ from typing import Final
 from p2pmed.medical.care.vaccines.schedule import Course, DoseRule, Span, Vaccine
 from p2pmed.values import Discreet, Value
 
-__all__ = [
-    "LIVE_DAYS",
-    "Judged",
-    "Next",
-    "Shot",
-    "Standing",
-    "Verdict",
-    "accepts",
-    "later",
-    "missed",
-    "standings",
-]
-
 LIVE_DAYS: Final = 28
 """Between two injected live vaccines."""
 LATE_DAYS: Final = 28

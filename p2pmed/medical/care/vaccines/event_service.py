@@ -30,8 +30,6 @@ from p2pmed.medical.supply.stockbook import kept_cold, own_place
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.wire import codec
 
-__all__ = ["EventDesk"]
-
 DOMAIN: Final = "vaccine-event"
 SEALED: Final = "p2pmed/vaccine-event"
 REACTION_BYTES_MAX: Final = 8 * 1024

@@ -24,18 +24,6 @@ from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 
-__all__ = [
-    "KINDS",
-    "EventRefusal",
-    "EventRow",
-    "Reaction",
-    "SeriousReaction",
-    "VaccineEvent",
-    "VaccineFinding",
-    "events_in",
-    "held_by_event",
-]
-
 Line = Annotated[str, msgspec.Meta(max_length=400)]
 Short = Annotated[str, msgspec.Meta(max_length=80)]
 

@@ -36,8 +36,6 @@ from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.values import replace
 
-__all__ = ["Vaccines"]
-
 VaccineName: TypeAlias = Annotated[str, Says(help="its code or name: penta", limit=80)]
 LotText: TypeAlias = Annotated[str, Says(help="as the vial shows it", limit=20)]
 Because: TypeAlias = Annotated[

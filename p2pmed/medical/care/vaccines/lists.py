@@ -28,8 +28,6 @@ from p2pmed.medical.supply.stockbook import own_place
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["On", "VaccineLists"]
-
 LISTED: Final = 200
 CHILD_YEARS: Final = 5
 AT_ONCE: Final = 8

@@ -15,18 +15,6 @@ from p2pmed.medical.care.vaccines.vials import vial_number, vials_at
 from p2pmed.medical.supply.stockbook import End, Kept, Why, history, item_of
 from p2pmed.values import Value, replace
 
-__all__ = [
-    "LEFT_OPEN",
-    "SINGLE",
-    "TeamDay",
-    "doses_needed",
-    "summed",
-    "supply_wastage",
-    "team_days",
-    "usual_wastage",
-    "vial_of",
-]
-
 LEFT_OPEN: Final = "open-vial"
 """The reason with which the rest of an open vial goes back to the store."""
 SINGLE: Final = "single-doses"

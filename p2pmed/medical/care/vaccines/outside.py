@@ -12,8 +12,6 @@ from p2pmed.medical.supply.coldchain import ColdOutside, Item, outside_until
 from p2pmed.medical.supply.products import HEAT_MARKED, product_of
 from p2pmed.medical.supply.stockbook import End, Kept, balance, coded
 
-__all__ = ["leaving", "until_of"]
-
 SEE_LABEL: Final = "an authority publishes what the label says: `p2pmed product publish`"
 
 

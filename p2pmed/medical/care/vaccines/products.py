@@ -14,8 +14,6 @@ from p2pmed.medical.record.typed import Coding
 from p2pmed.medical.record.typed_fields import CVX
 from p2pmed.values import Value
 
-__all__ = ["TD", "Product", "line_for", "named", "others_of", "product_in"]
-
 NAMES: Final = {
     "01": "DTP",
     "03": "MMR",

@@ -25,8 +25,6 @@ from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
-__all__ = ["VaccineRecords"]
-
 RECORD: Final = "urn:p2pmed:record"
 
 

@@ -21,17 +21,6 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Wire
 
-__all__ = [
-    "KINDS",
-    "NOTHING",
-    "Course",
-    "DoseRule",
-    "Span",
-    "Vaccine",
-    "VaccineSchedule",
-    "schedule_on",
-]
-
 Word = Annotated[str, msgspec.Meta(min_length=1, max_length=80)]
 Line = Annotated[str, msgspec.Meta(max_length=160)]
 

@@ -18,8 +18,6 @@ from p2pmed.medical.function import Says, act
 from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.mesh.membership import member
 
-__all__ = ["VaccineStore"]
-
 KIND = "vaccine.schedule"
 
 

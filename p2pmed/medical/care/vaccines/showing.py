@@ -28,8 +28,6 @@ from p2pmed.medical.care.vaccines.engine import (
 )
 from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 
-__all__ = ["Judged", "card_of", "due_list", "line_of", "stand_of"]
-
 GIRL = "female"
 
 

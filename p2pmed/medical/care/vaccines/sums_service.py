@@ -34,8 +34,6 @@ from p2pmed.medical.supply.stockbook import (
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import replace
 
-__all__ = ["VaccineSums"]
-
 MONTH_DAYS: Final = 30
 
 

@@ -14,8 +14,6 @@ from p2pmed.medical.finding import built
 from p2pmed.medical.json_tables import Fields
 from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
 
-__all__ = ["SHEET", "read_schedule", "span_of", "who_schedule"]
-
 PART: Final = re.compile(r"(\d{1,4})([hdwmy])")
 AGES: Final = (
     *("min_age", "due_age", "late_age", "max_age"),

@@ -47,8 +47,6 @@ from p2pmed.medical.supply.stockbook import (
     which_lot,
 )
 
-__all__ = ["OPEN_HOURS", "Item", "Team", "VialDesk"]
-
 OPEN_HOURS: Final = 6
 """For what is in no schedule."""
 SESSION_HOURS: Final = 24

@@ -21,18 +21,6 @@ from p2pmed.medical.supply.stockbook import KEEPERS, SHELVES, End, Move, answers
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 
-__all__ = [
-    "EXTRA",
-    "KINDS",
-    "SIZE_MAX",
-    "VialCount",
-    "VialOpen",
-    "VialRefusal",
-    "VialRow",
-    "vial_number",
-    "vials_at",
-]
-
 SIZE_MAX: Final = 100
 DIGITS: Final = 8
 EXTRA: Final = 1

@@ -9,22 +9,6 @@ from p2pmed.medical.columns import columns, verdict_lines
 from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = [
-    "card",
-    "closed",
-    "due",
-    "events",
-    "gave",
-    "needed",
-    "opened",
-    "published",
-    "reported",
-    "taken_out",
-    "use",
-    "vaccine_day",
-    "vials",
-]
-
 VERDICTS: Final = {
     "too-young": say("too young"),
     "too-soon": say("too soon"),

@@ -49,8 +49,6 @@ from p2pmed.world import Disk, Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Agenda", "forget_day"]
-
 CURSOR: Final = PREFIX + b"log"
 WHO: Final = PREFIX + b"who"
 DUE: Final = PREFIX + b"due"

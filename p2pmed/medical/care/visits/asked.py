@@ -12,8 +12,6 @@ from p2pmed.medical.finding import calendar_day
 from p2pmed.medical.function import Says
 from p2pmed.values import replace
 
-__all__ = ["After", "AfterVisit", "CallResult", "ComingDay", "Ended", "NextVisit", "Then"]
-
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)
 _DAYS: Final = {"d": 1, "w": 7, "m": 28}
 

@@ -45,8 +45,6 @@ from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet, asdict
 
-__all__ = ["BeforeVisits", "Standing", "local_time"]
-
 AHEAD_MS: Final = 5 * 60_000
 """Clocks of a village differ by minutes."""
 

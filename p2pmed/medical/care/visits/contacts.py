@@ -11,8 +11,6 @@ from p2pmed.medical.care.visits.facts import TASKS
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.record.typed_fields import Coding, concept, fhir_json, reference
 
-__all__ = ["message", "task"]
-
 RECORD: Final = "urn:p2pmed:record"
 
 

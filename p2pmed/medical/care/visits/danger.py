@@ -16,17 +16,6 @@ from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
 from p2pmed.medical.patient.chart import TICK_WORDS, Age
 from p2pmed.values import Discreet
 
-__all__ = [
-    "OUTCOME",
-    "PREGNANT",
-    "THIN",
-    "Danger",
-    "find_danger",
-    "groups_of",
-    "signs_for",
-    "signs_in",
-]
-
 BABY_MONTHS: Final = 2
 CHILD_MONTHS: Final = 60
 ADULT_MONTHS: Final = 144

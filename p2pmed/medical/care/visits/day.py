@@ -34,8 +34,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
     from p2pmed.medical.record.access.referred import Referral
 
-__all__ = ["SHOWN", "SHOWN_MAX", "DayLists", "Listing"]
-
 SHOWN: Final = 30
 SHOWN_MAX: Final = 500
 ANSWER_DAYS: Final = (30, 7, 1)

@@ -19,8 +19,6 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["PREFIX", "DayKey"]
-
 PREFIX: Final = b"day."
 KEY: Final = PREFIX + b"key"
 PURPOSE: Final = "p2pmed/day/2"

@@ -31,8 +31,6 @@ from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet
 
-__all__ = ["LAST_PERIOD", "SIGN", "TASKS", "Fact", "What", "facts_of", "kept", "until", "when"]
-
 SAME: Final = {
     "3141-9": "29463-7",
     **dict.fromkeys(("3137-7", "8306-3", "8308-9"), "8302-2"),

@@ -6,8 +6,6 @@ from collections.abc import Iterable
 
 from p2pmed.medical.care.visits.follow_up import needs_of
 
-__all__ = ["asked_first"]
-
 
 def asked_first(
     months: int | None, codes: Iterable[str], *, pregnant: bool = False

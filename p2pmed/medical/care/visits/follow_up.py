@@ -12,16 +12,6 @@ from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.numbers import Reading
 from p2pmed.medical.care.visits.usual import Plan, usual
 
-__all__ = [
-    "contacts",
-    "days_until_again",
-    "days_until_next",
-    "is_urgent",
-    "needs_of",
-    "next_contact",
-    "offered",
-]
-
 TUBERCULOSIS: Final = ("A15", "A16", "A17", "A18", "A19")
 BABY_MONTHS: Final = 12
 CHILD_MONTHS: Final = 60

@@ -21,8 +21,6 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.values import Discreet
 
-__all__ = ["Known", "danger_signs", "known_of"]
-
 STANDING: Final = ("active", "completed", "")
 GIVEN_DAYS: Final = 120
 """So long a medicine that was given once is offered again."""

@@ -19,16 +19,6 @@ from p2pmed.medical.care.visits.usual import Limits, usual
 from p2pmed.medical.patient.chart import LONGEST_DAYS, Age
 from p2pmed.values import Discreet, replace
 
-__all__ = [
-    "METER_WORDS",
-    "Before",
-    "Question",
-    "Reading",
-    "doubt_of_period",
-    "read_numbers",
-    "shown",
-]
-
 METER_WORDS: Final = {"lo": "Lo", "low": "Lo", "hi": "Hi", "high": "Hi"}
 """What a sugar meter shows below and above what it can measure."""
 _NUMBER: Final = re.compile(r"\d{1,5}(\.\d{1,3})?")

@@ -15,16 +15,6 @@ from p2pmed.medical.care.visits.danger import THIN, Danger
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, names_any, secret_of
 
-__all__ = [
-    "IN_THE_RECORD",
-    "closed_and_open",
-    "flag_text",
-    "is_private",
-    "is_secret_sign",
-    "is_usual_reason",
-    "shown_danger",
-]
-
 IN_THE_RECORD: Final = "Read it in the record"
 
 

@@ -13,8 +13,6 @@ from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.writing import Together
 
-__all__ = ["Questions"]
-
 Words: TypeAlias = Annotated[str, Says(help="in plain words", limit=2_000)]
 
 

@@ -38,30 +38,6 @@ from p2pmed.medical.record.typed_fields import (
 )
 from p2pmed.values import Discreet, Value
 
-__all__ = [
-    "DANGER",
-    "PRESSURES",
-    "About",
-    "Next",
-    "about_of",
-    "appointment",
-    "closed_test",
-    "codes_of",
-    "condition",
-    "danger_flag",
-    "encounter",
-    "handed",
-    "last_period",
-    "note",
-    "numbers",
-    "problem",
-    "readings_of",
-    "secret_reason",
-    "sign",
-    "taken",
-    "test",
-]
-
 PRESSURE: Final = "85354-9"
 """LOINC: blood pressure with all children optional."""
 REASON: Final = "29299-5"

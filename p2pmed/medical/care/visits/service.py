@@ -32,8 +32,6 @@ from p2pmed.medical.patient.chart import Pregnancy
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.values import Discreet, replace
 
-__all__ = ["Numbers", "Visits"]
-
 Texts: TypeAlias = tuple[str, ...]
 Reasons: TypeAlias = Annotated[
     Texts, Says(option="reason", help='why today, in words; a code in brackets: "Gout (M10)"')

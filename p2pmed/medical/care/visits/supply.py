@@ -8,8 +8,6 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = ["days_of_supply"]
-
 _WORDS: Final = {"once": 1, "twice": 2}
 _PIECES: Final = r"(?:tablets?|tabs?|capsules?|caps?|pills?)"
 _AMOUNT: Final = re.compile(

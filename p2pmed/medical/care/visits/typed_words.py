@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = ["is_suspected", "test_and_result"]
-
 _SUSPECTED: Final = re.compile(
     r"^\s*[?？¿]|[?？]\s*$|疑似|可疑|^疑"
     r"|\b(?:suspected|suspicion|possible|probable|probably|maybe|perhaps|r/o|rule out)\b",

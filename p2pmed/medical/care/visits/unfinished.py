@@ -21,8 +21,6 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["FORMS", "WITHHELD", "Fields", "Unfinished"]
-
 Fields = Mapping[str, Sequence[str]]
 FORMS: Final = b"form."
 WITHHELD: Final = b"withheld"

@@ -10,8 +10,6 @@ from collections.abc import Callable, Iterator, Mapping
 from decimal import Decimal
 from typing import Final
 
-__all__ = ["by_other_units", "in_our_unit", "without_unit"]
-
 _WITH_UNIT: Final = re.compile(r"(\d{1,5}(?:\.\d{1,3})?) ?([^\d\s][^\d]*)")
 
 OURS: Final[Mapping[str, tuple[str, ...]]] = {

@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.chart import Age
 from p2pmed.values import Value, field
 
-__all__ = ["Alarm", "Level", "Limits", "Measurement", "Plan", "Signs", "Usual", "Who", "usual"]
-
 Who: TypeAlias = Literal["all", "baby", "child", "adult", "pregnant"]
 Limits: TypeAlias = tuple[Decimal, Decimal, Decimal, Decimal]
 """Below the first and above the last nobody lives; most people are between the others."""

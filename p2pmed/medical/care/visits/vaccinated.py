@@ -25,8 +25,6 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Vaccinated"]
-
 DOSES: Final = PREFIX + b"dos"
 ROW_MAX: Final = 1_000
 """People in a row, the latest: 256,000 in all."""

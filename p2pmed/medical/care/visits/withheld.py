@@ -28,8 +28,6 @@ from p2pmed.medical.record.access.writing import Together
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["VisitRecords", "WithheldEntries"]
-
 FIELD: Final = "resources"
 
 

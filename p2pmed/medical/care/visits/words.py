@@ -8,17 +8,6 @@ from typing import Any, Final
 from p2pmed.medical.columns import columns, day, death, moment
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = [
-    "LISTS",
-    "before",
-    "completed",
-    "corrected",
-    "discarded",
-    "recorded",
-    "today",
-    "withheld",
-]
-
 LISTS: Final = {
     "waiting": say("Waiting"),
     "open": say("Came on an earlier day, and nobody wrote how it ended"),

@@ -38,8 +38,6 @@ from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Lot", "Movements", "lot_of", "packed_into"]
-
 Event: TypeAlias = Mapping[str, Any]
 Lot: TypeAlias = tuple[str, int]
 """A lot's number and its last day of use."""

@@ -20,8 +20,6 @@ from p2pmed.medical.exchange.epcis.terms import extension, number_of, spelled
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.values import Value
 
-__all__ = ["Condition", "Query", "QueryFault", "question", "read_query"]
-
 VALUES_MAX: Final = 1_000
 OPERATORS: Final = {"EQ": "=", "GT": ">", "GE": ">=", "LT": "<", "LE": "<="}
 TEXTS: Final[Mapping[str, frozenset[str] | None]] = {

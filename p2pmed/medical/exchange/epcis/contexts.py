@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-__all__ = ["GS1_CONTEXT", "PREFIXES", "expanded", "merged", "prefixes"]
-
 GS1_CONTEXT: Final = "https://ref.gs1.org/standards/epcis/epcis-context.jsonld"
 PREFIXES: Final[Mapping[str, str]] = {
     "cbv": "https://ref.gs1.org/cbv/",

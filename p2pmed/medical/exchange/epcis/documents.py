@@ -21,22 +21,6 @@ from p2pmed.medical.exchange.epcis.schema import check_document, check_event, ch
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
 from p2pmed.values import Value, field
 
-__all__ = [
-    "EVENTS_MAX",
-    "MASTER_DATA",
-    "Document",
-    "TooLarge",
-    "as_json",
-    "as_links",
-    "events_of",
-    "from_json",
-    "master_data",
-    "query_document",
-    "read_document",
-    "read_kept",
-    "standing_alone",
-]
-
 MASTER_DATA: Final = "EPCISMasterData"
 """What a list of vocabularies is called that is kept like an event."""
 DEPTH_MAX: Final = 32

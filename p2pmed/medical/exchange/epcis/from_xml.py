@@ -16,8 +16,6 @@ from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT, PREFIXES
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
 
-__all__ = ["document_from_xml"]
-
 DOCUMENTS: Final = ("EPCISDocument", "EPCISQueryDocument", "EPCISMasterDataDocument")
 WRAPPERS: Final = frozenset({"extension", "baseExtension"})
 """What XML puts around the fields that came with later versions."""

@@ -18,8 +18,6 @@ from p2pmed.medical.exchange.epcis.members import CONTEXT
 from p2pmed.medical.exchange.epcis.times import moment_ms, written
 from p2pmed.medical.exchange.epcis.vocabulary import web_uri
 
-__all__ = ["event_hash", "pre_hash"]
-
 ORDER: Final = (
     *("eventTime", "eventTimeZoneOffset", "certificationInfo", "parentID", "epcList"),
     *("inputEPCList", "childEPCs", "quantityList", "childQuantityList", "inputQuantityList"),

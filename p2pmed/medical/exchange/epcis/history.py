@@ -28,8 +28,6 @@ from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.medical.supply.drugs.rows import LOTS, SHIPMENTS, Pack, lot_key
 from p2pmed.mesh.membership import MEMBERS, member
 
-__all__ = ["HISTORY", "device_at", "event_of", "place_uri"]
-
 PLACE: Final = "urn:p2pmed:place:"
 DEVICE: Final = "urn:p2pmed:device:"
 EVENT: Final = "urn:p2pmed:event:"

@@ -18,18 +18,6 @@ from p2pmed.kinds.fields import gtin_check_digit
 from p2pmed.medical.supply.drugs.rows import Pack
 from p2pmed.values import Value
 
-__all__ = [
-    "Layout",
-    "box_of",
-    "box_uri",
-    "canonical",
-    "gln_of",
-    "gln_uri",
-    "pack_of",
-    "pack_uri",
-    "pattern",
-]
-
 SITE: Final = "https://id.gs1.org/"
 
 

@@ -31,8 +31,6 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger
 
-__all__ = ["Index", "Known"]
-
 CAPTURE: Final = "epcis.capture"
 KINDS: Final = frozenset({CAPTURE, *HISTORY})
 TOGETHER: Final = 1_024

@@ -14,25 +14,6 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.medical.exchange.epcis.vocabulary import word
 
-__all__ = [
-    "CONTEXT",
-    "Fault",
-    "Rule",
-    "context",
-    "either",
-    "is_uri",
-    "listed",
-    "matching",
-    "number",
-    "one_of",
-    "record",
-    "text",
-    "time",
-    "truth",
-    "uri",
-    "within",
-]
-
 CONTEXT: Final = "@context"
 WORDS_TOLD: Final = 12
 _URI: Final = re.compile(

@@ -22,19 +22,6 @@ from p2pmed.medical.supply.drugs.custody import shares_shelf
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
 
-__all__ = [
-    "ACTS_MAX",
-    "CAPTURED",
-    "EVENT_BYTES_MAX",
-    "KINDS",
-    "Captured",
-    "Location",
-    "devices_at",
-    "location_of",
-    "packed",
-    "unpacked",
-]
-
 EVENT_BYTES_MAX: Final = 1024 * 1024
 """Of an event in JSON: some 15,000 packs."""
 PACKED_BYTES_MAX: Final = 64 * 1024

@@ -35,8 +35,6 @@ from p2pmed.medical.exchange.epcis.members import (
     within,
 )
 
-__all__ = ["check_document", "check_event", "check_master_data"]
-
 TOLERATED: Final = frozenset({"dropShipment"})
 """Of GS1 US's guideline for medicines; some converters from XML leave its prefix out."""
 _OURS: Final = re.compile(r"urn:epcglobal:cbv|https?://ns\.gs1\.org/cbv/")

@@ -11,8 +11,6 @@ from p2pmed.medical.exchange.epcis.asking import QueryFault
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.values import Discreet, Value
 
-__all__ = ["Schedule", "Wanted", "read_subscription"]
-
 DAYS_AHEAD_MAX: Final = 4 * 366 + 1
 """After so many days every date has come, the 29th of February too."""
 FIELDS: Final = {

@@ -15,8 +15,6 @@ from p2pmed.medical.exchange.epcis.members import CONTEXT
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.medical.exchange.epcis.vocabulary import word
 
-__all__ = ["Term", "extension", "number_of", "spelled", "terms"]
-
 Term: TypeAlias = tuple[str, str, float | None]
 """Name, value as text, and as a number if it is one: of a moment, its milliseconds."""
 

@@ -6,8 +6,6 @@ import re
 from datetime import date
 from typing import Final
 
-__all__ = ["moment_ms", "written"]
-
 EPOCH: Final = date(1970, 1, 1).toordinal()
 ERA_YEARS: Final = 400
 ERA_DAYS: Final = 146_097

@@ -17,8 +17,6 @@ from p2pmed.medical.exchange.epcis.from_xml import ITEMS
 from p2pmed.medical.exchange.epcis.members import CONTEXT
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, MEASUREMENTS, SENSOR_ALERTS, urn
 
-__all__ = ["xml_document"]
-
 HEAD: Final = ("eventTime", "recordTime", "eventTimeZoneOffset", "eventID", "errorDeclaration")
 TAIL: Final = (
     "sourceList",

@@ -9,21 +9,6 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = [
-    "BIZ_STEPS",
-    "COMPONENTS",
-    "DISPOSITIONS",
-    "ERROR_REASONS",
-    "EVENT_TYPES",
-    "MEASUREMENTS",
-    "PARTY_TYPES",
-    "SENSOR_ALERTS",
-    "TRANSACTION_TYPES",
-    "urn",
-    "web_uri",
-    "word",
-]
-
 
 def _words(text: str) -> frozenset[str]:
     return frozenset(text.split())

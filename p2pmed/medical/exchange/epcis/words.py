@@ -8,8 +8,6 @@ from typing import Any, Final
 from p2pmed.medical.exchange.epcis.answers import Seen
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = ["captured", "found", "seen"]
-
 LISTS: Final = ("epcList", "childEPCs", "inputEPCList", "outputEPCList")
 QUANTITIES: Final = (
     "quantityList",

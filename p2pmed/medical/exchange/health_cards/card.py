@@ -17,8 +17,6 @@ from p2pmed.medical.exchange.health_cards.issuers import IssuerKey, Issuers
 from p2pmed.values import Discreet
 from p2pmed.wire.keyboards import retyped
 
-__all__ = ["ForeignCard", "card_texts", "inflated", "read_card", "signed_by"]
-
 _CODE: Final = re.compile(r"^\s*(?:shc:/|HC1:)", re.IGNORECASE | re.MULTILINE)
 CARD_CHARS_MAX: Final = 64 * 1024
 """A whole International Patient Summary is 30,000 numerals in three chunks."""

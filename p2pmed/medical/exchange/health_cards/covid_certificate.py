@@ -18,8 +18,6 @@ from p2pmed.medical.exchange.health_cards.card import ForeignCard, inflated, sig
 from p2pmed.medical.exchange.health_cards.issuers import IssuerKey, Issuers
 from p2pmed.wire import base45, cbor
 
-__all__ = ["read_covid_certificate"]
-
 ES256, PS256 = -7, -37
 ALGORITHM, KEY_ID = 1, 4
 ISSUER, EXPIRY, ISSUED, CERTIFICATE = 1, 4, 6, -260

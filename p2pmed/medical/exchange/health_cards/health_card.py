@@ -17,8 +17,6 @@ from p2pmed.medical.exchange.health_cards.card import ForeignCard, inflated, sig
 from p2pmed.medical.exchange.health_cards.issuers import Issuers, unpadded
 from p2pmed.values import replace
 
-__all__ = ["read_health_card"]
-
 CHUNKS_MAX: Final = 32
 RESOURCES_MAX: Final = 256
 HEALTH_CARD: Final = "https://smarthealth.cards#health-card"

@@ -22,15 +22,6 @@ from p2pmed.wire.saved_text import saved_text
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
-__all__ = [
-    "IssuerKey",
-    "Issuers",
-    "read_certificate",
-    "read_certificates",
-    "read_jwks",
-    "unpadded",
-]
-
 ISSUER_BYTES_MAX: Final = 256 * 1024
 KEYS_MAX: Final = 1_024
 DER_SEQUENCE: Final = b"\x30"

@@ -35,8 +35,6 @@ from p2pmed.values import Discreet, replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["TakenCard", "check_card", "keep_card"]
-
 _MEDIA: Final = {
     "smart-health-card": "application/smart-health-card",
     "eu-dcc": "application/vnd.eu.dcc",

@@ -9,8 +9,6 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = ["LABELS", "element_words", "spaced"]
-
 LABELS: Final = {
     "authoredOn": "ordered on",
     "category": "kind",

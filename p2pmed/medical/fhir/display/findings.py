@@ -22,8 +22,6 @@ from p2pmed.medical.fhir.display.values import (
     until,
 )
 
-__all__ = ["components", "findings"]
-
 Members = Mapping[str, Any]
 
 

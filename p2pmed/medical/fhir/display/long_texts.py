@@ -14,8 +14,6 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.parts import plain
 
-__all__ = ["long_texts"]
-
 BLOCKS: Final = frozenset({"br", "div", "h1", "h2", "h3", "h4", "h5", "h6", "li", "p", "tr"})
 """Elements of a narrative (FHIR R4, Narrative) that begin a line."""
 

@@ -11,8 +11,6 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.parts import plain
 
-__all__ = ["day_is_past", "is_former_name", "name_text", "person_name"]
-
 USES: Final = ("official", "usual", "", "temp", "nickname", "anonymous")
 """``HumanName.use``, the best to address a patient by first."""
 FORMER: Final = ("old", "maiden")

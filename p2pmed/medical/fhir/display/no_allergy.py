@@ -11,8 +11,6 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 
-__all__ = ["ALL", "NONE_KNOWN", "TO_MEDICINES", "UNSAID", "none_of", "says_none"]
-
 ALL: Final = "all"
 TO_MEDICINES: Final = "medicine"
 UNSAID: Final = "unsaid"

@@ -6,8 +6,6 @@ from typing import Any
 
 from p2pmed.wire.text import printable
 
-__all__ = ["objects", "one_line", "plain"]
-
 
 def plain(value: Any) -> str:
     """A text; empty for anything else, a ``fhir_json.Number`` too."""

@@ -25,8 +25,6 @@ from p2pmed.medical.fhir.display.standing import (
 from p2pmed.medical.fhir.display.values import data_text, dosage_text
 from p2pmed.values import Discreet
 
-__all__ = ["LINE_CHARS_MAX", "Described", "Led", "describe", "details", "named"]
-
 LINE_CHARS_MAX: Final = 480
 """A line on a screen or on paper, which may be broken into several."""
 WORDS_CHARS_MIN: Final = 16

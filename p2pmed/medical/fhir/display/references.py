@@ -15,8 +15,6 @@ from p2pmed.medical.fhir.display.record import Described, Led, describe, details
 from p2pmed.medical.fhir.references import Links, Place
 from p2pmed.values import Discreet
 
-__all__ = ["Filed", "References", "Referred"]
-
 
 class Referred(Protocol):
     """What resolving needs of a record."""

@@ -14,18 +14,6 @@ from typing import Any, Final, TypeVar
 from p2pmed.medical.fhir.display.standing import has_ended, stands_in_summary
 from p2pmed.values import Value
 
-__all__ = [
-    "CERTIFICATES",
-    "RESULTS_A_KIND",
-    "RESULTS_MAX",
-    "SECTIONS",
-    "Section",
-    "codes_of",
-    "is_certificate",
-    "newest_of_each",
-    "section_of",
-]
-
 CERTIFICATES: Final = "urn:p2pmed:certificate"
 """The system of the numbers of papers that a clinic signs, such as sick notes."""
 RESULTS_MAX: Final = 100

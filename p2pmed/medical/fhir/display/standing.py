@@ -13,17 +13,6 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 
-__all__ = [
-    "STATUSES",
-    "has_ended",
-    "is_of_another",
-    "is_only_planned",
-    "is_over",
-    "standing_marks",
-    "stands_in_summary",
-    "status_text",
-]
-
 STATUSES: Final = (
     *("status", "docStatus", "lifecycleStatus", "verificationStatus", "clinicalStatus"),
 )

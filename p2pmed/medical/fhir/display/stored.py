@@ -13,8 +13,6 @@ from p2pmed.medical.fhir.display import LINE_CHARS_MAX, describe, person_name
 from p2pmed.medical.fhir.display.parts import one_line, plain
 from p2pmed.medical.fhir.json import parse
 
-__all__ = ["describe_person", "describe_resource", "is_directory"]
-
 CHARS_MAX: Final = LINE_CHARS_MAX
 
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-__all__ = ["DAYS", "OFTEN", "PARTS_OF_DAY", "counted"]
-
 UNITS: Final = {
     "s": "second",
     "min": "minute",

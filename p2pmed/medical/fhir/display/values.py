@@ -18,8 +18,6 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.times import DAYS, OFTEN, PARTS_OF_DAY, counted
 from p2pmed.medical.fhir.json import Number
 
-__all__ = ["choice_text", "data_text", "dosage_text", "quantity_text", "undated", "until"]
-
 ABSENT: Final = "http://hl7.org/fhir/StructureDefinition/data-absent-reason"
 UCUM: Final = "http://unitsofmeasure.org"
 PRINTED: Final = {

@@ -17,20 +17,6 @@ from p2pmed.medical.fhir.rest.parameters import RESULT, Parameter, by_element, p
 from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.values import Discreet, Value, replace
 
-__all__ = [
-    "COUNT",
-    "COUNT_MAX",
-    "QUERY_CHARS_MAX",
-    "Condition",
-    "Include",
-    "Search",
-    "escaped",
-    "pairs_of",
-    "read_condition",
-    "read_search_asked",
-    "unescaped",
-]
-
 COUNT: Final = 50
 COUNT_MAX: Final = 200
 """Matches of one page: each is opened, and announced to its patient."""

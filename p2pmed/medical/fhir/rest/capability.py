@@ -8,8 +8,6 @@ from typing import Any, Final
 from p2pmed.medical.fhir.rest.operations import OPERATIONS
 from p2pmed.medical.fhir.rest.parameters import RESULT, parameters, types
 
-__all__ = ["DEFINITIONS", "capability"]
-
 INTERACTIONS: Final = (
     *("read", "vread", "history-instance", "search-type"),
     *("create", "update", "patch", "delete"),

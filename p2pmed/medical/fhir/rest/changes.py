@@ -17,16 +17,6 @@ from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.values import Discreet, field
 
-__all__ = [
-    "ENTRIES_MAX",
-    "Change",
-    "check_size",
-    "frame",
-    "in_order",
-    "read_changes",
-    "refuse_doubles",
-]
-
 ENTRIES_MAX: Final = 2_000
 """Of one transaction: it is written at once."""
 VALUES_MAX: Final = 100_000

@@ -17,18 +17,6 @@ import msgspec
 from p2pmed.medical.fhir.schema import codes_of, needed
 from p2pmed.values import Discreet
 
-__all__ = [
-    "MARK",
-    "Version",
-    "as_withdrawn",
-    "given",
-    "instant",
-    "led_to",
-    "references",
-    "shortened",
-    "taken",
-]
-
 MARK: Final = "urn:p2pmed:mark"
 """The system of tags that say what a reader must know of a record, such as ``disputed``."""
 WITHDRAWN: Final = "entered-in-error"

@@ -15,8 +15,6 @@ from typing import Final
 from p2pmed.medical.fhir.references import Links, Place, names_of
 from p2pmed.values import Discreet
 
-__all__ = ["Leading", "Named", "is_own"]
-
 _OWN: Final = re.compile(r"(?:Patient/[0-9a-f]{32}|[A-Z][A-Za-z]+/[0-9a-f]{64})")
 
 

@@ -15,8 +15,6 @@ import msgspec
 from p2pmed.medical.fhir.display.record import POINTERS, describe
 from p2pmed.medical.fhir.json import parse
 
-__all__ = ["THINGS", "nameless", "with_names", "without_names"]
-
 THINGS: Final = ("Medication", "Device", "Substance")
 """Types whose names are copied."""
 ADDED: Final = "urn:p2pmed:display-of"

@@ -7,8 +7,6 @@ from typing import Final
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.values import Value
 
-__all__ = ["OPERATIONS", "Operation", "operation"]
-
 
 class Operation(Value, kw_only=True):
     """What is called by ``$name``."""

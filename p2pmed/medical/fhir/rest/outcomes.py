@@ -7,8 +7,6 @@ from typing import Any, Final
 
 from p2pmed.errors import Denied, DiskFull, LocalProtocolError, Locked, P2pmedError
 
-__all__ = ["CODES", "RestError", "outcome", "outcome_of", "status_of"]
-
 CODES: Final = {
     400: "invalid",
     401: "login",

@@ -12,8 +12,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["RESULT", "SYSTEMS", "Parameter", "by_element", "parameters", "table_text", "types"]
-
 RESULT: Final = {
     "_count": "how many matches a page has, at most 200",
     "_sort": "a search parameter, with a minus for descending; several with commas",

@@ -13,8 +13,6 @@ from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
 
-__all__ = ["patched", "unwrapped"]
-
 STEPS_MAX: Final = 1_000
 COPIED_MAX: Final = 256 * 1024
 """By all steps together: each could double the resource."""

@@ -14,8 +14,6 @@ from p2pmed.medical.fhir.rest.asking import Condition, Search
 from p2pmed.medical.fhir.rest.ranges import Begins
 from p2pmed.medical.fhir.rest.tables import TABLE_OF, Asked, Limit, Part
 
-__all__ = ["Question"]
-
 _OWN: Final = {"_id": "id", "_lastUpdated": "updated"}
 """Columns of a resource itself."""
 _SORTED_BY: Final = {"token": "code", "link": "target"}

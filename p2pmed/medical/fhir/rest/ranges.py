@@ -17,17 +17,6 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.resources import occurred_ms
 
-__all__ = [
-    "COMPARISONS",
-    "POINTS",
-    "Begins",
-    "Range",
-    "amount",
-    "moment",
-    "moments",
-    "split_prefix",
-]
-
 Range: TypeAlias = tuple[float, float]
 """From, and up to; infinite where it has no end."""
 Begins: TypeAlias = Callable[[int], int]

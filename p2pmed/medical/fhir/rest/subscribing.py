@@ -18,8 +18,6 @@ from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import check_resource
 from p2pmed.values import Discreet, field
 
-__all__ = ["Wanted", "as_resource", "check_endpoint", "read_subscription"]
-
 HOOK: Final = "rest-hook"
 LOOPBACK: Final = frozenset({"127.0.0.1", "localhost", "::1"})
 PORTS: Final = {"http": 80, "https": 443}

@@ -27,8 +27,6 @@ from p2pmed.medical.fhir.rest.ranges import (
 from p2pmed.medical.fhir.rest.terms import folded
 from p2pmed.values import Discreet
 
-__all__ = ["SCHEMA", "TABLE_OF", "Asked", "Limit", "Part", "purge", "record"]
-
 Part: TypeAlias = tuple[str, list[Any]]
 """SQL, and what it is asked with."""
 

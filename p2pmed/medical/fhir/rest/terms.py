@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.rest.ranges import Begins, moments
 from p2pmed.medical.fhir.schema import value_set_of
 from p2pmed.values import Discreet
 
-__all__ = ["Terms", "folded", "terms", "values_at"]
-
 SUBJECTS: Final = frozenset({"patient", "subject"})
 """Parameters that lead to the patient in whose record a resource is."""
 ACCENTS: Final = range(0x300, 0x370)

@@ -27,39 +27,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.records import record_row
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 
-__all__ = [
-    "CLAIMED",
-    "CLAIMS",
-    "COVERS",
-    "INSURED",
-    "INSURED_SINCE",
-    "NAMELESS",
-    "POLICIES",
-    "PRODUCTS",
-    "PRODUCT_NAMES",
-    "RULE_INPUTS",
-    "Adjudication",
-    "ClaimAdjudicate",
-    "ClaimCondition",
-    "ClaimLine",
-    "ClaimRow",
-    "ClaimSubmit",
-    "CoverRow",
-    "LineResult",
-    "NamedRow",
-    "PolicyIssue",
-    "PolicyRow",
-    "ProductApprove",
-    "ProductPublish",
-    "ProductRow",
-    "UnbrokenRow",
-    "adjudicate",
-    "claim_row",
-    "ends_then",
-    "policy_row",
-    "product_row",
-]
-
 CONDITIONS_MAX: Final = 16
 MEMBERS_MAX: Final = 64
 LINES_MAX: Final = 100

@@ -15,8 +15,6 @@ from p2pmed.medical.insurance.claims.adjudication import (
 )
 from p2pmed.medical.insurance.claims.nameless import insured_name
 
-__all__ = ["cover_of"]
-
 
 def cover_of(
     desk: Desk, patient: bytes

@@ -49,16 +49,6 @@ from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.mesh.membership import member
 from p2pmed.values import replace
 
-__all__ = [
-    "KINDS",
-    "check_claim",
-    "claimed_care",
-    "enter_claim",
-    "parties",
-    "same_facility",
-    "the_claim",
-]
-
 Visit: TypeAlias = Callable[[Readable, bytes], bytes]
 """Under which name an encounter is claimed."""
 

@@ -45,8 +45,6 @@ from p2pmed.medical.record.records import first_version
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = ["HOUR_MS", "KINDS", "ClaimWithdraw", "DatedClaim", "within_day"]
-
 HOUR_MS: Final = 3_600_000
 
 

@@ -50,16 +50,6 @@ from p2pmed.mesh.membership import member
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "KINDS",
-    "NamelessClaim",
-    "insured_as",
-    "insured_name",
-    "look_at_visits",
-    "nameless_claim",
-    "visits_of",
-]
-
 READERS_MAX: Final = 3
 DOMAIN: Final = "claim"
 ID_BYTES: Final = 32

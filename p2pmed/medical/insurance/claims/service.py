@@ -72,8 +72,6 @@ from p2pmed.medical.insurance.claims.nameless import (
 from p2pmed.medical.record.records import RECORDS
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Claims", "claim_line"]
-
 NAME: Final = re.compile(r"[0-9a-f]{32}")
 PRODUCT_FIELDS: Final = (
     "product",

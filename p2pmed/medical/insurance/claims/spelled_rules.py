@@ -9,8 +9,6 @@ from typing import Final
 
 from p2pmed.kinds.expressions import Tree
 
-__all__ = ["spelled_rule"]
-
 BETWEEN: Final = {
     "and": "∧",
     "or": "∨",

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, money, verdict_lines, who
 from p2pmed.sentences import say, say_code, say_count
 
-__all__ = ["named", "shown", "written"]
-
 
 def named(answer: Mapping[str, Any]) -> list[str]:
     """A name to be said or sent."""

@@ -32,20 +32,6 @@ from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Wire
 
-__all__ = [
-    "CASE_BYTES_MAX",
-    "CaseEntry",
-    "CaseFile",
-    "CaseLedger",
-    "CaseLog",
-    "CaseOpened",
-    "CasePlace",
-    "SealedCase",
-    "decode_case",
-    "open_sealed_case",
-    "seal_case",
-]
-
 CASE_BYTES_MAX: Final = 64 * 1024 * 1024
 ENTRIES_MAX: Final = 4_096
 LEDGERS_MAX: Final = 8

@@ -26,8 +26,6 @@ from p2pmed.mesh.qualifications import qualified
 from p2pmed.values import Discreet, Value, replace
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Line", "Signer", "judge"]
-
 _QUALIFICATIONS = Registry(qualifications.KINDS)
 
 

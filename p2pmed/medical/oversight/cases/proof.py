@@ -45,18 +45,6 @@ from p2pmed.values import Discreet
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "PROOF_BYTES_MAX",
-    "Anchored",
-    "Checked",
-    "Opened",
-    "Ordered",
-    "RecordProof",
-    "Standing",
-    "check_proof",
-    "decode_proof",
-]
-
 FORMAT: Final = "p2pmed/1 proof"
 HANDOVERS_MAX: Final = 4_096
 HEADERS_MAX: Final = 65_536

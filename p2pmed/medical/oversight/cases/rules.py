@@ -22,8 +22,6 @@ from p2pmed.medical.record.patients import about_patient
 from p2pmed.medical.record.records import record_row
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Wire
 
-__all__ = ["CASES", "KINDS", "REVIEWERS_MAX", "CaseOpen", "CaseRow"]
-
 REVIEWERS_MAX: Final = 16
 CASE_RECORDS_MAX: Final = 48
 QUALIFICATIONS_MAX: Final = 512

@@ -57,8 +57,6 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Cases"]
-
 QUALIFYING: Final = ("qual.issue", "qual.suspend", "qual.revoke")
 ENTRIES_A_SLICE: Final = 256
 RECORDS_MAX: Final = 48

@@ -7,8 +7,6 @@ from typing import Any
 
 from p2pmed.sentences import say
 
-__all__ = ["exported"]
-
 
 def exported(answer: Mapping[str, Any]) -> list[str]:
     """Where the file is, and what its reader needs besides."""

@@ -11,8 +11,6 @@ from typing import Final
 
 from p2pmed.mesh.discrepancies import Ruling
 
-__all__ = ["HAPPENED", "SENTENCES", "meanings", "sentences"]
-
 USUAL: Final = (
     "Everybody goes by what {first} wrote. {second} corrects its own entry.",
     "Everybody goes by what {second} wrote. {first} corrects its own entry.",

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, when, who
 from p2pmed.sentences import say, say_code
 
-__all__ = ["listed"]
-
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """Each with its two sides."""

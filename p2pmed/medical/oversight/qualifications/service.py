@@ -44,8 +44,6 @@ from p2pmed.values import Moment
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["KNOWN_SCOPES", "Qualifications"]
-
 KNOWN_SCOPES: Final = tuple(
     sorted(
         {

@@ -20,8 +20,6 @@ from p2pmed.values import Value
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Unqualified", "stopped_by_the_first"]
-
 ENTRIES_MAX: Final = 2_000
 """Of each log: the newest, which tell whose devices work now."""
 

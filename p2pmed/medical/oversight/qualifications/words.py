@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, verdict_lines
 from p2pmed.sentences import joined, say, say_code
 
-__all__ = ["issued", "listed", "stopped"]
-
 
 def stopped(answer: Mapping[str, Any]) -> list[str]:
     """Whose work the network's first qualification stops; nothing if it stops nobody's."""

@@ -62,8 +62,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Attachments", "Progress", "silent"]
-
 ROOM_STEP_BYTES: Final = 64 * 1024 * 1024
 """Room asked for at a time where nobody knows how long a source is."""
 

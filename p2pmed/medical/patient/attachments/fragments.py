@@ -18,8 +18,6 @@ from p2pmed.sync.attachments.placement import rank
 from p2pmed.values import Value
 from p2pmed.wire.fragments import FRAGMENTS_MAX, Layout, check_coder, fragment_size, has_coder
 
-__all__ = ["WHOLE", "Spread", "fetch_layout", "fitting", "progress_of"]
-
 AT_ONCE: Final = 4
 """Fragments fetched side by side: half of what a node fetches at all."""
 

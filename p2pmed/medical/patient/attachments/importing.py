@@ -19,8 +19,6 @@ from p2pmed.wire.chunks import CHUNK_BYTES, chunk_hash, is_tail, split_tail, sto
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["AttachmentImport"]
-
 
 class AttachmentImport:
     """Takes the file frames of one bundle, in their order."""

@@ -29,8 +29,6 @@ from p2pmed.medical.record.access.files import local_path
 from p2pmed.medical.record.attachments import Attached, attached_in
 from p2pmed.storage.files import read_file
 
-__all__ = ["PatientFiles"]
-
 
 def _spread(desk: Desk, text: str) -> tuple[int, int] | None:
     if not text:

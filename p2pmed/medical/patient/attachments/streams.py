@@ -31,8 +31,6 @@ from p2pmed.storage.shelf import Incoming
 if TYPE_CHECKING:
     from p2pmed.medical.patient.attachments.attachments import Attachments
 
-__all__ = ["AttachmentReader", "AttachmentWriter", "blocks_of", "size_of", "type_of"]
-
 BATCH_CHUNKS: Final = 16
 """Sealed and written in one go: a mebibyte, one hop to a thread."""
 

@@ -7,8 +7,6 @@ from typing import Any, Final
 
 from p2pmed.sentences import say
 
-__all__ = ["listed"]
-
 MEBIBYTE: Final = 1024 * 1024
 
 

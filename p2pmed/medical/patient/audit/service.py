@@ -45,8 +45,6 @@ from p2pmed.values import Discreet, Moment
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["ReadEvent", "Reads"]
-
 AT_ONCE: Final = 256
 """Announcements in one submission: one flush."""
 LOOKED_AT_ONCE: Final = 128

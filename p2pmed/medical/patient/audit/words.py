@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment
 from p2pmed.sentences import joined, say
 
-__all__ = ["reads"]
-
 
 def reads(answer: Mapping[str, Any]) -> list[str]:
     """Readings as a table; one row for what a person read at one device within an hour."""

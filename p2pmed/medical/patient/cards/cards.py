@@ -44,8 +44,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Cards", "Enrolment", "PrintedCard"]
-
 
 class PrintedCard(Discreet, kw_only=True):
     """A card to be printed; its text is a secret."""

@@ -44,8 +44,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Custodians"]
-
 COUNTY: tuple[str, ...] = (Role.COUNTY.value, Role.HOSPITAL.value)
 """Whose devices keep a county's share."""
 RELEASE_DOMAIN = "release"

@@ -37,8 +37,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["CardReader", "Scanned"]
-
 TRIES: Final = b"card.tries"
 """In ``Space.LOCAL``, before a card's id: PINs since the right one (1), and the last's time (8)."""
 TRIES_MAX: Final = 10

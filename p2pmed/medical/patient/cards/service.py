@@ -41,8 +41,6 @@ from p2pmed.medical.record.cards import (
 from p2pmed.medical.record.custody import card_requests
 from p2pmed.wire.typed_codes import read_digits
 
-__all__ = ["CardDesk"]
-
 TEXT_CHARS_MAX: Final = 2_000
 """Of a scanned text."""
 

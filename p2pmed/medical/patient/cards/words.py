@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, field_lines, who
 from p2pmed.sentences import say
 
-__all__ = ["asked", "listed", "scanned"]
-
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """A line for each card."""

@@ -8,8 +8,6 @@ from typing import Final
 from p2pmed.medical.patient.chart.sources import days_of
 from p2pmed.values import Discreet
 
-__all__ = ["LIFE_MONTHS", "Age", "age_of"]
-
 LIFE_MONTHS: Final = 150 * 12
 
 

@@ -11,8 +11,6 @@ from p2pmed.medical.patient.chart.medicines import MEDICINES
 from p2pmed.medical.patient.chart.sources import Item, Listed, Source, State, item_of, listed
 from p2pmed.values import replace
 
-__all__ = ["ALLERGY", "must_not_have"]
-
 ALLERGY: Final = "AllergyIntolerance"
 
 

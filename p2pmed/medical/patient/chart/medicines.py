@@ -23,8 +23,6 @@ from p2pmed.medical.patient.chart.sources import (
 )
 from p2pmed.values import replace
 
-__all__ = ["HANDED_OUT", "MEDICINES", "dose_text", "medicines_of", "orders_of"]
-
 ORDERED: Final = "MedicationRequest"
 HANDED_OUT: Final = "MedicationDispense"
 MEDICINES: Final = (ORDERED, "MedicationStatement", HANDED_OUT)

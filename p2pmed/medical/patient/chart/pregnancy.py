@@ -12,8 +12,6 @@ from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says, clues_in
 from p2pmed.medical.patient.chart.sources import Source, State
 from p2pmed.values import Discreet
 
-__all__ = ["LONGEST_DAYS", "Pregnancy", "could_bear", "pregnancy_of"]
-
 LONGEST_DAYS: Final = 44 * 7 + 6
 """From the last period: no pregnancy goes beyond week 44."""
 UNDATED_DAYS: Final = 300

@@ -14,8 +14,6 @@ from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.sources import UNSURE, first_day, moment_of
 
-__all__ = ["PERIOD_WORDS", "TERM_DAYS", "TICK_WORDS", "TOLD_IN", "Clue", "Says", "clues_in"]
-
 
 class Says(IntEnum):
     """Within one day they count in this order."""

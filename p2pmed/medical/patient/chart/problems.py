@@ -12,8 +12,6 @@ from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.patient.chart.sources import Item, Listed, Source, days_of, item_of, listed
 
-__all__ = ["problems_of"]
-
 ACUTE: Final = (
     (
         28,

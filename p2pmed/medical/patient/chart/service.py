@@ -20,8 +20,6 @@ from p2pmed.medical.record.timeline import Mark
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Charts"]
-
 
 class Charts:
     """``node.charts``: what is true of a patient today."""

@@ -15,19 +15,6 @@ from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.values import Discreet
 
-__all__ = [
-    "UNSURE",
-    "Item",
-    "Listed",
-    "Source",
-    "State",
-    "days_of",
-    "first_day",
-    "item_of",
-    "listed",
-    "moment_of",
-]
-
 Source: TypeAlias = tuple[bytes, Mapping[str, Any]]
 """A record's id, empty if it has none yet, and its FHIR resource."""
 UNSURE: Final = frozenset({"provisional", "differential", "unconfirmed"})

@@ -14,8 +14,6 @@ from p2pmed.medical.patient.chart.age import Age
 from p2pmed.medical.patient.chart.sources import Source, State, first_day, moment_of
 from p2pmed.values import Discreet
 
-__all__ = ["Weight", "weight_of"]
-
 CODES: Final = frozenset({"29463-7", "3141-9", "8335-2"})
 """LOINC: body weight."""
 GRAMS: Final = {

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import death, sex
 from p2pmed.sentences import joined, say
 
-__all__ = ["chart"]
-
 
 def chart(answer: Mapping[str, Any]) -> list[str]:
     """Who it is, and fact by fact what is known."""

@@ -24,8 +24,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Facility"]
-
 
 class Facility:
     """``node.consent.facility``."""

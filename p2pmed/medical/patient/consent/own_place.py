@@ -35,8 +35,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
     from p2pmed.medical.record.access.patient_keys import Hand
 
-__all__ = ["OwnPlace"]
-
 AT_ONCE: Final = 64
 """Patients looked at before other tasks get their turn."""
 FACILITY_KEY: Final = "facility.key"

@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Passphrases"]
-
 
 class Passphrases:
     """For ``node.consent``."""

@@ -21,8 +21,6 @@ from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.scopes import key_of_told, open_told
 from p2pmed.values import Discreet
 
-__all__ = ["Reader", "Readers"]
-
 ALL: Final = tuple(Category)
 
 

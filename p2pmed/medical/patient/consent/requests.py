@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Asked", "Requests"]
-
 WORDS_CHARS_MAX: Final = 256
 PAD_BYTES: Final = 512
 DOMAIN: Final = "request"

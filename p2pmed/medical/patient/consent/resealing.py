@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Resealing"]
-
 
 class Resealing:
     """``node.consent.resealing``."""

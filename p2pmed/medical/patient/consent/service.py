@@ -48,8 +48,6 @@ from p2pmed.medical.record.policy import Audience
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Moment
 
-__all__ = ["Sharing"]
-
 LOOK = "see `p2pmed patient readers`"
 
 

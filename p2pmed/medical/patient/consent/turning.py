@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.ports import Records
 
-__all__ = ["Turning"]
-
 REVOCATION: Final = "access.revoke"
 
 

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment, verdict_lines, who
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["policy", "readers", "renewed"]
-
 
 def readers(answer: Mapping[str, Any]) -> list[str]:
     """A line for each reader, and for each who asks."""

@@ -42,8 +42,6 @@ from p2pmed.values import Discreet, Moment
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Dispute", "Disputes"]
-
 
 class Dispute(Discreet, kw_only=True):
     """One objection, opened where this device may."""

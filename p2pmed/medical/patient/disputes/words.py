@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns
 from p2pmed.sentences import say, say_code, say_count
 
-__all__ = ["listed"]
-
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """A line for each dispute."""

@@ -43,8 +43,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.emergencies.opening import EmergencyEvent
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Asked", "EmergencyAsks"]
-
 DEFAULT_MS: Final = 3_600_000
 PAD_BYTES: Final = 512
 NAME_CHARS_MAX: Final = 64

@@ -8,8 +8,6 @@ from datetime import UTC, datetime
 from p2pmed.medical.record.emergency import REVIEW_MS, EmergencyRow
 from p2pmed.values import Discreet
 
-__all__ = ["EmergencyEvent"]
-
 
 class EmergencyEvent(Discreet, kw_only=True):
     """One opening, as the ledger knows it."""

@@ -33,8 +33,6 @@ from p2pmed.medical.record.emergency_asks import ASKS
 from p2pmed.medical.record.keyring import EVERY_CATEGORY
 from p2pmed.values import Moment
 
-__all__ = ["Emergencies"]
-
 HOLDER_BYTES = 64
 """A person's key, and the key to which shares are sealed."""
 

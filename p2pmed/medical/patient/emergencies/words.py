@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment, verdict_lines
 from p2pmed.sentences import say, say_code
 
-__all__ = ["asked", "holder", "key", "listed", "opened", "seconded"]
-
 
 def key(answer: Mapping[str, Any]) -> list[str]:
     """What a new key opens."""

@@ -49,8 +49,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Erasing", "Erasure", "Replica", "Speaker"]
-
 
 WRITTEN: Final = frozenset({"record.add", "record.amend"})
 """Kinds of which one is a record, even if it was refused."""

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["erased", "listed"]
-
 
 def erased(answer: Mapping[str, Any]) -> list[str]:
     """What was erased now, and who has not answered yet."""

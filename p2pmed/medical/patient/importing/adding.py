@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["add_bundle"]
-
 AT_ONCE: Final = 128
 """Transactions of one submission, or one record more."""
 

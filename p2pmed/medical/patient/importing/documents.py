@@ -45,8 +45,6 @@ from p2pmed.medical.patient.importing.mentions import Outside, Person, persons_o
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Discreet
 
-__all__ = ["Document", "read_document"]
-
 _NOBODY: Final = -2
 _UNSAID: Final = -1
 

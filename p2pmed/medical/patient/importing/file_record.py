@@ -15,8 +15,6 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Discreet
 
-__all__ = ["FILE_TYPE", "FileName", "file_record", "read_file_record"]
-
 FILE_TYPE: Final = "p2pmed/file"
 """Type of the record that makes an imported document complete; a slash is in no FHIR type."""
 FILE_VERSION: Final = 1

@@ -40,8 +40,6 @@ from p2pmed.medical.hooks import Erased
 from p2pmed.values import Value, replace
 from p2pmed.world import Disk, Space, rows_under
 
-__all__ = ["Imported", "Journal", "Row", "forget_people", "forget_records", "journal_key"]
-
 Row = tuple[bytes, bytes | None]
 """Key and value in ``Space.LOCAL``; ``None`` deletes."""
 

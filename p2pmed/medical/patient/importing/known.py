@@ -43,8 +43,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["FORMER_TYPE", "IMPORTED", "Item", "Known", "Step"]
-
 FORMER_TYPE: Final = "p2pmed/former"
 """Type of the record of a version that does not hold; a slash is in no FHIR type."""
 IMPORTED: Final = "imported"

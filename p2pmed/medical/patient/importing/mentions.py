@@ -22,8 +22,6 @@ from p2pmed.medical.fhir.subject import numbers_of
 from p2pmed.medical.fhir.versions import order
 from p2pmed.values import Discreet
 
-__all__ = ["Outside", "Person", "own_name", "persons_of"]
-
 REPLACED: Final = "replaced-by"
 
 

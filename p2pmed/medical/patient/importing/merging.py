@@ -7,8 +7,6 @@ from p2pmed.medical.patient.importing.documents import Document
 from p2pmed.medical.patient.importing.journal import Journal
 from p2pmed.medical.patient.importing.mentions import Person
 
-__all__ = ["Question", "going_by", "merged_and_unlike", "two_were_merged"]
-
 
 class Question(InvalidTransaction):
     """It is not clear who somebody in a file is."""

@@ -37,8 +37,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Answers", "Persons", "UnknownPatient"]
-
 SEEN_AT_ONCE: Final = 64
 """Patients whose names are read at once, the first time that a file may mean them."""
 SAY_WHO: Final = "--patient WHO"

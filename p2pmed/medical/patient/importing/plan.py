@@ -29,8 +29,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Plan", "Planner", "directory"]
-
 _DIRECTORY: Final = (
     b'{"resourceType":"Patient","meta":{"tag":[{"system":"urn:p2pmed:subject","code":"directory"'
     b'}]},"active":false,"name":[{"text":"directory: about no patient"}]}'

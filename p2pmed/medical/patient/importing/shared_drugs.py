@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["with_shared_drugs"]
-
 
 async def with_shared_drugs(
     node: Clinic, records: Mapping[bytes, dict[str, Any]]

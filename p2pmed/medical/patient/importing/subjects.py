@@ -26,8 +26,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.fhir.resources import BundleEntry, Resource
     from p2pmed.medical.ports import Clinic, Records
 
-__all__ = ["Sure", "check_days", "check_entries", "check_record"]
-
 HINT: Final = "compare it with the patient; if it is the same person, say so (--same-person)"
 DIGITS_MIN: Final = 4
 """Of a pseudonym: as many as commands take."""

@@ -18,8 +18,6 @@ from p2pmed.medical.patient.importing.documents import Document
 from p2pmed.medical.patient.importing.journal import Journal, Row
 from p2pmed.medical.patient.importing.plan import Plan
 
-__all__ = ["POINTERS", "THINGS", "Things"]
-
 THINGS: Final = frozenset({"Medication", "Device"})
 POINTERS: Final = ("medicationReference", "device")
 

@@ -43,8 +43,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.registration.records import TimelineItem
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Linking"]
-
 SLICE = 16
 SUBMIT_AT_ONCE = 128
 

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["proposed", "shown"]
-
 
 def proposed(answer: Mapping[str, Any]) -> list[str]:
     """A line for each pair."""

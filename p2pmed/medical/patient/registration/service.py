@@ -50,8 +50,6 @@ from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed import Demographics
 from p2pmed.values import replace
 
-__all__ = ["Reception"]
-
 AT_ONCE: Final = 64
 """Names opened before other tasks get their turn."""
 

@@ -13,8 +13,6 @@ from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed import Demographics, Identifier, PatientName
 from p2pmed.medical.record.typed_fields import DIED
 
-__all__ = ["Typed", "correction", "demographics"]
-
 UNKNOWN: Final = "unknown"
 DEATHS: Final = {UNKNOWN: DIED, DIED: DIED, "no": "", "": ""}
 """What may be typed instead of a date."""

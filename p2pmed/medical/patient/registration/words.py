@@ -9,8 +9,6 @@ from p2pmed.medical.columns import columns, death, sex, verdict_lines
 from p2pmed.medical.patient.search import alike
 from p2pmed.sentences import joined, say, say_code
 
-__all__ = ["added", "amended", "corrected", "listed", "registered"]
-
 
 def registered(answer: Mapping[str, Any]) -> list[str]:
     """Who was registered, and who may be the same person."""

@@ -27,8 +27,6 @@ from p2pmed.medical.record.terms import birth_as_written, names_as_written
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["FirstLetters"]
-
 log = logging.getLogger("p2pmed.node")
 
 Copy: TypeAlias = tuple[list[tuple[bytes, int]], dict[bytes, str], dict[bytes, str], list[bytes]]

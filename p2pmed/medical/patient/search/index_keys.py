@@ -37,8 +37,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["IndexKeys"]
-
 
 class IndexKeys:
     """The index keys that a node holds, and what it may do with them."""

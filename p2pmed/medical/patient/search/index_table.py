@@ -43,8 +43,6 @@ from p2pmed.medical.record.records import RecordRetract
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk, Space
 
-__all__ = ["IndexTable", "forget_tokens"]
-
 TOKENS: Final = b"it"
 INDEXED: Final = b"in"
 MOVED: Final = b"io"

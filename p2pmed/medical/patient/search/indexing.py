@@ -38,8 +38,6 @@ from p2pmed.medical.record.terms import Term, person_terms, record_terms
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["INDEX_BY_THE_WAY", "Indexing"]
-
 INDEX_BY_THE_WAY: Final = 128
 """Records indexed at a search, if any wait: some tens of milliseconds."""
 SUBMIT_AT_ONCE: Final = 128

@@ -31,8 +31,6 @@ from p2pmed.world import Space
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Learning", "namesakes"]
-
 OPENED_MAX: Final = 24
 """People who share the most with the new one are opened, and held against that one."""
 LEARNED_AT_ONCE: Final = 32

@@ -31,8 +31,6 @@ from p2pmed.wire.typed_codes import read_digits, read_hex
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["begins_so", "has_words", "named_patient", "telling_whom"]
-
 HEX: Final = frozenset("0123456789abcdef")
 SHOWN_MAX: Final = 5
 LISTED_MAX: Final = 20

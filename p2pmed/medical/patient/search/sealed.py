@@ -29,8 +29,6 @@ from p2pmed.values import Discreet, Value
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["FoundPatient", "FoundPatients", "FoundRecord", "Search"]
-
 OPENED_MAX: Final = 160
 """Candidates opened for one search: a third of a millisecond each."""
 WEAK_OPENED_MAX: Final = 48

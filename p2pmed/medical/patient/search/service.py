@@ -30,8 +30,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
     from p2pmed.medical.record.typed import Demographics
 
-__all__ = ["Finding"]
-
 RESIDENT_ID_CHARS: Final = 18
 
 Place: TypeAlias = Annotated[

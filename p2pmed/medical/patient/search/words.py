@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, death, sex
 from p2pmed.sentences import joined, say, say_code
 
-__all__ = ["alike", "people", "records"]
-
 
 def alike(answer: Mapping[str, Any]) -> list[str]:
     """Who is here already and may be the one to be registered; nothing if nobody is."""

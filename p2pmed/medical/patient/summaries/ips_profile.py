@@ -19,8 +19,6 @@ from p2pmed.medical.fhir.display.sections import SECTIONS, codes_of
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.summaries.summary_document import SUMMARY, references_in
 
-__all__ = ["FAULTS_MAX", "profile_faults"]
-
 FAULTS_MAX: Final = 100
 DEMANDS: Final = {
     # A name that ends in [x] is a choice of types; one with a dot is looked for inside.

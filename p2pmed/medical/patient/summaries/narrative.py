@@ -13,8 +13,6 @@ from typing import Final
 
 from p2pmed.wire.text import printable
 
-__all__ = ["LINE_CHARS_MAX", "narrative", "plain_line"]
-
 LINE_CHARS_MAX: Final = 240
 _NAMESPACE: Final = '<div xmlns="http://www.w3.org/1999/xhtml">'
 _ESCAPES: Final = {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#39;"}

@@ -35,8 +35,6 @@ from p2pmed.values import Discreet, replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["PrintedSummary", "Summaries"]
-
 SHOWN: Final = (
     Mark.AHEAD,
     Mark.DISPUTED,

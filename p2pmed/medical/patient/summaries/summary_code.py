@@ -24,18 +24,6 @@ from p2pmed.wire.codec import Bytes32, Wire
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.text import composed
 
-__all__ = [
-    "CODE_CHARS_MAX",
-    "CODE_PREFIX",
-    "CheckedCode",
-    "SummaryCode",
-    "code_of",
-    "described",
-    "document_digest",
-    "parse_code",
-    "print_code",
-]
-
 CODE_PREFIX: Final = "P2PS1:"
 CODE_CHARS_MAX: Final = 2_000
 """A QR code of version 31 at level M, six to nine cm on paper: what a telephone still reads."""

@@ -20,8 +20,6 @@ from p2pmed.medical.patient.summaries.summary_parts import Heading, Kept, Maker,
 from p2pmed.values import Discreet
 from p2pmed.wire.hashing import digest
 
-__all__ = ["SUMMARY", "Writer", "is_earlier", "references_in"]
-
 SUMMARY: Final = "60591-5"
 """LOINC: a patient summary."""
 ADDRESS: Final = "urn:ietf:rfc:3986"

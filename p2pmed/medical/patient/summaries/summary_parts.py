@@ -12,15 +12,6 @@ from p2pmed.medical.record.category_keys import Category
 from p2pmed.values import Discreet, Value
 from p2pmed.wire.hashing import digest
 
-__all__ = [
-    "BRIEF_CHARS_MAX",
-    "Heading",
-    "Kept",
-    "Maker",
-    "entry_url",
-    "uuid_of",
-]
-
 BRIEF_CHARS_MAX: Final = 60
 
 

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import death, sex
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["code", "notes", "shown", "summary"]
-
 
 def summary(answer: Mapping[str, Any]) -> list[str]:
     """Who it is, heading by heading, and what is not in it."""

@@ -17,8 +17,6 @@ from p2pmed.medical.hooks import Result, TimelineSource, load
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Apart"]
-
 
 class Apart:
     """The timeline sources of all of a node's functions, those of applications included."""

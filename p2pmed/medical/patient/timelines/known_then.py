@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.timeline import TimelineItem
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Then"]
-
 ENDING: Final = frozenset({"record.amend", "record.retract"})
 LATER: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.CONFLICT, Mark.DISPUTED})
 """What somebody else's entry makes of a record."""

@@ -23,8 +23,6 @@ from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Moment
 
-__all__ = ["Reading"]
-
 ROWS_MAX: Final = 100_000
 OWN: Final = frozenset({"encounter", "patient", "subject"})
 """References that say where a record belongs; all others may name what it is about."""

@@ -39,8 +39,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.referred import Result
     from p2pmed.medical.record.typed import Clinical
 
-__all__ = ["TimelineItem", "Timelines"]
-
 ENTRIES_A_SLICE: Final = 64
 """Records opened before other tasks get their turn: some milliseconds."""
 APPLIED: Final = "applied"

@@ -25,8 +25,6 @@ from p2pmed.values import Discreet
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["ALONE", "Origin", "came_with", "describe_items", "describe_together", "read_together"]
-
 
 DESCRIBED_AT_ONCE: Final = 64
 

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, day, death, fields, moment, oddities, who
 from p2pmed.sentences import say, say_code, say_count
 
-__all__ = ["shown", "timeline"]
-
 
 def timeline(answer: Mapping[str, Any]) -> list[str]:
     """A line for each record, and what is not among them."""

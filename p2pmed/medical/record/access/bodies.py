@@ -22,8 +22,6 @@ from p2pmed.medical.record.sealed import body_keys
 if TYPE_CHECKING:
     from p2pmed.medical.record.access.opening import Opener
 
-__all__ = ["RECORDS", "Bodies", "keys_of", "open_all"]
-
 
 RECORDS = (PatientRegister, RecordAdd, RecordAmend, RecordDispute, DisputeAnswer)
 """Kinds with a body that is sealed for the patient's readers: records, and words beside them."""

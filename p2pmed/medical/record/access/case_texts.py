@@ -29,8 +29,6 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Islands", "facility_parties", "is_of_this_place", "sealed_drafts"]
-
 PARTIES_AT_A_PLACE_MAX = 4
 
 

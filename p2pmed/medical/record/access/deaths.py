@@ -9,8 +9,6 @@ from p2pmed.medical.fhir.display.stored import describe_person
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["died"]
-
 
 async def died(node: Clinic, patient: bytes, *, unnamed: bool = False) -> str:
     """When the person of ``patient`` died, as far as this device may read it: a date, ``yes``, or

@@ -22,8 +22,6 @@ from p2pmed.storage.new_file import NewFile
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["FHIR_TYPE", "Files", "attached", "local_path", "write_attached"]
-
 FHIR_TYPE: Final = "application/fhir+json"
 SHORT_BYTES_MAX: Final = 256 * 1024
 UNKNOWN: Final = "application/octet-stream"

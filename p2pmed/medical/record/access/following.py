@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
     from p2pmed.wire.codec import Wire
 
-__all__ = ["references"]
-
 
 async def references(
     node: Clinic, body: Wire, patient: bytes, given: Iterable[bytes]

@@ -21,8 +21,6 @@ from p2pmed.storage.files import replace_file
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["IndexFile"]
-
 KEY_BYTES: Final = 32
 NONCE_BYTES: Final = 24
 HEAD_BYTES: Final = WRAP_BYTES + KEY_BYTES + NONCE_BYTES

@@ -31,8 +31,6 @@ from p2pmed.mesh.membership import member
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["LentRecords", "person_keys", "record_keys"]
-
 REFERRALS_HELD_MAX: Final = 512
 """Referrals whose records' keys are kept open in a session."""
 

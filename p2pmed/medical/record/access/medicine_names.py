@@ -24,18 +24,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger, Records
     from p2pmed.medical.record.access.patient_keys import Hand
 
-__all__ = [
-    "Names",
-    "closed_keys",
-    "free_name",
-    "medicine_keys",
-    "named",
-    "open_keys",
-    "sealing_key",
-    "secrets_used",
-    "with_card",
-]
-
 LOOK_ROUNDS_MAX: Final = 64
 """More than a thousand names under one key."""
 

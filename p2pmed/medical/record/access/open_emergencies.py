@@ -16,8 +16,6 @@ from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.emergency import EmergencyRow, emergency_row
 from p2pmed.medical.record.vault.face import KeptTogether, Vault
 
-__all__ = ["Glass"]
-
 _Broken = tuple[bytes, dict[bytes, KeptTogether], tuple[bytes, ...]]
 
 

@@ -7,8 +7,6 @@ from typing import Literal
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Value
 
-__all__ = ["Opening"]
-
 
 class Opening(Value, kw_only=True):
     """Something is about to be opened: told to ``watchers`` before it is handed out."""

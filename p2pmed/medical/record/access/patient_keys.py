@@ -20,8 +20,6 @@ from p2pmed.values import Discreet, replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Custody", "Hand", "at_hand", "speaking_for"]
-
 
 class Custody(Discreet, kw_only=True, eq=False):
     """One generation of a patient's key, made and not yet written."""

@@ -22,8 +22,6 @@ from p2pmed.medical.record.records import first_version
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-__all__ = ["Life", "People", "entries_in", "sources_of"]
-
 Life = Sequence[tuple[Version, Entry]]
 """The registration of a patient and its corrections that are here and can be opened, causes first.
 

@@ -17,8 +17,6 @@ from p2pmed.medical.record.records import Part, Sealed
 if TYPE_CHECKING:
     pass
 
-__all__ = ["is_erased", "must_be_whole", "parts_of"]
-
 
 def must_be_whole(entry: Entry) -> None:
     """Raises ``Denied`` if what ``entry`` said was erased."""

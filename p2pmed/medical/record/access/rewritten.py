@@ -13,8 +13,6 @@ from p2pmed.ledger.transaction import Entry
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger
 
-__all__ = ["first_writings"]
-
 
 def first_writings(node: Ledger, entry: Entry) -> Iterator[bytes]:
     """What ``entry`` is a copy of: refused entries that its author wrote before it."""

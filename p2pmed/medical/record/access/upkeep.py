@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.ports import Writing
 
-__all__ = ["PAUSE_S", "Upkeep"]
-
 PAUSE_S: Final = 2.0
 """Without news: what comes in one breath is looked at once."""
 BUSY_S_MAX: Final = 60.0

@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
-__all__ = ["Together"]
-
 
 class Together:
     """One submission in the making."""

@@ -40,8 +40,6 @@ from p2pmed.medical.record.vault import messages as m
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.hashing import digest
 
-__all__ = ["ERRORS", "VaultCore"]
-
 KEYS_MAX: Final = 262_144
 """Keys open in one session; beyond it, rings of which no key was used for longest are dropped."""
 OWN_PURPOSES: Final = (INDEX_PURPOSE, "p2pmed/day")

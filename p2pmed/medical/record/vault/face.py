@@ -22,8 +22,6 @@ from p2pmed.medical.record.vault.core import ERRORS, VaultCore
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
 
-__all__ = ["KeptBox", "KeptTogether", "Vault", "ephemeral_of", "inside"]
-
 A = TypeVar("A")
 
 

@@ -18,38 +18,6 @@ from p2pmed.medical.record.category_keys import HANDLE_BYTES, Category, KeptRow
 from p2pmed.medical.record.locks import LOCKED_BYTES
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, Text, TimeMs, Wire
 
-__all__ = [
-    "FRAME_BYTES_MAX",
-    "AddStaff",
-    "Answer",
-    "Ask",
-    "Begin",
-    "Begun",
-    "Data",
-    "Derive",
-    "DropKeys",
-    "Failed",
-    "GivePartials",
-    "Lend",
-    "Mac",
-    "MakeFacility",
-    "MakeKeys",
-    "Many",
-    "NewPin",
-    "NewWords",
-    "OpenFacility",
-    "OpenKeys",
-    "OpenLocked",
-    "OpenTogether",
-    "OwnShare",
-    "Rows",
-    "Sign",
-    "TakeBack",
-    "TakeKey",
-    "Unwrap",
-    "WrapKeys",
-]
-
 FRAME_BYTES_MAX: Final = 1024 * 1024
 MANY_MAX: Final = 256
 

@@ -28,8 +28,6 @@ from p2pmed.medical.supply.coldchain.rows import (
 )
 from p2pmed.medical.supply.products import Band, product_of, products
 
-__all__ = ["WARM_TOO_LONG", "here", "lay_beside", "spent", "used_of", "warm_and_there", "warmed"]
-
 WARM_TOO_LONG: Final = "warm-too-long"
 """Why something is held that was warm for longer than its maker allows."""
 FOREVER: Final = 2**62

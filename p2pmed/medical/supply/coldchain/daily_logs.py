@@ -17,8 +17,6 @@ from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.typed_dates import read_stamp
 from p2pmed.values import Value
 
-__all__ = ["DailyLog", "read_days"]
-
 DAY: Final = 1_440
 DAYS_MAX: Final = 400
 _DATE: Final = re.compile(r"^ +Date: *(.*)$", re.MULTILINE)

@@ -19,8 +19,6 @@ from p2pmed.medical.supply.products import Band, Degrees
 from p2pmed.values import Value
 from p2pmed.wire.codec import TimeMs, Wire
 
-__all__ = ["Used", "Warm", "used", "warm_in", "within", "without"]
-
 MINUTE_MS: Final = 60_000
 
 

@@ -19,8 +19,6 @@ from p2pmed.medical.supply.products import Degrees
 from p2pmed.values import Value
 from p2pmed.wire.codec import Count, TimeMs, Wire
 
-__all__ = ["Excursion", "Reading", "Running", "Span", "gathered", "judge", "spans_of"]
-
 MINUTE_MS: Final = 60_000
 
 

@@ -23,17 +23,6 @@ from p2pmed.medical.supply.products import Degrees, hundredths, keeping_of
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = [
-    "LIMITS_MAX",
-    "SHEET",
-    "Effect",
-    "Limit",
-    "Phase",
-    "Releaser",
-    "read_limits",
-    "who",
-]
-
 LIMITS_MAX: Final = 40
 
 Minutes = Annotated[int, msgspec.Meta(ge=0, le=1_000_000)]

@@ -14,16 +14,6 @@ from typing import Final
 from p2pmed.errors import ConfigError
 from p2pmed.medical.typed_numbers import CHARS_MAX, number_meanings
 
-__all__ = [
-    "Unit",
-    "chosen_columns",
-    "is_head",
-    "names_time",
-    "temperature",
-    "unit_question",
-    "units_in",
-]
-
 
 class Unit(Enum):
     """Of a logger's temperatures, where its file does not tell."""

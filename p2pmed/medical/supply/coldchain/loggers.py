@@ -36,8 +36,6 @@ from p2pmed.medical.table_files import SEPARATORS, Line, lines_of
 from p2pmed.medical.typed_dates import DateOrder, Stamp, date_meanings, read_stamp, zone_s
 from p2pmed.values import Value, replace
 
-__all__ = ["FILE_CHARS_MAX", "Log", "read_log", "read_logger"]
-
 FILE_CHARS_MAX: Final = 4_000_000
 READINGS_MAX: Final = 200_000
 SAMPLE_LINES: Final = 300

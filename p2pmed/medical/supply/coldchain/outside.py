@@ -18,8 +18,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.coldchain.rows import OUTSIDE, Item, OutsideRow, item_key
 from p2pmed.wire.codec import TimeMs, Wire
 
-__all__ = ["KINDS", "ColdOutside", "OutsideRefusal", "outside_until"]
-
 
 class OutsideRefusal(RefusalReason):
     """Why goods stay in the cold chain."""

@@ -45,18 +45,6 @@ from p2pmed.medical.supply.products import KEPT_COLD, product_of
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment, Value
 
-__all__ = [
-    "Found",
-    "closing",
-    "degrees_text",
-    "file_read",
-    "fridges",
-    "logged",
-    "place_of",
-    "read_out",
-    "typed",
-]
-
 MINUTE_MS: Final = 60_000
 LINES_TOLD: Final = 8
 T = TypeVar("T")

@@ -22,36 +22,6 @@ from p2pmed.medical.supply.products import Degrees
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
-__all__ = [
-    "HOLDS",
-    "LIMITS",
-    "OUTSIDE",
-    "SENSORS",
-    "STAYS",
-    "WARM",
-    "Hold",
-    "HoldRow",
-    "Item",
-    "LimitsRow",
-    "OutsideRow",
-    "SensorRow",
-    "Stage",
-    "Standing",
-    "Stay",
-    "StayRow",
-    "WarmRow",
-    "all_holds",
-    "holds_of",
-    "is_discarded",
-    "item_holds",
-    "item_key",
-    "known_holds",
-    "limits_of",
-    "lot_holds",
-    "sensor_key",
-    "warm_times",
-]
-
 SERIAL: Final = r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{0,20}\Z"
 
 

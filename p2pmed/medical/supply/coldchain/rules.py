@@ -43,19 +43,6 @@ from p2pmed.medical.supply.coldchain.typed import Typed, spans_typed, with_typed
 from p2pmed.medical.supply.products import Degrees
 from p2pmed.wire.codec import Bytes32, Count, Text, TimeMs, Wire
 
-__all__ = [
-    "EXCURSIONS_MAX",
-    "ITEMS_MAX",
-    "KINDS",
-    "WARM_MAX",
-    "ColdDecide",
-    "ColdHold",
-    "ColdLimits",
-    "ColdRead",
-    "ColdRefusal",
-    "Held",
-]
-
 ITEMS_MAX: Final = 500
 WARM_MAX: Final = 500
 EXCURSIONS_MAX: Final = 40

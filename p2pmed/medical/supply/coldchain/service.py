@@ -39,9 +39,6 @@ from p2pmed.medical.supply.products import hundredths
 from p2pmed.medical.typed_dates import DateOrder
 from p2pmed.values import replace
 
-__all__ = ["ColdChain", "SensorEnding"]
-
-
 Dates: TypeAlias = DateOrder
 
 

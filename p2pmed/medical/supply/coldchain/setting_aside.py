@@ -13,8 +13,6 @@ from p2pmed.medical.supply.coldchain.rows import Hold, Item, all_holds
 from p2pmed.medical.supply.products import product_of
 from p2pmed.values import Moment
 
-__all__ = ["chosen", "find_hold", "held_items"]
-
 SEE_LIST: Final = "see `p2pmed cold list`"
 
 

@@ -9,16 +9,6 @@ from p2pmed.medical.columns import columns, moment, verdict_lines
 from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = [
-    "NO_LIMITS",
-    "discarded",
-    "overview",
-    "published",
-    "read_out",
-    "released",
-    "set_aside",
-]
-
 NO_LIMITS: Final = say(
     "CAREFUL: no limits are published here, so nothing was compared; an authority or the county "
     "does that (`p2pmed cold limits`)"

@@ -37,20 +37,6 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
-__all__ = [
-    "CALLS",
-    "KINDS",
-    "REACHED",
-    "CallOutcome",
-    "CalledPatient",
-    "Move",
-    "Seen",
-    "SeenPack",
-    "SettleSeen",
-    "impossible",
-    "is_elsewhere",
-]
-
 READERS_MAX: Final = 5
 
 

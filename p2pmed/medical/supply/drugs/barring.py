@@ -21,8 +21,6 @@ from p2pmed.medical.supply.drugs.rows import LOTS, UnitRow, lot_key
 from p2pmed.mesh.membership import member
 from p2pmed.values import Value
 
-__all__ = ["Bar", "bars", "refusing"]
-
 
 class Bar(Value):
     """Something that speaks against giving a pack."""

@@ -23,18 +23,6 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "CONTENTS",
-    "INSIDE",
-    "BoxName",
-    "around",
-    "box_name",
-    "child_name",
-    "packs_in",
-    "put_in",
-    "take_out",
-]
-
 DEPTH_MAX: Final = 6
 """Packs in a bundle, in a case, on a pallet, in a container."""
 _NAME: Final = r"\A(00[0-9]{18}|01[0-9]{14}21[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20})\Z"

@@ -37,8 +37,6 @@ from p2pmed.medical.supply.products import Product, product_of
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["Drugs"]
-
 PACK = "09506000134352"
 NAMELESS = "allergies: nobody has said what is in this pack (--drug). Read it, and ask the patient"
 CLOSED = "allergies: the record is closed here. Ask: has any medicine ever made you ill?"

@@ -44,21 +44,6 @@ from p2pmed.mesh.membership import incarnations, may_withdraw, member
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "KINDS",
-    "STOCKISTS",
-    "UNITS_MAX",
-    "Keeps",
-    "PartialReceive",
-    "Receive",
-    "Ship",
-    "alone",
-    "move",
-    "one_shelf",
-    "rows_of",
-    "shares_shelf",
-]
-
 UNITS_MAX: Final = 500
 """Packs named by one transaction: 500 longest ones are a fifth of an entry's size."""
 STOCKISTS: Final = CARERS | roles(Role.MANUFACTURER, Role.COUNTY)

@@ -40,8 +40,6 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic, Ledger, Records
 
-__all__ = ["DISPENSED", "HANDED", "Part", "entries_of", "notes_of", "place_keys", "written"]
-
 DISPENSED = "drug.dispense"
 HANDED = (DISPENSED, "drug.part")
 KIND = "MedicationDispense"

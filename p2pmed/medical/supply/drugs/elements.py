@@ -17,8 +17,6 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 from p2pmed.errors import InvalidTransaction
 from p2pmed.kinds.fields import gtin_check_digit
 
-__all__ = ["EXPIRY", "EXPIRY_TIME", "GTIN", "LOT", "SERIAL", "Elements", "elements_of"]
-
 Elements: TypeAlias = list[tuple[str, str]]
 """Application identifier and value, as they stand in the text."""
 

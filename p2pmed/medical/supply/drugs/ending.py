@@ -41,8 +41,6 @@ from p2pmed.medical.supply.drugs.rows import (
 )
 from p2pmed.wire.codec import OptionalId, TimeMs, Wire
 
-__all__ = ["KINDS", "CountShelf", "DestroyPacks", "LooseCount", "ReturnPack"]
-
 Some = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]
 
 

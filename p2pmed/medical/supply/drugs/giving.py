@@ -32,8 +32,6 @@ from p2pmed.medical.supply.drugs.rows import (
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.values import replace
 
-__all__ = ["KINDS"]
-
 
 def _check_hand_over(act: Act[HandOver | PartOver], view: View) -> Checked:
     fault = check_pack(act, view)

@@ -31,17 +31,6 @@ from p2pmed.medical.supply.drugs.barring import bars
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, Units, last_moves, unit_key
 from p2pmed.wire.codec import Wire
 
-__all__ = [
-    "HandOver",
-    "PartOver",
-    "before_hand_over",
-    "names_of_packs",
-    "open_note",
-    "seal_note",
-    "tell_patient",
-    "told_patient",
-]
-
 READERS_MAX: Final = 5
 DOMAIN: Final = "pack"
 

@@ -13,8 +13,6 @@ from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of
 from p2pmed.medical.supply.drugs.rows import UNITS, UnitState
 from p2pmed.values import Value
 
-__all__ = ["kept_cold"]
-
 GTIN_DIGITS: Final = 14
 LEAVING: Final = ("drug.ship", "drug.dispense", "drug.destroy")
 """Steps after which a pack is no longer where they were written."""

@@ -21,8 +21,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS
 from p2pmed.wire.keyboards import mistyped, plainly, retyped
 
-__all__ = ["alike", "lots_like", "recalled_like", "units_like"]
-
 LIKE_MAX: Final = 8
 """Alternatives that a person can compare."""
 

@@ -40,8 +40,6 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
 from p2pmed.medical.supply.products import product_of
 from p2pmed.values import Moment, Value
 
-__all__ = ["handed_over", "orders", "picks"]
-
 GTIN_DIGITS: Final = 14
 
 

@@ -24,8 +24,6 @@ from p2pmed.medical.supply.drugs.rows import lot_key
 from p2pmed.medical.supply.products import is_maker
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 
-__all__ = ["KINDS", "RECORDS_MAX", "LotRecord", "LotRelease", "RecordRow", "records_of", "unread"]
-
 RECORDS_MAX: Final = 500
 """Of one lot."""
 

@@ -15,8 +15,6 @@ from typing import Final
 
 from p2pmed.values import Value
 
-__all__ = ["Lot", "Stay", "full_months", "monthly_use", "pick", "to_order", "used_and_empty"]
-
 EPOCH: Final = date(1970, 1, 1)
 MONTHS: Final = 6
 """Looked back upon."""

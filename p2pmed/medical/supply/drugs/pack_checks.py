@@ -29,8 +29,6 @@ from p2pmed.values import replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
 
-__all__ = ["PackChecks"]
-
 PACK = "09506000134352"
 
 

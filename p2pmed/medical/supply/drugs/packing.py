@@ -26,8 +26,6 @@ from p2pmed.medical.supply.drugs.refusals import DrugRefusal
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, last_moves, unit_key
 from p2pmed.wire.codec import Wire
 
-__all__ = ["KINDS", "PackBox", "UnpackBox"]
-
 Packs = Annotated[tuple[Pack, ...], msgspec.Meta(max_length=UNITS_MAX)]
 
 

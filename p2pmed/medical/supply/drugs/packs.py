@@ -70,8 +70,6 @@ from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = ["DISPENSE", "KINDS", "Commission", "Dispense", "Recall", "apply_dispense", "check_pack"]
-
 DISPENSE_SCOPE: Final = "dispense"
 
 

@@ -38,20 +38,6 @@ from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.values import Value
 
-__all__ = [
-    "LotReach",
-    "UnitAnswer",
-    "UnitStatus",
-    "VerifyReason",
-    "holders_of_lot",
-    "left_in",
-    "pedigree",
-    "shelf_of",
-    "stock",
-    "unit_status",
-    "verify_unit",
-]
-
 
 class VerifyReason(StrEnum):
     """Why a pack does not verify; GS1 Lightweight Verification Messaging 1.0, spelled exactly."""

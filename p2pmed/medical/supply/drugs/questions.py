@@ -28,8 +28,6 @@ from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, lot_key, unit
 from p2pmed.values import replace
 from p2pmed.wire.keyboards import plainly
 
-__all__ = ["ask_which_lot", "ask_which_pack", "packs_apart", "read_code", "typed_code"]
-
 GTIN_DIGITS: Final = 14
 """What is longer is no GTIN, but all that a scanner read."""
 SEPARATE: Final = "let the scanner send FNC1 as character 29, or type the code with its brackets"

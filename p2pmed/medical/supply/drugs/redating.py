@@ -28,8 +28,6 @@ from p2pmed.medical.supply.drugs.rows import (
 )
 from p2pmed.wire.codec import Wire
 
-__all__ = ["KINDS", "Redate", "packs_of_lot"]
-
 
 class Redate(Wire):
     """``drug.redate``: the packs of this lot show another expiry date than the ledger."""

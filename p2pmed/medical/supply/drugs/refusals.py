@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from p2pmed.kinds.reasons import RefusalReason
 
-__all__ = ["DrugRefusal"]
-
 
 class DrugRefusal(RefusalReason):
     """A family of refusals; the names are part of the protocol."""

@@ -24,8 +24,6 @@ from p2pmed.medical.supply.drugs.rows import (
     unit_key,
 )
 
-__all__ = ["known_lot", "packs_at_fault"]
-
 ABOUT: Final[Mapping[str, Callable[[UnitRow, Sequence[bytes]], bool]]] = {
     Rejection.UNIT_EXISTS: lambda row, shelf: True,
     Rejection.UNIT_DISPENSED: lambda row, shelf: row.state is UnitState.DISPENSED,

@@ -17,32 +17,6 @@ from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
 
-__all__ = [
-    "GONE",
-    "LOTS",
-    "LOT_UNITS",
-    "OPENED",
-    "PARTS",
-    "PEDIGREE",
-    "SHIPMENTS",
-    "STOCK",
-    "UNITS",
-    "LotMark",
-    "LotRow",
-    "OpenedRow",
-    "Pack",
-    "PartRow",
-    "PedigreeRow",
-    "ShipmentRow",
-    "UnitRow",
-    "UnitState",
-    "Units",
-    "last_moves",
-    "lot_key",
-    "unit_key",
-]
-
-
 Units = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 """Tablets, doses, millilitres: the smallest thing that is handed out."""
 

@@ -47,8 +47,6 @@ from p2pmed.medical.supply.drugs.tracing import (
     traced,
 )
 
-__all__ = ["Expiry", "Packs", "Scanned", "Shipment"]
-
 PACK: Final = "09506000134352"
 SEE_STOCK: Final = "see `p2pmed drugs stock`"
 

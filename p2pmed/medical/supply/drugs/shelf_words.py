@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment, verdict_lines, who
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = ["counted_shelf", "ending", "handed_over", "moved_packs", "order_list", "picks"]
-
 
 def _units(quantity: int, unit: str) -> str:
     return say("{0} ml", quantity) if unit == "ml" else say_count(quantity, unit or "pack")

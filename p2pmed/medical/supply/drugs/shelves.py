@@ -29,8 +29,6 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
 )
 from p2pmed.medical.supply.drugs.tracing import lots_on
 
-__all__ = ["Shelves"]
-
 PACK: Final = "09506000134352"
 SOON_DAYS: Final = 90
 DESTROY: Final = "Returned medicines are destroyed: put it with the pharmaceutical waste."

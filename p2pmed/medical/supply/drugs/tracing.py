@@ -43,17 +43,6 @@ from p2pmed.medical.supply.drugs.rows import (
 )
 from p2pmed.medical.supply.products import product_of
 
-__all__ = [
-    "coming",
-    "leaving",
-    "lot_standing",
-    "lots_meant",
-    "lots_on",
-    "owners",
-    "patient_of",
-    "traced",
-]
-
 STEPS: Final = {
     "drug.commission": "commissioned",
     "drug.ship": "shipped",

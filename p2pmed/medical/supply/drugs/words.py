@@ -8,8 +8,6 @@ from typing import Any, Final
 from p2pmed.medical.columns import columns, death, verdict_lines, when, who
 from p2pmed.sentences import joined, say, say_code, say_count
 
-__all__ = ["called", "checked", "patients", "stocked", "traced", "written"]
-
 SERIALS_SHOWN: Final = 12
 """Of a shipment that is coming; the answer has all of them."""
 NO_REASON: Final = "No_reason_provided"

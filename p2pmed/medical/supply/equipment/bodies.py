@@ -10,16 +10,6 @@ import msgspec
 from p2pmed.kinds.fields import SET_82, Code, Day, Serial, gtin_check_digit
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = [
-    "RECALLS_MAX",
-    "DeviceEvent",
-    "DeviceRecall",
-    "DeviceRegister",
-    "DeviceRelease",
-    "Event",
-    "Udi",
-]
-
 MONTHS_MAX: Final = 240
 RECALLS_MAX: Final = 20
 _ANY: Final = SET_82.replace("{1,20}", "{0,20}")

@@ -16,8 +16,6 @@ from typing import Final
 from p2pmed.medical.supply.equipment.bodies import Event
 from p2pmed.values import Value, replace
 
-__all__ = ["OUT_OF_USE", "Happened", "Life", "Standing", "due_day", "life_of"]
-
 EPOCH: Final = date(1970, 1, 1)
 
 

@@ -17,8 +17,6 @@ from p2pmed.medical.supply.stockbook import norms_under
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
-__all__ = ["add_equipment"]
-
 TYPES: Final = "device.months."
 MODULE: Final = 3
 """Pixels of a dot of the code."""

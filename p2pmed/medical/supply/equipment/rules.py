@@ -26,8 +26,6 @@ from p2pmed.medical.supply.products import is_maker
 from p2pmed.medical.supply.stockbook import KEEPERS
 from p2pmed.wire.codec import Bytes32, Wire
 
-__all__ = ["DEVICES", "KINDS", "DeviceRow", "EventRow", "events_of", "key_of", "life", "recalls_of"]
-
 
 class DeviceRow(Newest):
     """What a device is, by whoever registered it last."""

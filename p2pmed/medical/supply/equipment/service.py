@@ -28,8 +28,6 @@ from p2pmed.medical.supply.stockbook import own_place, write
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Equipment", "find_device"]
-
 LETTERS: Final = "ABCDEFGHJKMNPQRSTUVWXYZ23456789"
 """None that is taken for another."""
 SEE: Final = "see `p2pmed equipment list`"

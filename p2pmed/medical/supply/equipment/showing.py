@@ -18,8 +18,6 @@ from p2pmed.medical.supply.equipment.rules import (
 )
 from p2pmed.medical.supply.stockbook import norm
 
-__all__ = ["device_of", "devices_at", "life_shown"]
-
 
 def device_of(desk: Desk, udi: Udi) -> Device:
     """One that is registered."""

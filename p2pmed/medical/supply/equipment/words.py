@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, verdict_lines
 from p2pmed.sentences import joined, say, say_code
 
-__all__ = ["listed", "noted", "registered", "shown"]
-
 
 def registered(answer: Mapping[str, Any]) -> list[str]:
     """Its number, and whether to write that on it."""

@@ -10,8 +10,6 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import Final
 
-__all__ = ["PRICES_MIN", "TIMES", "part_of", "times_usual", "usual"]
-
 PRICES_MIN: Final = 5
 """So many prices must be known."""
 TIMES: Final = 2

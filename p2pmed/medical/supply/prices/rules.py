@@ -19,18 +19,6 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
 
-__all__ = [
-    "KINDS",
-    "PRICES_MAX",
-    "ListPrice",
-    "PaidPrice",
-    "PaidRow",
-    "PriceList",
-    "listed_price",
-    "paid_at",
-    "paid_for",
-]
-
 PRICES_MAX: Final = 500
 """In one transaction."""
 

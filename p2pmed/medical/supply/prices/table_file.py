@@ -15,8 +15,6 @@ from p2pmed.medical.supply.products import gtin_in
 from p2pmed.medical.table_files import read_table
 from p2pmed.medical.typed_numbers import decimal_mark, typed_number
 
-__all__ = ["COLUMNS", "NEEDED", "minor_units", "read_prices"]
-
 NEEDED: Final = ("gtin", "amount", "currency")
 COLUMNS: Final = (*NEEDED, "place", "from", "until")
 AMOUNT_MAX: Final = 2**53

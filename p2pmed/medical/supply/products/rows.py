@@ -14,22 +14,6 @@ from p2pmed.medical.supply.products.stability import Band, bands_fault
 from p2pmed.mesh.membership import member
 from p2pmed.wire.codec import Text, Wire
 
-__all__ = [
-    "FREEZE_DRIED",
-    "FREEZE_SENSITIVE",
-    "HEAT_MARKED",
-    "KEPT_COLD",
-    "ORAL_POLIO",
-    "PRODUCTS",
-    "Product",
-    "ProductRow",
-    "Said",
-    "is_maker",
-    "makers_of",
-    "product_of",
-    "products",
-]
-
 KEPT_COLD: Final = "cold"
 """It is kept at 2 to 8 °C."""
 FREEZE_SENSITIVE: Final = "freeze-sensitive"

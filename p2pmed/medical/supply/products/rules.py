@@ -19,8 +19,6 @@ from p2pmed.medical.supply.products.rows import PRODUCTS, Product, ProductRow, S
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.wire.codec import Wire
 
-__all__ = ["KINDS", "PRODUCTS_MAX", "DescribeProducts", "ProductRefusal"]
-
 PRODUCTS_MAX: Final = 500
 """In one transaction."""
 

@@ -17,8 +17,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.typed_numbers import number_meanings
 from p2pmed.wire.codec import Wire
 
-__all__ = ["Band", "Degrees", "band_text", "bands_fault", "hundredths", "read_bands"]
-
 Degrees = Annotated[int, msgspec.Meta(ge=-27_315, le=100_000)]
 """Hundredths of a degree Celsius."""
 _BAND: Final = re.compile(r"([^.=]+(?:\.\d+)?)\.\.([^=]+)=(\d{1,6})(min|h|d)", re.ASCII)

@@ -26,8 +26,6 @@ from p2pmed.medical.table_files import read_table
 from p2pmed.medical.typed_numbers import whole_number
 from p2pmed.wire.keyboards import plainly
 
-__all__ = ["COLUMNS", "KEEPING", "NEEDED", "gtin_in", "keeping_of", "read_products"]
-
 KEEPING: Final = (KEPT_COLD, FREEZE_SENSITIVE, FREEZE_DRIED, ORAL_POLIO, HEAT_MARKED)
 NEEDED: Final = ("gtin", "name", "unit", "units")
 COLUMNS: Final = (*NEEDED, "maker", "keeping", "stability", "outside")

@@ -16,23 +16,6 @@ from p2pmed.kinds.reasons import RefusalReason
 from p2pmed.medical.record.telling import Told
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = [
-    "MOVES_MAX",
-    "QUANTITY_MAX",
-    "SHELVES",
-    "Counted",
-    "End",
-    "Kept",
-    "Move",
-    "StockCount",
-    "StockItem",
-    "StockLevel",
-    "StockMove",
-    "StockRefusal",
-    "StockUndo",
-    "Unit",
-]
-
 MOVES_MAX: Final = 200
 QUANTITY_MAX: Final = 10**9
 

@@ -16,8 +16,6 @@ from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.values import Value, replace
 
-__all__ = ["Goods", "end_text", "find_end", "find_goods", "own_place"]
-
 GTIN_DIGITS: Final = 14
 TOLD_MAX: Final = 5
 _SCAN: Final = re.compile(r"\A(\(|\]|https?:|urn:|\d[\d -]{7,})", re.IGNORECASE)

@@ -19,8 +19,6 @@ from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, passed
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.sharing import there
 
-__all__ = ["is_held", "kept_cold", "which_lot"]
-
 Goods: TypeAlias = tuple[str, str]
 """An item's code, and a lot."""
 Between: TypeAlias = tuple[int, int]

@@ -16,8 +16,6 @@ from p2pmed.medical.supply.coldchain import HoldRow, Item, Stage, lot_holds, use
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, Move
 from p2pmed.medical.supply.stockbook.queries import history, item_of
 
-__all__ = ["carried_holds", "coded", "passed", "warm_percent", "ways_of"]
-
 GTIN_DIGITS: Final = 14
 
 

@@ -19,8 +19,6 @@ from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.values import Discreet
 
-__all__ = ["Asked", "UnfitLot", "record"]
-
 
 class Asked(Discreet, kw_only=True):
     """What is to be written down."""

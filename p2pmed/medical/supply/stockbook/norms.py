@@ -24,8 +24,6 @@ from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.wire.codec import Count, Wire
 
-__all__ = ["CLASSES", "KINDS", "Norm", "StockNorms", "norm", "norms_under", "read_norms"]
-
 NORMS_MAX: Final = 200
 CLASSES: Final = "waste.class."
 """Beginnings of names that stand for one list: who publishes one line, publishes all."""

@@ -13,8 +13,6 @@ from p2pmed.medical.record.telling import READERS_MAX, tell_key
 from p2pmed.medical.supply.stockbook.bodies import Kept, StockMove
 from p2pmed.medical.supply.stockbook.queries import history
 
-__all__ = ["had_before", "patient_of", "tell_place"]
-
 DOMAIN: Final = "stock"
 
 

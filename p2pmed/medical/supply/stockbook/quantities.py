@@ -14,8 +14,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
 from p2pmed.medical.typed_numbers import whole_number
 
-__all__ = ["counted", "read_quantity", "read_unit", "units_text"]
-
 _QUANTITY: Final = re.compile(r"\A(\d+(?:[.,\s\u066c]\d+)*)\s*(\D.*)?\Z", re.DOTALL)
 _UNIT: Final = re.compile(r"\A([^=/\d]+)(?:/([^=/\d]+))?(?:=(\d{1,10}))?\Z", re.ASCII | re.DOTALL)
 _HISSING: Final = ("s", "x", "ch", "sh")

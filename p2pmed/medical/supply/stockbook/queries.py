@@ -21,17 +21,6 @@ from p2pmed.medical.supply.stockbook.rows import (
 )
 from p2pmed.values import Value
 
-__all__ = [
-    "Shelf",
-    "balance",
-    "expiry_of",
-    "history",
-    "item_of",
-    "items",
-    "least_of",
-    "shelves",
-]
-
 LATE_DAYS: Final = 180
 """So long before the newest count of a place late entries are looked for."""
 

@@ -6,8 +6,6 @@ from enum import StrEnum
 
 from p2pmed.medical.supply.stockbook.bodies import End, Kept
 
-__all__ = ["Why", "usual_reason"]
-
 
 class Why(StrEnum):
     """The reason for a stock movement; other functions may write codes of their own."""

@@ -18,27 +18,6 @@ from p2pmed.medical.supply.stockbook.bodies import End, Kept, Move, Moves, Stock
 from p2pmed.values import Value
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
 
-__all__ = [
-    "COUNTS",
-    "ITEMS",
-    "LEVELS",
-    "LOTS",
-    "MOVED",
-    "BookRow",
-    "CountRow",
-    "Held",
-    "Hlc",
-    "ItemRow",
-    "LevelRow",
-    "LotRow",
-    "add",
-    "days_of",
-    "goods_key",
-    "held_in",
-    "read_goods",
-    "take_back",
-]
-
 Hlc = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 """When an entry was written, by its envelope's hybrid clock."""
 

@@ -44,8 +44,6 @@ from p2pmed.medical.supply.stockbook.rows import (
     take_back,
 )
 
-__all__ = ["KEEPERS", "KINDS", "answers_for", "book", "is_party"]
-
 KEEPERS: Final = STAFF | SUPERVISORS | roles(Role.MANUFACTURER)
 """Who keeps stock."""
 

@@ -44,8 +44,6 @@ from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.showing import book_of, lying_at
 from p2pmed.mesh.membership import MEMBERS
 
-__all__ = ["Amount", "Item", "Stock"]
-
 STEPS_TOLD: Final = 50
 
 Item = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]

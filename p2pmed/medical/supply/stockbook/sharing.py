@@ -13,8 +13,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.stockbook.bodies import End, Move
 from p2pmed.medical.supply.stockbook.rows import Held, held_in
 
-__all__ = ["moves_of", "shares", "there"]
-
 
 def shares(held: Iterable[tuple[bytes, int]], wanted: int) -> dict[bytes, int]:
     """``wanted`` by gift, in proportion to what is held; whole units, and none for nothing."""

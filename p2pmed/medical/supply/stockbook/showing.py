@@ -15,8 +15,6 @@ from p2pmed.medical.supply.stockbook.quantities import counted
 from p2pmed.medical.supply.stockbook.queries import Shelf, item_of, least_of, shelves
 from p2pmed.medical.supply.stockbook.rows import MOVED, BookRow, days_of
 
-__all__ = ["book_of", "low_at", "lying_at"]
-
 ID_DIGITS = 8
 
 

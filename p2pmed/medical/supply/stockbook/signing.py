@@ -20,8 +20,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
 
-__all__ = ["Second", "Signed", "second_signed", "who"]
-
 Signed: TypeAlias = Annotated[tuple[Countersignature, ...], msgspec.Meta(max_length=1)]
 """The second person's signature; empty where the entry's own author is meant."""
 Second: TypeAlias = Annotated[

@@ -8,8 +8,6 @@ from typing import Any, Final
 from p2pmed.medical.columns import columns, verdict_lines, who
 from p2pmed.sentences import say, say_code
 
-__all__ = ["booked", "counted", "moved", "stocked"]
-
 ENDS: Final = {
     "store": say("store"),
     "outside": say("outside"),

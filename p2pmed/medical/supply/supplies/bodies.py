@@ -15,18 +15,6 @@ from p2pmed.kinds.reasons import RefusalReason
 from p2pmed.medical.supply.stockbook import End, Signed
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = [
-    "Fact",
-    "GiftAllocate",
-    "GiftDecide",
-    "GiftPledge",
-    "GiftRefusal",
-    "GiftRequest",
-    "Goods",
-    "Pledged",
-    "Quantity",
-]
-
 LINES_MAX: Final = 100
 
 Line = Annotated[str, msgspec.Meta(max_length=160, pattern=r"\A[^\x00-\x1f]*\Z")]

@@ -13,8 +13,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.stockbook import BookRow, Kept, Move, Why, held_in, history
 from p2pmed.values import Value
 
-__all__ = ["Group", "Used", "expired_of", "merged", "used_of"]
-
 THURSDAY = 3
 """1970 began on one; weeks begin on Mondays."""
 

@@ -11,8 +11,6 @@ from typing import Final
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.supplies.bodies import Fact, GiftPledge, Goods
 
-__all__ = ["SENTENCES", "findings"]
-
 EMPTY: Final[Mapping[str, str]] = {}
 _OF_ALL: Final = {Fact.ASKED: "Nobody here has asked for it."}
 _OF: Final = {

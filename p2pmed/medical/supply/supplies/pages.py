@@ -23,8 +23,6 @@ from p2pmed.web.pages.storeroom import (
     told_of,
 )
 
-__all__ = ["add_gifts"]
-
 
 def add_gifts(site: Site) -> None:
     """The page and its forms."""

@@ -11,17 +11,6 @@ from p2pmed.medical.supply.stockbook import End, Kept, held_in
 from p2pmed.medical.supply.supplies.bodies import GiftPledge, GiftRequest, Line, Quantity
 from p2pmed.wire.codec import Bytes32, OptionalId, Wire
 
-__all__ = [
-    "ALLOCATED",
-    "GIFTS",
-    "REQUESTS",
-    "AllocatedRow",
-    "GiftRow",
-    "RequestRow",
-    "allocated",
-    "received",
-]
-
 
 class GiftRow(Wire):
     """One gift, and what was decided of it."""

@@ -36,8 +36,6 @@ from p2pmed.medical.supply.supplies.rows import (
 )
 from p2pmed.mesh.qualifications import qualified
 
-__all__ = ["ALLOCATE_SCOPE", "KINDS"]
-
 ALLOCATE_SCOPE: Final = "allocate"
 """The qualification needed to approve how a gift is allocated."""
 

@@ -48,8 +48,6 @@ from p2pmed.medical.supply.supplies.rows import GIFTS, REQUESTS, GiftRow, alloca
 from p2pmed.medical.supply.supplies.sharing import allotted_to, left_for
 from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here
 
-__all__ = ["Supplies"]
-
 _LINE: Final = re.compile(r"\A(?P<item>[^=]+)=(?P<quantity>[^@]+)(?:@(?P<expiry>.+))?\Z", re.DOTALL)
 SEE: Final = "see `p2pmed supplies gifts`"
 

@@ -12,8 +12,6 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.stockbook import End, Kept, history
 from p2pmed.medical.supply.supplies.rows import allocated
 
-__all__ = ["allotted_to", "given_out", "left_for"]
-
 
 def given_out(state: Readable, gift: bytes, item: str, place: str) -> Counter[End]:
     """How much of a gift left the store of a place, by where it went."""

@@ -33,8 +33,6 @@ from p2pmed.medical.supply.supplies.rows import (
     received,
 )
 
-__all__ = ["against", "followed", "gift_of", "gifts_here"]
-
 
 def gifts_here(desk: Desk) -> Iterator[Gift]:
     """Those for this place, and those that it has some of."""

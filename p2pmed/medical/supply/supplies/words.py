@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, verdict_lines
 from p2pmed.sentences import joined, say
 
-__all__ = ["allocated", "decided", "followed", "listed", "pledged"]
-
 
 def pledged(answer: Mapping[str, Any]) -> list[str]:
     """Its number, and what to ask before accepting it."""

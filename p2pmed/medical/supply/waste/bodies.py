@@ -10,16 +10,6 @@ from p2pmed.kinds.fields import Code, Serial, twice_fault
 from p2pmed.medical.supply.stockbook import Signed
 from p2pmed.wire.codec import Bytes32, OptionalId, TimeMs, Wire
 
-__all__ = [
-    "BAGS_MAX",
-    "WasteGive",
-    "WasteSeal",
-    "WasteSettle",
-    "WasteTake",
-    "WasteTreat",
-    "Weighed",
-]
-
 BAGS_MAX: Final = 500
 
 Line = Annotated[str, msgspec.Meta(max_length=160, pattern=r"\A[^\x00-\x1f]*\Z")]

@@ -18,8 +18,6 @@ from p2pmed.web.pages.storeroom import (
     told_of,
 )
 
-__all__ = ["add_waste"]
-
 
 def add_waste(site: Site) -> None:
     """The page and its forms."""

@@ -28,8 +28,6 @@ from p2pmed.medical.supply.waste.bodies import (
 )
 from p2pmed.wire.codec import Bytes32, TimeMs, Wire
 
-__all__ = ["BAGS", "GIVEN", "KINDS", "BagRow", "GivenRow", "Step", "StepRow", "steps_of"]
-
 
 class Step(IntEnum):
     """What happened to a bag after it was sealed."""

@@ -29,8 +29,6 @@ from p2pmed.medical.supply.waste.ways import HOUR_MS, Missing
 from p2pmed.medical.supply.waste.weighing import kilograms, read_weight
 from p2pmed.mesh.membership import MEMBERS
 
-__all__ = ["Waste"]
-
 DIGITS = 8
 
 Numbers = Annotated[

@@ -14,8 +14,6 @@ from p2pmed.medical.supply.waste.ways import Missing, Way, way_of
 from p2pmed.medical.supply.waste.weighing import kilograms, same_sign
 from p2pmed.values import replace
 
-__all__ = ["bags_at", "classes", "open_bags"]
-
 WEEKS_TOLD = 8
 
 

@@ -16,8 +16,6 @@ from p2pmed.medical.supply.waste.rules import BAGS, GIVEN, BagRow, GivenRow, Ste
 from p2pmed.medical.supply.waste.weighing import agree
 from p2pmed.values import Value
 
-__all__ = ["Missing", "Way", "sealed_grams", "way_of"]
-
 HOUR_MS: Final = 3_600_000
 _CLOSED: Final = ("treated", "replaced", "explained")
 _ENDS: Final = {Step.REPLACED: "replaced", Step.SETTLED: "explained"}

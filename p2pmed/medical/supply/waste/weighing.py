@@ -14,8 +14,6 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.typed_numbers import number_meanings, typed_number
 from p2pmed.wire.keyboards import plainly
 
-__all__ = ["agree", "kilograms", "read_weight", "same_sign"]
-
 GRAMS_MAX: Final = 10_000_000
 _WEIGHT: Final = re.compile(r"(.{1,20}?) ?(kg|g)?")
 

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns, moment, verdict_lines
 from p2pmed.sentences import joined, say, say_count
 
-__all__ = ["handed_over", "listed", "sealed"]
-
 
 def sealed(answer: Mapping[str, Any]) -> list[str]:
     """What was sealed, and until when it can wait."""

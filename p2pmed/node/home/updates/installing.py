@@ -35,8 +35,6 @@ from p2pmed.storage.files import disk_error, flush_folder, replace_file
 from p2pmed.storage.system import room
 from p2pmed.values import Value
 
-__all__ = ["Installation", "Knows", "base_folder", "installation"]
-
 VERSIONS: Final = "versions"
 COMPLETE: Final = "complete"
 SCRATCH: Final = "packages"

@@ -31,8 +31,6 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import HASH_BYTES
 
-__all__ = ["pack", "packed_release", "read_packed", "unpack"]
-
 FILES_MAX: Final = 1_000
 LIST_BYTES_MAX: Final = 256 * 1024
 BLOCK_BYTES: Final = 1024 * 1024

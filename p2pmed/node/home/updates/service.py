@@ -37,8 +37,6 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.node.ports import Machine
 
-__all__ = ["RELEASE", "ReleaseOffered", "Updates", "Versions"]
-
 RELEASE: Final = "release.p2pmed"
 """The signed release, beside the folder ``packages`` of a stick."""
 PACKAGES: Final = "packages"

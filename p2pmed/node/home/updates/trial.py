@@ -34,17 +34,6 @@ from p2pmed.storage.files import read_file, replace_file
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
 
-__all__ = [
-    "Standing",
-    "Trial",
-    "begin_trial",
-    "end_trial",
-    "handed_over",
-    "note",
-    "read_trial",
-    "run_trial",
-]
-
 FILE: Final = "update"
 TRIAL_S_MAX: Final = 300.0
 """A node starts within seconds; one whose database changes its format may need minutes."""

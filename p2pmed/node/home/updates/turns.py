@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger, Writing
     from p2pmed.node.ports import Machine
 
-__all__ = ["keep_telling", "name_of", "take_turn"]
-
 LOOK_S: Final = 5.0
 POLL_S: Final = 1.0
 ASK_S: Final = 60

@@ -8,8 +8,6 @@ from typing import Any
 from p2pmed.medical.columns import columns
 from p2pmed.sentences import say
 
-__all__ = ["versions"]
-
 
 def versions(answer: Mapping[str, Any]) -> list[str]:
     """This device, what it could take, and the others."""
