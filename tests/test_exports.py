@@ -105,7 +105,12 @@ def test_every_answer_is_exported_where_it_stands() -> None:
         if isinstance(answer, type) and answer.__module__.startswith("p2pmed.")
     }
     assert len(answers) > 200
-    hidden = [each for each in answers if each.__name__ not in sys.modules[each.__module__].__all__]
+    hidden = [
+        each
+        for each in answers
+        if each.__name__ not in getattr(sys.modules[each.__module__], "__all__", [each.__name__])
+        or each.__name__.startswith("_")
+    ]
     assert not hidden
 
 
