@@ -8,7 +8,7 @@ order of their bytes, so that neither their number nor their place tells a field
 
 A term that many people share (a family name, a common diagnosis) is spread: one of ``SPREAD``
 tokens is drawn for each person, and a search asks for all of them. What equal tokens still
-tell is measured by an attack in ``tests/medical/privacy/test_leakage.py``.
+tell is measured by an attack in ``tests/medical/record/test_leakage.py``.
 
 Index keys are a key ring (``keyring.py``) whose owner is the place instead of a patient; a new
 epoch, wrapped to the others, is how a reader is put out. Tokens of an old epoch stay readable

@@ -7,7 +7,7 @@ Implements ``spec/search.md``, clauses 35 to 39.
 
 What it does not hide: that one device wrote two transactions within a minute of one another.
 ``mixed`` takes the order away from what is sent together; how much time still tells is
-measured in ``tests/medical/privacy/test_leakage.py`` and told in the documentation.
+measured in ``tests/medical/record/test_leakage.py`` and told in the documentation.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Scripts made comparable: Han read as pinyin, Cyrillic and Arabic letter by letter as Latin.
 
 Rule of this file: a reading is part of the protocol, because search tokens are made of it; the
-vectors of ``tests/medical/privacy`` hold it still. One reading for each character: the first
+vectors of ``tests/medical/record`` hold it still. One reading for each character: the first
 that the dictionary gives, but for family names that are read otherwise (``SURNAMES``).
 Implements ``spec/search.md``, clauses 3 and 4.
 

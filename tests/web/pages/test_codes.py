@@ -7,9 +7,9 @@ import json
 from pathlib import Path
 from typing import Any
 
-from p2pmed.medical import Demographics, PatientName
+from served_pages import LAPTOP, signed_in
 
-from .conftest import LAPTOP, signed_in
+from p2pmed.medical import Demographics, PatientName
 
 ILLS = {
     "resourceType": "CodeSystem",

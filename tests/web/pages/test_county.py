@@ -6,6 +6,7 @@ from datetime import date
 from typing import Any
 
 import pytest
+from served_pages import LAPTOP, PASSPHRASE, PHONE, faults, signed_in
 
 from p2pmed.medical import (
     ClaimCondition,
@@ -15,8 +16,6 @@ from p2pmed.medical import (
     PatientName,
     ProductPublish,
 )
-
-from .conftest import LAPTOP, PASSPHRASE, PHONE, faults, signed_in
 
 
 async def insured(clinic: Any) -> tuple[bytes, bytes]:

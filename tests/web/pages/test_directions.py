@@ -10,8 +10,7 @@ import pytest
 from p2pmed.sentences import say, say_count
 from p2pmed.web.catalogues import catalogue
 from p2pmed.web.pages.languages import Language
-
-from .test_prescriptions import _patient
+from tests.medical.care.prescriptions.test_pages import _patient
 
 
 async def test_a_prescription_s_number_is_read_as_it_is_typed(clinic: Any) -> None:

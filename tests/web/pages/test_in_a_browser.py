@@ -6,11 +6,10 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
+from served_pages import LAPTOP, PHONE, faults, signed_in
 
 from p2pmed.medical import AllergyIntolerance, Condition, Demographics, Observation, PatientName
 from p2pmed.medical import Quantity as Measured
-
-from .conftest import LAPTOP, PHONE, faults, signed_in
 
 FIRST_LOAD_BYTES_MAX = 150_000
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import aiohttp
 
-from .test_prescriptions import _patient
+from tests.medical.care.prescriptions.test_pages import _patient
 
 
 async def _token(clinic: Any, path: str) -> str:

@@ -8,6 +8,7 @@ from typing import Any
 
 import aiohttp
 import pytest
+from served_pages import PASSPHRASE, Clinic
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import AllergyIntolerance, Condition, Demographics, PatientName, ShredReason
@@ -15,7 +16,6 @@ from p2pmed.medical.patient.cards import reader
 from p2pmed.testing.homes import local_network
 from p2pmed.web.pages import own
 
-from .conftest import PASSPHRASE, Clinic
 from .test_two_places import signed_in
 
 

@@ -12,8 +12,8 @@ import zxingcpp
 
 from p2pmed.errors import ConfigError
 from p2pmed.web.pages.photos import PIXELS_MAX, opened_photo, read_photo
+from tests.medical.supply.drugs.test_medicines import GTIN
 
-from .test_medicines import GTIN
 from .test_own import _with_card
 
 Image = pytest.importorskip("PIL.Image")

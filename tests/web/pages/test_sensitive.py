@@ -8,8 +8,7 @@ import pytest
 
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.record.keyring import Category
-
-from .test_prescriptions import _patient
+from tests.medical.care.prescriptions.test_pages import _patient
 
 
 async def kept_as(clinic: Any, name: str, **typed: str) -> Category:

@@ -14,8 +14,7 @@ from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import LANGUAGES
 from p2pmed.web.pages import site
 from p2pmed.web.pages.languages import Language
-
-from .test_prescriptions import _patient
+from tests.medical.care.prescriptions.test_pages import _patient
 
 NAMES = frozenset(
     {

@@ -11,6 +11,7 @@ from typing import Any
 
 import aiohttp
 import pytest
+from served_pages import Clinic
 
 from p2pmed.medical import (
     AllergyIntolerance,
@@ -23,8 +24,6 @@ from p2pmed.medical import (
 from p2pmed.medical.record.keyring import Category
 from p2pmed.testing.homes import PASSPHRASE, local_network, until
 from p2pmed.web.server import serve_http
-
-from .conftest import Clinic
 
 
 @asynccontextmanager

@@ -17,8 +17,7 @@ from pydicom.pixels import apply_modality_lut, apply_voi_lut
 
 from p2pmed.errors import ConfigError
 from p2pmed.web.pages.xrays import about, drawn
-
-from .test_prescriptions import _patient
+from tests.medical.care.prescriptions.test_pages import _patient
 
 SAMPLES = Path(pydicom.__file__).parent / "data" / "test_files"
 GREY = (

@@ -1,7 +1,7 @@
 """The members that an EPCIS 2.0 document may have, and what each may hold.
 
 Rule of this file: a fault names the member, as ``epcisBody.eventList[0].quantityList[1].quantity``.
-The tables say the same as GS1's own JSON Schema; ``tests/medical/epcis`` compares them. A member
+The tables say the same as GS1's own JSON Schema; a test compares them. A member
 that the standard does not have is an extension, and its name an address or begins with a prefix.
 
 Four things are taken that the JSON Schema refuses, because they are in use: a lasting disposition

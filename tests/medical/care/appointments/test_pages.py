@@ -1,0 +1,60 @@
+"""Appointments on the clinic's pages: a time chosen for a patient, the slip, and the desk."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from served_pages import LAPTOP, PHONE, faults, signed_in
+
+from tests.medical.care.prescriptions.test_pages import _patient
+
+
+async def _booked(clinic: Any) -> str:
+    """Book the first of two times; the number on the slip."""
+    node = clinic.node
+    day = node.desk.days.this_day() + 3
+    await node.appointments.offer(node.key, "Eye clinic", day, at=(540, 600), weeks=1)
+    at = (await _patient(clinic)).replace("/prescribe", "/book")
+    page = await clinic.get(at)
+    first, second = re.findall(r'name="slot" value="([^"]+)"', page)
+    _, _, slip = await clinic.post(at, slot=first, why="Sees <b>badly</b>")
+    assert "Eye clinic" in slip
+    assert "No telephone is known" in slip
+    assert "Wang Mei" not in slip.partition("<article")[2].partition("</article>")[0]
+    status, _, page = await clinic.post(at, slot=first)
+    assert (status, "this time is not free" in page) == (400, True)
+    assert re.findall(r'name="slot" value="([^"]+)"', page) == [second]
+    found = re.search(r'<p class="big">([0-9a-f]{8})</p>', slip)
+    assert found is not None
+    return found[1]
+
+
+async def test_a_slip_from_the_village_to_the_desk(clinic: Any) -> None:
+    """Chosen, printed without a name, expected at the hospital, received by its number."""
+    number = await _booked(clinic)
+    lists = await clinic.get("/appointments")
+    assert "Sees &lt;b&gt;badly&lt;/b&gt;" in lists
+    _, _, page = await clinic.post("/appointments", typed="1", which=number, act="arrive")
+    assert "Has come." in page
+    assert "This appointment is on another day. Let the person wait" in page
+    assert "Was seen" in page.partition('id="here"')[2].partition("</ol>")[0]
+    status, _, page = await clinic.post("/appointments", typed="1", which="0000", act="arrive")
+    assert (status, "0 appointments have a number that begins" in page) == (400, True)
+
+
+async def test_what_the_ledger_refuses_is_said(clinic: Any) -> None:
+    """A slip whose appointment was cancelled meanwhile cannot be cancelled again."""
+    code = clinic.node.appointments.slip(await _booked(clinic)).code
+    pressed = {"typed": "1", "which": code, "act": "cancel"}
+    assert (await clinic.post("/appointments", **pressed))[0] == 200
+    status, _, page = await clinic.post("/appointments", **pressed)
+    assert (status, "Nobody has this time" in page) == (400, True)
+
+
+async def test_the_screens_are_usable(clinic: Any, browser: Any) -> None:
+    """On a phone and a laptop nothing is wider than the screen, and the checker finds nothing."""
+    await _booked(clinic)
+    for size in (PHONE, LAPTOP):
+        await signed_in(browser, clinic, size, "/appointments")
+        assert not await faults(browser)

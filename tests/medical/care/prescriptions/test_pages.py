@@ -1,0 +1,179 @@
+"""Prescriptions on the clinic's pages: written beside the record, and filled at the counter."""
+
+from __future__ import annotations
+
+import html
+import re
+from typing import Any
+
+import pytest
+from served_pages import faults, signed_in
+
+from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
+from p2pmed.medical.care.prescriptions.table_file import example
+
+
+async def _patient(clinic: Any, *, allergic: bool = True) -> str:
+    who = Demographics(
+        patient=clinic.node.patients.new_pseudonym(),
+        names=(PatientName(text="Wang Mei"),),
+        birth_date="1968-05-01",
+    )
+    patient, _ = await clinic.node.patients.register(who)
+    rash = AllergyIntolerance(
+        patient=patient, substance="penicillin", reaction="rash", recorded="2019-04-01"
+    )
+    if allergic:
+        await clinic.node.patients.add(rash)
+    return f"{await clinic.find('Wang Mei')}/prescribe"
+
+
+def _number(page: str) -> str:
+    found = re.search(r"[0-9a-f]{4} [0-9a-f]{4} [G-Z]", page)
+    assert found is not None
+    return found[0]
+
+
+async def test_a_prescription_from_the_form_to_the_label(clinic: Any) -> None:
+    """The sheet has the code, the number and the box; part is given, and the rest is owed."""
+    at = await _patient(clinic)
+    order = {"medicine": "Metformin 500 mg", "dose": "1", "times": "2", "days": "3"}
+    status, _, asked = await clinic.post(at, **order)
+    assert status == 400
+    assert "Allergic to penicillin: ask, and compare" in asked
+    _, _, sheet = await clinic.post(at, because="It is no penicillin.", **order)
+    assert "<svg" in sheet
+    assert "6\u00a0tablets" in sheet
+    assert "Allergic to penicillin: ask, and compare" in sheet
+    assert "Stamp" in sheet
+    number = _number(sheet)
+
+    listed = await clinic.get("/dispense")
+    assert "Metformin 500 mg" in listed
+    _, path, page = await clinic.post("/dispense", code=number)
+    assert path == "/dispense"
+    assert "1\u00a0tablet twice a day" in page
+    assert "Allergic to penicillin: ask, and compare" in page
+    counter = {"code": number, "act": "give"}
+    _, _, asked = await clinic.post("/dispense", quantity="4", **counter)
+    assert "is the box on the sheet empty" in html.unescape(asked)
+    _, _, page = await clinic.post("/dispense", quantity="4", empty="on", **counter)
+    assert "Handed out." in page
+    assert "Still owed: 2\u00a0tablets." in page
+    assert "Write date and quantity into the box" in page
+    _, _, page = await clinic.post("/dispense", quantity="9", empty="on", **counter)
+    assert "Only 2\u00a0tablets are left" in page
+    _, _, page = await clinic.post("/dispense", empty="on", **counter)
+    assert "Handed out." in page
+    _, _, page = await clinic.post("/dispense", code=number)
+    assert "Do not give it." in page
+    assert "Given in full on" in page
+    assert "Hand it out" not in page  # what is not to be given has no button to go on
+    assert "Given in full" in await clinic.get(at)
+
+
+async def test_a_known_allergy_stops_it_without_any_table(clinic: Any) -> None:
+    """Two people prescribe it, or nobody; given at a visit, it is saved and nobody misses it."""
+    at = await _patient(clinic)
+    order = {"medicine": "Penicillin V 250 mg", "dose": "1", "days": "5", "because": "It helps."}
+    status, _, page = await clinic.post(at, **order)
+    assert status == 400
+    assert "Do not prescribe it." in page
+    assert "rash in 2019 from penicillin. By its name, this contains it." in page
+    await clinic.node.sessions.add("Dr Aung", "his own words")
+    assert (await clinic.post(at, second="Dr Aung", words="not his words", **order))[0] == 400
+    _, _, sheet = await clinic.post(at, second="Dr Aung", words="his own words", **order)
+    assert "The prescriber knows:" in sheet
+    visit = at.replace("prescribe", "visit")
+    _, path, page = await clinic.post(visit, give="Penicillin V 250 mg", then="refer")
+    assert path == f"{visit}/saved"
+    assert "Look at the patient at once" in page
+    assert "Penicillin V 250 mg was given. The patient had rash in 2019 from penicillin." in page
+    status, path, page = await clinic.post(visit, give="Metformin 500 mg")
+    assert (status, path) == (400, visit)
+    assert "Metformin 500 mg: Allergic to penicillin: ask, and compare" in page
+    assert 'name="compared" value="Metformin 500 mg"' in page
+    _, path, _ = await clinic.post(visit, give="Metformin 500 mg", compared="Metformin 500 mg")
+    assert path == "/today"
+
+
+@pytest.mark.parametrize("clinic", [["clinic", "county"]], indirect=True)
+async def test_an_allergy_is_asked_about_or_stops_it(clinic: Any) -> None:
+    """A related medicine needs a reason; the very one has no way on in a browser."""
+    await clinic.node.prescriptions.publish(example())
+    at = await _patient(clinic)
+    related = {"medicine": "Cefalexin 250 mg", "dose": "1", "times": "4", "days": "5"}
+    status, _, page = await clinic.post(at, **related)
+    assert status == 400
+    assert "rash in 2019 from penicillin, which is related. What happened then?" in page
+    assert "Prescribe it anyway" in page
+    _, _, sheet = await clinic.post(at, because="It was a viral rash.", **related)
+    assert "The prescriber knows:" in sheet
+    assert "It was a viral rash." in sheet
+    same = {**related, "medicine": "Amoxicillin 250 mg", "because": "It was a viral rash."}
+    _, _, page = await clinic.post(at, **same)
+    assert "Do not prescribe it." in page
+    assert "Prescribe it anyway" not in page
+
+
+async def test_a_cancelled_prescription_is_not_given(clinic: Any) -> None:
+    """By the clinic that wrote it; the counter says so."""
+    at = await _patient(clinic)
+    _, _, sheet = await clinic.post(
+        at, medicine="Ibuprofen 400 mg", dose="1", days="5", because="unrelated"
+    )
+    number = _number(sheet)
+    _, _, page = await clinic.post(at, number=number, act="cancel")
+    assert "Cancelled" in page
+    _, _, page = await clinic.post("/dispense", code=number)
+    assert "not needed. Do not give it." in page
+
+
+async def test_what_is_typed_wrong_is_asked_about(clinic: Any) -> None:
+    """The form keeps what was typed."""
+    at = await _patient(clinic)
+    assert "keeper: lock" in await clinic.get(at)
+    status, _, page = await clinic.post(at, medicine="Ibuprofen 400 mg", dose="1.000", days="5")
+    assert status == 400
+    assert "is 1.000 the number 1, or 1000?" in html.unescape(page)
+    assert 'value="Ibuprofen 400 mg"' in page
+    status, _, page = await clinic.post("/dispense", code="12")
+    assert status == 400
+    assert "scan the code on the sheet" in page
+
+
+@pytest.mark.parametrize("width", [360, 1100])
+async def test_prescribe_and_fill_in_a_browser(clinic: Any, browser: Any, width: int) -> None:
+    """On a phone and a laptop, readable for everybody; the scanner presses Enter."""
+    await _patient(clinic, allergic=False)
+    await signed_in(browser, clinic, (width, 740), "/find")
+    await browser.enter("#who", "Wang Mei")
+    await browser.press("[href$=prescribe]")
+    assert await faults(browser) == []
+    await browser.type("[name=medicine]", "Metformin 500 mg")
+    await browser.type("[name=dose]", "1")
+    await browser.enter("[name=days]", "3")
+    assert "3\u00a0tablets" in (await browser.text(".sheet")).replace(" ", "\u00a0")
+    assert await faults(browser) == []
+    number = _number(await browser.text(".sheet"))
+    await browser.go(f"{clinic.origin}/dispense")
+    assert await faults(browser) == []
+    await browser.enter("#code", number)
+    assert await faults(browser) == []
+    await browser.press("[value=give]")
+    await browser.click("[name=empty]")
+    await browser.press("[value=give]")
+    assert "Handed out." in await browser.text("[role=status]")
+    assert await faults(browser) == []
+
+
+async def test_a_new_allergy_shows_the_open_prescriptions_against_it(clinic: Any) -> None:
+    """Whoever records it is led to them, and the counter has no button to hand them out."""
+    at = await _patient(clinic, allergic=False)
+    _, _, sheet = await clinic.post(at, medicine="Metronidazole 400 mg", dose="1", days="5")
+    _, path, page = await clinic.post(at.replace("prescribe", "allergy"), to="metronidazole")
+    assert path == at
+    assert "Metronidazole 400 mg: Allergic to metronidazole" in page
+    _, _, page = await clinic.post("/dispense", code=_number(sheet), act="give", empty="on")
+    assert "DO NOT GIVE IT: Allergic to metronidazole" in page
+    assert "Hand it out" not in page

@@ -1,0 +1,88 @@
+"""An operation on the page: planned, checked by a team that signs by name, written down, closed."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from served_pages import PHONE, faults, signed_in
+
+from p2pmed.medical.care.surgery.checklist import ROLES, Phase
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.web.pages import theatre
+from tests.medical.care.prescriptions.test_pages import _patient
+
+TEAM = {1: "Dr Aung", 2: "Ko Min", 3: "Ma Aye"}
+
+
+async def _planned(clinic: Any, *team: str) -> str:
+    for name in team:
+        await clinic.node.sessions.add(name, f"words of {name}")
+    at = (await _patient(clinic)).replace("/prescribe", "/operate")
+    assert (await clinic.post(at, what=""))[0] == 400
+    _, where, _ = await clinic.post(at, what="Appendectomy")
+    assert where.startswith("/theatre/")
+    return str(where)
+
+
+def _signed(roles: Any) -> dict[str, str]:
+    names = {f"name{role.value}": TEAM[role.value] for role in roles}
+    return names | {f"words{role.value}": f"words of {TEAM[role.value]}" for role in roles}
+
+
+async def test_a_team_signs_the_whole_list(clinic: Any) -> None:
+    """Each by their own words; who forgot to answer or to sign is asked, and nothing is written."""
+    at = await _planned(clinic, *TEAM.values())
+    for phase in Phase:
+        page = await clinic.get(at)
+        items = set(re.findall(r'type="radio" name="([\w-]+)" value="no"', page))
+        answers = dict.fromkeys(items, "yes")
+        people = _signed(ROLES[phase])
+        left = dict(list(answers.items())[1:])
+        assert (await clinic.post(at, act="sign", **left, **people))[0] == 400
+        wrong = people | {"words3": "a guess of mine"}
+        status, _, page = await clinic.post(at, act="sign", **answers, **wrong)
+        assert (status, "wrong PIN or passphrase" in page) == (400, True)
+        status, _, page = await clinic.post(at, act="sign", **answers, **people)
+        assert status == 200, page
+        if phase is Phase.SIGN_IN:  # the team stays: nobody chooses a name twice
+            assert f"<option selected>{TEAM[3]}</option>" in page
+            assert "Patient, operation and place of the incision are confirmed" in page
+    await clinic.post(at, act="incision")
+    await clinic.post(at, act="note", text="Appendix <b>inflamed</b>")
+    surgeon = {"name1": TEAM[1], "words1": f"words of {TEAM[1]}"}
+    _, _, page = await clinic.post(at, act="close", **surgeon)
+    assert "The record is complete." in page
+    assert "Appendix &lt;b&gt;inflamed&lt;/b&gt;" in page
+    assert "No operation is open." in await clinic.get("/theatre")
+    assert clinic.node.sessions.status()["staff"] == "keeper"
+
+
+async def test_a_new_operation_is_on_the_list(clinic: Any, monkeypatch: Any) -> None:
+    """However many there were before."""
+    monkeypatch.setattr(theatre, "LISTED_MAX", 1)
+    planned = [await _planned(clinic)]
+    patient = (await clinic.node.surgery.view(clinic.node.surgery.all()[0])).patient
+    names = clinic.node.surgery.all()
+    while len(names) < 2 or names[0] == min(names):  # the list was in the order of their numbers
+        procedure = fhir_json(
+            resourceType="Procedure",
+            status="preparation",
+            code={"text": "Appendectomy"},
+            subject=reference(patient),
+        )
+        names.insert(0, (await clinic.node.surgery.plan(patient, procedure)).id)
+    page = await clinic.get("/theatre")
+    assert planned[0] not in page
+    (listed,) = re.findall(r'href="(/theatre/[^"]+)"', page)
+    _, _, page = await clinic.post(listed, act="note", text="the newest")
+    noted = [len((await clinic.node.surgery.view(name)).written) for name in names]
+    assert noted == [2, *(1 for _ in names[1:])]
+
+
+async def test_the_list_is_usable(clinic: Any, browser: Any) -> None:
+    """On a phone: nothing is wider than the screen, and the checker finds nothing."""
+    await _planned(clinic)
+    await signed_in(browser, clinic, PHONE, "/theatre")
+    await browser.press(".rows .name")
+    assert not await faults(browser)

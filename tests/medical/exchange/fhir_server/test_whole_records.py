@@ -1,0 +1,75 @@
+"""Whole lives over FHIR transactions, and out again: nothing lost, changed or added."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import json
+import os
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+DATA = Path(os.environ.get("P2PMED_DATA") or Path(__file__).parents[5] / "shared" / "data")
+LIVES = sorted(
+    (DATA / "synthea-r4" / "patients").glob("*.gz"), key=lambda path: path.stat().st_size
+)
+
+
+def renamed(told: Any, names: dict[str, str]) -> Any:
+    """What a resource says, where each reference leads to the server's own."""
+    if isinstance(told, dict):
+        return {key: renamed(each, names) for key, each in told.items()}
+    if isinstance(told, list):
+        return [renamed(each, names) for each in told]
+    return names.get(told, told) if isinstance(told, str) else told
+
+
+def bare(resource: dict[str, Any]) -> dict[str, Any]:
+    """Without what a server gives: its id, and when it was written."""
+    meta = {
+        key: each
+        for key, each in resource.get("meta", {}).items()
+        if key not in ("versionId", "lastUpdated")
+    }
+    rest = {key: each for key, each in resource.items() if key not in ("id", "meta")}
+    return {**rest, "meta": meta} if meta else rest
+
+
+async def comes_back(fhir: Any, path: Path) -> None:
+    """One life."""
+    raw = gzip.decompress(path.read_bytes())
+    sent = json.loads(raw)["entry"]
+    answers = (await fhir.ask("POST", "", data=io.BytesIO(raw)))["entry"]
+    places = ["/".join(each["response"]["location"].split("/")[:2]) for each in answers]
+    names = {entry["fullUrl"]: place for entry, place in zip(sent, places, strict=True)}
+    patient = next(place for place in places if place.startswith("Patient/"))
+    found: dict[str, Any] = {}
+    asked = f"{patient}/$everything?_count=1000"
+    while asked:
+        page = await fhir.ask("GET", asked)
+        for entry in page.get("entry", ()):
+            resource = entry["resource"]
+            found[f"{resource['resourceType']}/{resource['id']}"] = resource
+        following = [link["url"] for link in page["link"] if link["relation"] == "next"]
+        asked = following[0].partition("/fhir/")[2] if following else ""
+    assert set(found) >= set(places), path.name
+    for entry, place in zip(sent, places, strict=True):
+        assert bare(found[place]) == bare(renamed(entry["resource"], names)), (path.name, place)
+
+
+@pytest.mark.skipif(not LIVES, reason="no synthetic patients here")
+async def test_two_lives_of_one_clinic_come_out_as_they_went_in(fhir: Any) -> None:
+    """Every resource, with every digit; each refers to the clinic that came with it."""
+    for path in LIVES[9:11]:
+        await comes_back(fhir, path)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(7200)
+async def test_all_lives_come_out_as_they_went_in(fhir: Any) -> None:
+    """The 186 of Synthea, at one server."""
+    assert len(LIVES) == 186
+    for path in LIVES:
+        await comes_back(fhir, path)
