@@ -15,7 +15,7 @@ from p2pmed.medical.oversight.discrepancies.deciding import SENTENCES
 from p2pmed.medical.record.calendars import CLOCK_HINT
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.matching import BIRTH_REASONS
-from p2pmed.medical.supply.drugs.counter import CLOSED, NAMELESS
+from p2pmed.medical.supply.drugs.service import CLOSED, NAMELESS
 from p2pmed.medical.supply.drugs.tracing import STEPS
 from p2pmed.medical.supply.equipment.lives import Standing
 from p2pmed.medical.supply.waste.ways import Missing

@@ -55,13 +55,25 @@ MOVED: Final = {
     "foreign": "exchange.health_cards",
 }
 
+MERGED: Final = {
+    "supply.drugs.counter": "supply.drugs.service",
+    "care.prescriptions.prescribing": "care.prescriptions.service",
+    "care.visits.before": "care.visits.service",
+    "care.visits.questions": "care.visits.service",
+    "care.vaccines.lists": "care.vaccines.service",
+    "care.vaccines.records": "care.vaccines.service",
+    "care.vaccines.giving": "care.vaccines.service",
+}
+"""Modules that became part of another."""
+
 
 def new_name(name: str) -> str:
     """Where a module is now; empty if it has not moved."""
     parts = name.split(".")
     if parts[:2] != ["p2pmed", "medical"] or len(parts) < 3 or parts[2] not in MOVED:
         return ""
-    return ".".join([*parts[:2], MOVED[parts[2]], *parts[3:]])
+    inside = ".".join([MOVED[parts[2]], *parts[3:]])
+    return f"p2pmed.medical.{MERGED.get(inside, inside)}"
 
 
 class Finder:

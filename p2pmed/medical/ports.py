@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
-    from p2pmed.medical.care.prescriptions.prescribing import Prescriptions
+    from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.referrals.service import Referrals
     from p2pmed.medical.care.surgery.service import Surgery
     from p2pmed.medical.care.terminology.service import Codes
-    from p2pmed.medical.care.vaccines.giving import Vaccines
+    from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.function import Function
     from p2pmed.medical.patient.attachments.service import PatientFiles
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.people import People
     from p2pmed.medical.record.access.upkeep import Upkeep
     from p2pmed.medical.record.typed import Clinical
-    from p2pmed.medical.supply.drugs.counter import Drugs
+    from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.node.arrivals import Arrivals
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.resources.index import Index

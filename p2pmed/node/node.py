@@ -86,11 +86,11 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.forms.service import Forms
     from p2pmed.medical.care.pathways.service import Pathways
     from p2pmed.medical.care.phones.service import Phones
-    from p2pmed.medical.care.prescriptions.prescribing import Prescriptions
+    from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.referrals.service import Referrals
     from p2pmed.medical.care.surgery.service import Surgery
     from p2pmed.medical.care.terminology.service import Codes
-    from p2pmed.medical.care.vaccines.giving import Vaccines
+    from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.epcis.service import Epcis
     from p2pmed.medical.insurance.claims.service import Claims
@@ -111,7 +111,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.summaries.service import Summaries
     from p2pmed.medical.patient.timelines.service import Reading
     from p2pmed.medical.supply.coldchain.service import ColdChain
-    from p2pmed.medical.supply.drugs.counter import Drugs
+    from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.equipment.service import Equipment
     from p2pmed.medical.supply.prices.service import Prices
     from p2pmed.medical.supply.products.service import Products

@@ -17,8 +17,8 @@ from p2pmed.medical.care.prescriptions.precautions import Against, speaks_agains
 from p2pmed.medical.supply.drugs import words
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
+from p2pmed.medical.supply.drugs.asked import find_shipment
 from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.medical.supply.drugs.service import find_shipment
 from p2pmed.medical.typed_numbers import whole_number
 from p2pmed.node.node import Node
 from p2pmed.sentences import say

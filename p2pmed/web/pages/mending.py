@@ -13,8 +13,8 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.visits.answers import Corrected
-from p2pmed.medical.care.visits.before import local_time
 from p2pmed.medical.care.visits.resources import readings_of
+from p2pmed.medical.care.visits.service import local_time
 from p2pmed.medical.care.visits.usual import Measurement, usual
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.disputes.service import Dispute

@@ -5,7 +5,7 @@
 ``contents.py`` is what is sealed of it, ``sheet.py`` what is printed, ``fhir.py`` what other
 people's software reads. ``checks.py`` is what speaks against a medicine, by tables or, with
 ``alike.py``, by words. ``service.py`` is what a pharmacy does; the prescriber has the record open,
-so that is done in ``medical/care/prescriptions/prescribing.py``.
+so that is done in ``medical/care/prescriptions/service.py``.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ __all__ = ["FUNCTION"]
 FUNCTION: Final = Function(
     name="prescription",
     help="prescriptions: write, print, fill once, cancel",
-    service="p2pmed.medical.care.prescriptions.prescribing:Prescriptions",
+    service="p2pmed.medical.care.prescriptions.service:Prescriptions",
     attribute="prescriptions",
     places=MEDICINES,
     takes_node=True,

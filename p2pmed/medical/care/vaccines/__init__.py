@@ -3,7 +3,7 @@
 ``schedule.py`` is what an authority publishes, ``table_file.py`` reads it from a file such as
 ``who.json``. ``engine.py`` judges doses and says when the next one is due. ``doses.py`` reads them
 from records, ``doubts.py`` asks before one is written, ``showing.py`` makes cards and lists. Doses
-are a part of the patient's record, so ``medical/care/vaccines/giving.py`` writes them.
+are a part of the patient's record, so ``medical/care/vaccines/service.py`` writes them.
 
 ``vials.py`` are open vials as transactions, ``counting.py`` what a count means for the stock, and
 ``outreach.py`` adds up a day.
@@ -20,7 +20,7 @@ __all__ = ["FUNCTION"]
 FUNCTION: Final = Function(
     name="vaccines",
     help="vaccinations: who is due, doses given, vials, a signed card",
-    service="p2pmed.medical.care.vaccines.giving:Vaccines",
+    service="p2pmed.medical.care.vaccines.service:Vaccines",
     attribute="vaccines",
     places=MEDICINES,
     takes_node=True,

@@ -18,7 +18,7 @@ from p2pmed.medical.care.vaccines.events import (
     VaccineFinding,
     events_in,
 )
-from p2pmed.medical.care.vaccines.service import VaccineStore
+from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.finding import built, day_text, find_one
 from p2pmed.medical.function import Says, act
@@ -46,8 +46,12 @@ EventId: TypeAlias = Annotated[
 Usable: TypeAlias = Annotated[bool, Says(help="the lot may be given again at that place")]
 
 
-class EventDesk(VaccineStore):
+class EventDesk:
     """The part of ``node.vaccines`` that is about adverse events."""
+
+    def __init__(self, desk: Desk, store: VaccineStore) -> None:
+        self._desk = desk
+        self._store = store
 
     @act(words=words.events)
     def events(self) -> AdverseEvents:
@@ -126,7 +130,7 @@ class EventDesk(VaccineStore):
         return {each: found[each] for each in sorted(found) if nearest and each[1] == nearest[1]}
 
     def _event_shown(self, event: bytes, row: EventRow) -> AdverseEvent:
-        known = next((each for each in self.schedule if each.code == row.vaccine), None)
+        known = next((each for each in self._store.schedule if each.code == row.vaccine), None)
         reaction = self._opened(event)
         return AdverseEvent(
             event=event,

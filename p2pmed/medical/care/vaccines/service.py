@@ -1,97 +1,668 @@
-"""What ``node.vaccines`` does without a patient's record: schedules."""
+"""``node.vaccines``: who is due, doses given and corrected, and the vaccination card."""
 
 from __future__ import annotations
 
-from typing import Annotated, Any
+import asyncio
+import contextlib
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import date, timedelta
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError
-from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.asked import Day
+from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.medical.asked import Day, Patient, Record
+from p2pmed.medical.care.certificates.answers import Issued
+from p2pmed.medical.care.certificates.papers import vaccination_card
+from p2pmed.medical.care.certificates.words import issued
 from p2pmed.medical.care.vaccines import words
-from p2pmed.medical.care.vaccines.answers import Published
-from p2pmed.medical.care.vaccines.products import Product, line_for, named
-from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
-from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, who_schedule
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
+from p2pmed.medical.care.vaccines.answers import (
+    DueList,
+    OpenVial,
+    Reported,
+    TwiceGiven,
+    Vaccinated,
+    VaccineCard,
+    VaccineDay,
+)
+from p2pmed.medical.care.vaccines.book import VaccineBook, born_within
+from p2pmed.medical.care.vaccines.doses import (
+    Child,
+    Dose,
+    NotVaccinated,
+    VaccineSite,
+    dose_of,
+    given_in,
+    twice,
+)
+from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, against_in_pregnancy, judged
+from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
+from p2pmed.medical.care.vaccines.event_service import EventDesk
+from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
+from p2pmed.medical.care.vaccines.outreach import summed, team_days
+from p2pmed.medical.care.vaccines.products import Product, line_for, product_in
+from p2pmed.medical.care.vaccines.publishing import VaccineStore
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
+from p2pmed.medical.care.vaccines.sums_service import VaccineSums
+from p2pmed.medical.care.vaccines.vial_service import VialDesk
+from p2pmed.medical.care.vaccines.vials import vial_number
+from p2pmed.medical.care.visits.service import local_time
+from p2pmed.medical.clinic_time import doubts_of_today, today
+from p2pmed.medical.columns import when
 from p2pmed.medical.function import Says, act
-from p2pmed.medical.sheet_tables import from_sheet
-from p2pmed.mesh.membership import member
+from p2pmed.medical.parts import delegate
+from p2pmed.medical.patient.chart import Pregnancy, age_of, could_bear
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.medical.record.typed import Immunization
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.supply.stockbook import own_place
+from p2pmed.values import replace
 
-KIND = "vaccine.schedule"
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
 
 
-class VaccineStore:
-    """The half of ``node.vaccines`` that needs no record."""
+LISTED: Final = 200
+CHILD_YEARS: Final = 5
+AT_ONCE: Final = 8
+"""Children judged before other tasks get their turn."""
 
-    def __init__(self, desk: Desk) -> None:
-        self._desk = desk
+On: TypeAlias = Annotated[Day | None, Says(help="the day; else today")]
+
+RECORD: Final = "urn:p2pmed:record"
+
+VaccineName: TypeAlias = Annotated[str, Says(help="its code or name: penta", limit=80)]
+LotText: TypeAlias = Annotated[str, Says(help="as the vial shows it", limit=20)]
+Because: TypeAlias = Annotated[
+    str, Says(help="why it was given, whatever speaks against it", limit=200)
+]
+
+
+class Vaccines:
+    """``node.vaccines``: record doses, list who is due, and keep track of vials."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._desk = node.desk
+        self._node = node
+        self._store = VaccineStore(node.desk)
+        self._events = EventDesk(node.desk, self._store)
+        self._vials = VialDesk(node.desk, self._store, self.drawn, self.singles)
+        self._sums = VaccineSums(node.desk, self._vials)
+        self.book = VaccineBook(node)
+        self._today = Judged((), today(node))
+        self._reading: asyncio.Task[None] | None = None
+        node.sessions.at_lock.append(self._forget)
+        node.erasure.at_erasure.append(self._erased)
 
     @property
     def schedule(self) -> tuple[Vaccine, ...]:
         """What is given now, in the order of the card."""
-        return schedule_on(self._desk.state(), self._desk.days.this_day())
+        return self._store.schedule
 
-    def find(self, text: str) -> Vaccine:
-        """A vaccine by its code or name. Raises ``ConfigError`` unless it is one."""
-        return self.product(text).line
+    find = delegate("_store", VaccineStore.find)
+    product = delegate("_store", VaccineStore.product)
+    publish = delegate("_store", VaccineStore.publish)
 
-    def product(self, text: str) -> Product:
-        """The very vaccine that ``text`` names, with its line. Raises ``ConfigError``."""
-        wanted, schedule = text.strip().casefold(), self.schedule
-        exact = (each for each in schedule if wanted in (each.code, each.name.casefold()))
-        line = next(exact, None) or line_for(schedule, (wanted,))
-        if line is None:
-            known = ", ".join(each.code for each in schedule)
-            hint = f"one of {known}" if known else "an authority publishes a schedule first"
-            raise ConfigError(f"vaccine: {text[:40]!r} is none of the schedule", hint=hint)
-        return named(line, wanted)
+    events = delegate("_events", EventDesk.events)
+    investigate = delegate("_events", EventDesk.investigate)
+    classify = delegate("_events", EventDesk.classify)
+    report = delegate("_events", EventDesk.report)
+    overseer = delegate("_events", EventDesk.overseer)
 
-    @act(
-        name="schedule",
-        example="schedule.json --confirmed-by 'Shan health office'",
-        words=words.published,
-    )
-    async def publish(
-        self,
-        table: Annotated[
-            dict[str, Any] | None,
-            Says(
-                form="json",
-                sheet=True,
-                help="ages and intervals; without one, those of the WHO's summary",
-            ),
-        ] = None,
-        *,
-        confirmed_by: Annotated[str, Says(help="who answers for it here", limit=160)] = "",
-        since: Annotated[Day | None, Says(help="from when on it holds; else today")] = None,
-    ) -> Published:
-        """Publish a vaccination schedule.
+    vaccine_in = delegate("_vials", VialDesk.vaccine_in)
+    open_vial = delegate("_vials", VialDesk.open_vial)
+    outside = delegate("_vials", VialDesk.outside)
+    lot_doubts = delegate("_vials", VialDesk.lot_doubts)
+    vials = delegate("_vials", VialDesk.vials)
+    all_vials = delegate("_vials", VialDesk.all_vials)
+    close_vial = delegate("_vials", VialDesk.close_vial)
+    evening = delegate("_vials", VialDesk.evening)
+    recount = delegate("_vials", VialDesk.recount)
+    rebook = delegate("_vials", VialDesk.rebook)
 
-        An authority, a county or a regulator does that, and answers for it. What the WHO's summary
-        leaves open is a country's decision.
+    need = delegate("_sums", VaccineSums.need)
+    use = delegate("_sums", VaccineSums.use)
+    line_of = delegate("_sums", VaccineSums.line_of)
+
+    def _erased(self) -> None:
+        self._today = Judged((), self._today.day)
+        self.book.forget_erased()
+
+    def _forget(self) -> None:
+        """The session is over."""
+        if self._reading is not None:
+            self._reading.cancel()
+        self._reading, self._today = None, Judged((), self._today.day)
+        self.book.forget()
+
+    def is_read(self) -> bool:
+        """Whether small children were read in this session, and judged today; if not, that begins
+        beside other work.
         """
-        me = member(self._desk.state(), self._desk.key)
-        if me is not None and OVERSEERS.isdisjoint(me.roles):
-            raise ConfigError(
-                "only an authority, a county or a regulator publishes a schedule",
-                hint="for practice, do it at the county's site: `p2pmed practice county`",
-            )
-        if not self._desk.knows(KIND, 1):
-            raise ConfigError(
-                "the mesh goes by older rules, which do not know vaccination schedules yet",
-                hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
-            )
-        rows, left_out = from_sheet(table if table is not None else who_schedule(), SHEET)
-        body = read_schedule(
-            rows,
-            since=self._desk.days.this_day() if since is None else since,
-            confirmed_by=confirmed_by,
+        reading, now = self._reading, today(self._node)
+        if reading is None or (reading.done() and not self._today.holds(self.schedule, now)):
+            reading = self._reading = asyncio.create_task(self._read(now))
+        return reading.done()
+
+    async def _read(self, now: date) -> None:
+        with contextlib.suppress(P2pmedError):  # whoever asks next is told
+            judged = self._judged(now)
+            for number, child in enumerate(
+                await self.book.born_since(born_within(CHILD_YEARS, now))
+            ):
+                judged.of(child)
+                if number % AT_ONCE == 0:
+                    await self._node.sessions.give_way()
+            await self._vaccinated_today()
+
+    def _judged(self, day: date) -> Judged:
+        """What children lack on a day; today it is kept."""
+        if self._today.holds(self.schedule, day):
+            return self._today
+        judged = Judged(self.schedule, day)
+        if day == today(self._node):
+            self._today = judged
+        return judged
+
+    async def drawn(self) -> Mapping[str, int]:
+        """Doses that records say were taken out of each open vial, by its number."""
+        opened = [row.vial.at for _, row in self._vials.still_open()]
+        return _drawn(await self.book.vaccinated_since(min(opened))) if opened else {}
+
+    async def singles(self) -> Mapping[tuple[str, str], int]:
+        """Doses that records say this place gave today out of no open vial, by vaccine and lot."""
+        now, agenda = today(self._node), self._node.visits.agenda
+        doses = [
+            dose
+            for child in await self._vaccinated_today()
+            for dose in given_in(child.doses)
+            if dose.day == now and dose.lot and not (dose.vial or dose.source)
+        ]
+        return Counter(
+            (vaccine.code, dose.lot)
+            for dose in doses
+            if agenda.is_ours(dose.by_device)
+            if (vaccine := line_for(self.schedule, dose.products))
         )
-        return Published(
-            receipt=await self._desk.submit(body),
-            vaccines=len(body.vaccines),
-            since=day_text(body.since),
-            unconfirmed=sum(not each.confirmed_by for each in body.vaccines),
-            left_out=left_out,
+
+    async def _vaccinated_today(self) -> Sequence[Child]:
+        days = self._desk.days
+        return await self.book.vaccinated_since(days.begins_ms(days.this_day()))
+
+    @act(words=words.due)
+    async def due(
+        self,
+        *,
+        village: Annotated[str, Says(help="or a part of its name", limit=80)] = "",
+        on: Annotated[Day | None, Says(help="the day of the session; else today")] = None,
+        late: Annotated[bool, Says(help="only who began a series and is late")] = False,
+        years: Annotated[int, Says(help="up to this age", limit=99)] = CHILD_YEARS,
+        limit: Annotated[int, Says(help="so many people", limit=5_000)] = LISTED,
+    ) -> DueList:
+        """Who is to be vaccinated, with telephone and village; most late doses first."""
+        found = await self._due(self._day(on, ahead=True), village, late, years, limit)
+        await self._node.visits.people(each.patient for each in found.people)  # tells who was shown
+        return found
+
+    async def _due(self, day: date, village: str, late: bool, years: int, limit: int) -> DueList:
+        return due_list(
+            self._judged(day),
+            await self.book.born_since(born_within(years, day)),
+            village=village,
+            late=late,
+            until_age=years,
+            limit=limit,
         )
+
+    async def late(self) -> int | None:
+        """How many people are overdue for a vaccine; ``None`` without a schedule, or while records
+        are still being read.
+        """
+        if not self.schedule or not self.is_read():
+            return None
+        found = await self._due(today(self._node), "", True, CHILD_YEARS, 1)
+        return len(found.people) + found.more
+
+    async def lots_today(self) -> Mapping[str, str]:
+        """The last lot of each vaccine that this device recorded today; none is offered while
+        an import is still being read.
+        """
+        if await self._node.visits.agenda.refresh():
+            return {}
+        now, found = today(self._node), dict[str, str]()
+        doses = [
+            dose
+            for child in await self._vaccinated_today()
+            for dose in given_in(child.doses)
+            if dose.day == now and dose.lot and dose.by_device == self._desk.key
+        ]
+        for dose in sorted(doses, key=lambda each: each.told):
+            line = line_for(self.schedule, dose.products)
+            if line is not None and product_in(line, dose).is_usual:
+                found[line.code] = dose.lot
+        return found
+
+    @act(words=words.vaccine_day)
+    async def day(self, *, on: On = None) -> VaccineDay:
+        """Add up a day: each team's vials and doses, wastage, and who got a dose twice."""
+        state, when = self._desk.state(), self._day(on)
+        number = (when - EPOCH).days
+        # A dose is written down on its day or later.
+        children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
+        teams = team_days(state, own_place(self._desk), number, _drawn(children))
+        return VaccineDay(
+            day=when.isoformat(),
+            teams=tuple(map(self.line_of, teams)),
+            sums=tuple(map(self.line_of, summed(teams))),
+            twice=tuple(self._twice(children, when)),
+            protected=self._protected(children, when),
+        )
+
+    def _twice(self, children: Sequence[Child], when: date) -> Iterator[TwiceGiven]:
+        for child in children:
+            for vaccine, first, second in twice(self.schedule, child.doses):
+                if when in (first.day, second.day):
+                    pair = (first, second)
+                    yield TwiceGiven(
+                        patient=child.patient,
+                        name=child.name,
+                        phone=child.phone,
+                        vaccine=vaccine.name,
+                        days=tuple(each.day.isoformat() for each in pair if each.day),
+                        givers=tuple(
+                            ", ".join(filter(None, (each.place, each.by))) or "an unknown place"
+                            for each in pair
+                        ),
+                    )
+
+    def _protected(self, children: Sequence[Child], when: date) -> Mapping[str, int]:
+        """People who got each vaccine on a day: who got it twice counts once."""
+        found: Counter[str] = Counter()
+        for child in children:
+            doses = [each for each in given_in(child.doses) if each.day == when]
+            for vaccine in self.schedule:
+                found[vaccine.name] += any(accepts(vaccine, each.products) for each in doses)
+        return {name: count for name, count in found.items() if count}
+
+    def _day(self, day: int | None, *, ahead: bool = False) -> date:
+        found = today(self._node) if day is None else EPOCH + timedelta(days=day)
+        if found > today(self._node) and not ahead:
+            raise ConfigError("on: that day is still to come")
+        return found
+
+    @act(example="3f2a", words=words.card, reads=True)
+    async def show(self, patient: Patient, *, on: On = None) -> VaccineCard:
+        """Doses that somebody got, and what is next."""
+        return card_of(self.schedule, await self._child(patient), self._day(on))
+
+    @act(example="77c0 'high fever, seizure' --serious hospital", words=words.reported)
+    async def reaction(
+        self,
+        dose: Record,
+        symptoms: Annotated[str, Says(help="what happened, in words", limit=400)],
+        *,
+        serious: Annotated[SeriousReaction | None, Says(help="a strong fever alone is not")] = None,
+        began: Annotated[str, Says(help="when the first symptom began", limit=80)] = "",
+        diluent: Annotated[str, Says(help="lot of the diluent", limit=80)] = "",
+    ) -> Reported:
+        """Report that somebody fell ill after a dose.
+
+        The county is told at once if it is serious, and nothing of the lot is given here until it
+        was investigated. The record has it too.
+        """
+        child, given = await self._dose(dose)
+        vaccine, day = self._vaccine_of(given), given.day or today(self._node)
+        vials = {vial_number(vial): row for vial, row in self.all_vials()}
+        opened = vials.get(given.vial)
+        number = await self.number_of(child.patient, dose, given.series) or given.number
+        told = Reaction(
+            vaccine=self._name_of(given),
+            lot=given.lot,
+            diluent=diluent.strip(),
+            dose=str(number or ""),
+            vial=given.vial,
+            opened=when(opened.vial.at) if opened else "",
+            given=day.isoformat(),
+            by=given.by,
+            began=began.strip(),
+            symptoms=symptoms.strip(),
+            person=" ".join(
+                filter(None, (f"born {child.birth_date}" if child.birth else "", child.gender))
+            ),
+            contact=self._place(),
+        )
+        await self._node.patients.add(
+            _adverse(child.patient, told, dose, serious), patient=child.patient
+        )
+        day_number = (day - EPOCH).days
+        receipt = await self.report(
+            told, vaccine.code, day_number, serious.value if serious else ""
+        )
+        return Reported(receipt=receipt, held=given.lot if serious else "", county=self.overseer())
+
+    @act(example="3f2a", words=issued)
+    async def paper(self, patient: Patient) -> Issued:
+        """Print a vaccination card that anybody can check without a network."""
+        child = await self._child(patient)
+        doses = [
+            (self._name_of(each), each.day.isoformat())
+            for each in given_in(child.doses)
+            if each.day is not None
+        ]
+        day = (today(self._node) - EPOCH).days
+        return await self._node.certificates.issue(patient, day, vaccination_card(doses, day))
+
+    # --- how --------------------------------------------------------------------------------
+
+    async def _child(self, patient: bytes) -> Child:
+        child = await self.book.child(patient)
+        if child is None:
+            raise Denied("who this patient is is closed to this device", hint="scan the card")
+        return child
+
+    async def _dose(self, record: bytes) -> tuple[Child, Dose]:
+        """A dose that stands, and whose it is. Raises ``ConfigError``."""
+        if entry := self._node.find(record):
+            child = await self._child(entry.envelope.subject)
+            for dose in child.doses:
+                if dose.record == record:
+                    return child, dose
+        raise ConfigError("that record is no dose that stands", hint="`p2pmed vaccines show`")
+
+    def _staff(self) -> str:
+        return self._desk.staff().get(self._node.sessions.actor, "")
+
+    def _place(self) -> str:
+        return self._desk.describe(self._desk.key).name or ""
+
+    def _vaccine_of(self, dose: Dose) -> Vaccine:
+        """The line of the card on which a dose stands. Raises ``ConfigError``."""
+        line = line_for(self.schedule, dose.products)
+        if line is None:
+            hint = "say which one it was"
+            raise ConfigError("vaccine: it is in no line of the schedule", hint=hint)
+        return line
+
+    def _name_of(self, dose: Dose) -> str:
+        line = line_for(self.schedule, dose.products)
+        return product_in(line, dose).name if line else dose.name
+
+    async def number_of(self, patient: bytes, record: bytes, series: str) -> int | None:
+        """Which dose of ``series`` a record is by all that is known now; 0 if it does not count,
+        ``None`` if that is no line of the schedule.
+        """
+        for line in (await self.show(patient)).lines:
+            for dose in line.doses if line.vaccine == series else ():
+                if dose.record == record:
+                    return (dose.number or 0) if dose.verdict is Verdict.VALID else 0
+        return None
+
+    @act(example="3f2a penta --lot L42 --site left-thigh", words=words.gave)
+    async def give(
+        self,
+        patient: Patient,
+        vaccine: VaccineName,
+        *,
+        vial: Annotated[str, Says(help="its number, if several are open", limit=64)] = "",
+        lot: LotText = "",
+        site: VaccineSite | None = None,
+        on: On = None,
+        because: Because = "",
+    ) -> Vaccinated:
+        """Record a dose that was given here; its lot is that of the open vial.
+
+        Raises ``CheckFirst`` where something speaks against it and no reason was given.
+        """
+        product, child, day = self.product(vaccine), await self._child(patient), self._day(on)
+        found = product.line
+        # The open vial of a line is not that of another product.
+        of_vial = product.is_usual or vial or lot
+        source = await self._vial(found, vial, lot, day) if of_vial else None
+        item, used = (source.item, source.lot) if source else (found.code, lot.strip())
+        doubts = (
+            *against(self.schedule, product, child, day),
+            *(doubts_of_today(self._node) if day == today(self._node) else ()),
+            *await self._in_pregnancy(product, child, day),
+            *_worn(source),
+            *(self.lot_doubts(item, used, (day - EPOCH).days) if used else ()),
+        )
+        if doubts and not because.strip():
+            raise CheckFirst(doubts)
+        dose, _ = judged(self.schedule, product, child, day)
+        note = " ".join((*doubts, because.strip())) if doubts else because.strip()
+        made = self._made(patient, product, day, lot=lot, site=site, note=note)
+        if source is not None:
+            made = replace(made, lot=source.lot, vial=source.vial)
+        if dose is not None:
+            made = replace(made, dose=dose.dose or None, series=found.code)
+        left = max(0, source.left - 1) if source else None
+        receipt = await self._node.patients.add(made)
+        return self._told(receipt, made, product, child, doubts=doubts, left=left)
+
+    @act(example="3f2a penta 2026-03-26 --source 'card seen'", words=words.gave)
+    async def elsewhere(
+        self,
+        patient: Patient,
+        vaccine: VaccineName,
+        on: Day,
+        *,
+        source: Annotated[str, Says(help="what says so", limit=80)] = "card seen",
+        lot: LotText = "",
+        place: Annotated[str, Says(help="where it was given", limit=80)] = "",
+    ) -> Vaccinated:
+        """Record a dose that another place gave."""
+        found, child, day = self.product(vaccine), await self._child(patient), self._day(on)
+        if child.born is not None and day < child.born[0]:
+            raise ConfigError("on: that is before the birth", hint="compare the two dates")
+        made = Immunization(
+            patient=patient,
+            vaccine=found.coding,
+            occurred=day.isoformat(),
+            lot=lot,
+            place=place,
+            source=source.strip() or "card seen",
+        )
+        return self._told(await self._node.patients.add(made), made, found, child)
+
+    @act(example="3f2a penta ill")
+    async def skip(
+        self, patient: Patient, vaccine: VaccineName, reason: NotVaccinated, *, on: On = None
+    ) -> Receipt:
+        """Record that a dose was not given, and why."""
+        found, day = self.product(vaccine), self._day(on)
+        made = self._made(patient, found, day)
+        return await self._node.patients.add(replace(made, not_given=reason.value))
+
+    @act(example="77c0 --lot L43", words=words.gave)
+    async def correct(
+        self,
+        record: Record,
+        *,
+        vaccine: Annotated[str, Says(help="if it was another one", limit=80)] = "",
+        lot: LotText = "",
+        on: On = None,
+        given: Annotated[bool, Says(help="it was given after all")] = False,
+        not_given: Annotated[NotVaccinated | None, Says(help="it was not given after all")] = None,
+    ) -> Vaccinated:
+        """Put a dose right; what was there stays readable."""
+        entry = self._node.find(record)
+        child = await self._child(entry.envelope.subject) if entry else None
+        before = (
+            next((each for each in child.doses if each.record == record), None) if child else None
+        )
+        if child is None or before is None:
+            raise ConfigError("that record is no dose that stands", hint="`p2pmed vaccines show`")
+        found = self.product(vaccine) if vaccine else product_in(self._vaccine_of(before), before)
+        day = self._day(on) if on is not None else before.day or today(self._node)
+        others = replace(child, doses=tuple(each for each in child.doses if each is not before))
+        dose, _ = judged(self.schedule, found, others, day)
+        not_so = not_given.value if not_given else "" if given else before.not_given
+        vial = before.vial if lot in ("", before.lot) else ""
+        made = Immunization(
+            patient=child.patient,
+            vaccine=found.coding,
+            occurred=day.isoformat(),
+            lot=lot or before.lot,
+            dose=dose.dose if dose and dose.dose and not not_so else None,
+            series=found.line.code if dose and not not_so else "",
+            site=before.site,
+            by=before.by or self._staff(),
+            place=before.place or self._place(),
+            vial=vial,
+            source=before.source,
+            not_given=not_so,
+            note=before.note,
+        )
+        receipt = await self._node.patients.amend(record, made, reason="dose-corrected")
+        drawn = bool(vial and not not_so) - bool(before.vial and not before.not_given)
+        if drawn:
+            await self.recount(before.vial, drawn)
+        after = dose_of(made.to_fhir(), record=record, by_device=before.by_device, told=0)
+        if after is not None and _single(after) != _single(before):
+            await self._rebook(before, -1)
+            await self._rebook(after, 1)
+        return self._told(receipt, made, found, others)
+
+    @act(example="77c0")
+    async def undo(self, dose: Record) -> Receipt:
+        """Take back a dose that was recorded by mistake, as of the wrong child."""
+        _, before = await self._dose(dose)
+        receipt = await self._node.patients.retract(dose, reason="typing-error")
+        if before.vial and not before.not_given:
+            await self.recount(before.vial, -1)
+        await self._rebook(before, -1)
+        return receipt
+
+    async def _rebook(self, dose: Dose, change: int) -> None:
+        single = _single(dose)
+        if single is not None and self._node.visits.agenda.is_ours(dose.by_device):
+            lot, day = single
+            await self.rebook(self._vaccine_of(dose).code, lot, (day - EPOCH).days, change)
+
+    # --- how --------------------------------------------------------------------------------
+
+    async def _in_pregnancy(self, product: Product, child: Child, day: date) -> Sequence[str]:
+        """What the chart says against a live vaccine today, if the patient could be pregnant."""
+        if not product.is_live or day != today(self._node):
+            return ()
+        if not could_bear(child.gender, age_of(child.birth_date, day)):
+            return ()
+        chart = await self._node.charts.show(child.patient)
+        return tuple(against_in_pregnancy(product, Pregnancy(state=chart.pregnancy.state)))
+
+    async def _vial(self, vaccine: Vaccine, number: str, lot: str, day: date) -> OpenVial | None:
+        """The open vial that a dose came out of: the one that is named, or the only one here."""
+        if day != today(self._node) and not number:
+            return None
+        fitting = [
+            each
+            for each in (await self.vials()).vials
+            if (known := self.vaccine_in(each.item)) and known.code == vaccine.code
+        ]
+        if number:
+            wanted = number.strip().casefold()
+            fitting = [each for each in fitting if each.vial.startswith(wanted)]
+            if len(fitting) != 1:
+                raise ConfigError(
+                    f"vial: no open vial of {vaccine.name} has that number",
+                    hint="`p2pmed vaccines vials`, or say the lot",
+                )
+        elif lot:
+            fitting = [each for each in fitting if each.lot == lot.strip()]
+        usable = [each for each in fitting if each.left and not each.over] or fitting
+        mine = [each for each in usable if each.mine] or usable
+        if len({each.lot for each in mine}) > 1:
+            told = ", ".join(f"{each.vial} (lot {each.lot})" for each in mine)
+            raise ConfigError(f"vial: which one? Open are {told}")
+        return mine[0] if mine else None
+
+    def _made(
+        self,
+        patient: bytes,
+        product: Product,
+        day: date,
+        *,
+        lot: str = "",
+        site: VaccineSite | None = None,
+        note: str = "",
+    ) -> Immunization:
+        now = local_time(self._node.desk.now_ms())
+        return Immunization(
+            patient=patient,
+            vaccine=product.coding,
+            occurred=now if now.startswith(day.isoformat()) else day.isoformat(),
+            lot=lot.strip(),
+            site=site.value if site else "",
+            by=self._staff(),
+            place=self._place(),
+            note=note,
+        )
+
+    def _told(
+        self,
+        receipt: Receipt,
+        made: Immunization,
+        product: Product,
+        child: Child,
+        *,
+        doubts: tuple[str, ...] = (),
+        left: int | None = None,
+    ) -> Vaccinated:
+        """What was recorded, judged beside the other doses of ``child``."""
+        new = dose_of(made.to_fhir(), record=receipt.id, by_device=self._desk.key, told=0)
+        assert new is not None
+        after = replace(child, doses=(*child.doses, new))
+        mine, following = None, None
+        if child.birth is not None:
+            day = max(new.day or today(self._node), today(self._node))
+            for each in standings(self.schedule, child.birth, after.shots, day):
+                if each.vaccine.code == product.line.code:
+                    own = [one for one in each.judged if one.shot.record == receipt.id]
+                    mine, following = next(iter(own), None), each.next
+        return Vaccinated(
+            receipt=receipt,
+            name=product.name,
+            dose=mine.dose if mine else None,
+            verdict=mine.verdict if mine else None,
+            dose_verdict=mine.verdict if mine else None,
+            lot=made.lot,
+            following=following.due.isoformat() if following else "",
+            doubts=doubts,
+            left=left,
+            not_given=made.not_given,
+        )
+
+
+def _drawn(children: Sequence[Child]) -> Mapping[str, int]:
+    """Doses out of each vial, by its number."""
+    return Counter(dose.vial for each in children for dose in given_in(each.doses) if dose.vial)
+
+
+def _adverse(patient: bytes, told: Reaction, dose: bytes, serious: SeriousReaction | None) -> bytes:
+    """The event as FHIR, for the patient's record."""
+    lot = f", lot {told.lot}" if told.lot else ""
+    cause = {"system": RECORD, "value": dose.hex()}
+    return fhir_json(
+        resourceType="AdverseEvent",
+        actuality="actual",
+        event={"text": f"{told.symptoms} (after {told.vaccine}{lot})"},
+        subject=reference(patient),
+        date=told.given,
+        seriousness={"text": serious.value.replace("-", " ") if serious else "not serious"},
+        suspectEntity=[{"instance": {"type": "Immunization", "identifier": cause}}],
+    )
+
+
+def _worn(vial: OpenVial | None) -> Iterator[str]:
+    """What speaks against a dose out of an open vial."""
+    if vial is not None and vial.over:
+        yield f"Vial {vial.vial} was to be used until {vial.until}."
+    if vial is not None and not vial.left:
+        yield f"All {vial.doses} doses of vial {vial.vial} are recorded already."
+
+
+def _single(dose: Dose) -> tuple[str, date] | None:
+    """Lot and day of a dose that was given here, and out of no open vial."""
+    given = dose.lot and dose.day and not (dose.vial or dose.source or dose.not_given)
+    return (dose.lot, dose.day) if given and dose.day else None

@@ -23,6 +23,7 @@ from p2pmed.medical.care.vaccines.outreach import (
     vial_of,
 )
 from p2pmed.medical.care.vaccines.vial_service import OPEN_HOURS, Item, VialDesk
+from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.stockbook import (
@@ -37,8 +38,12 @@ from p2pmed.values import replace
 MONTH_DAYS: Final = 30
 
 
-class VaccineSums(VialDesk):
+class VaccineSums:
     """Sums that name nobody."""
+
+    def __init__(self, desk: Desk, vials: VialDesk) -> None:
+        self._desk = desk
+        self._vials = vials
 
     @act(example="penta 900 --doses 3", words=words.needed)
     def need(
@@ -58,7 +63,7 @@ class VaccineSums(VialDesk):
     ) -> Needed:
         """How much vaccine to order for so many people, in whole vials."""
         goods = find_goods(self._desk, item)
-        size, vaccine = vial_of(self._desk.state(), goods.code), self.vaccine_in(goods.code)
+        size, vaccine = vial_of(self._desk.state(), goods.code), self._vials.vaccine_in(goods.code)
         usual = usual_wastage(size, vaccine.open_hours if vaccine else OPEN_HOURS)
         lost = usual if wastage is None else Fraction(wastage, 100)
         lost = supply_wastage(Fraction(1, 100), stores, lost)

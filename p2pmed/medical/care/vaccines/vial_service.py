@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
@@ -22,13 +22,14 @@ from p2pmed.medical.care.vaccines.counting import (
     moves_of_singles,
 )
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
-from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import held_by_event
 from p2pmed.medical.care.vaccines.outreach import vial_of
 from p2pmed.medical.care.vaccines.outside import leaving, until_of
+from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.vaccines.vials import VialOpen, VialRow, vial_number, vials_at
 from p2pmed.medical.columns import when
+from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import built, day_text, find_one
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.stockbook import (
@@ -58,20 +59,24 @@ Team: TypeAlias = Annotated[str, Says(help="the outreach team; else the clinic i
 Because: TypeAlias = Annotated[str, Says(help="why, whatever speaks against it", limit=200)]
 
 
-class VialDesk(EventDesk):
+class VialDesk:
     """The part of ``node.vaccines`` that needs no record, but for the number of doses drawn."""
 
-    async def drawn(self) -> Mapping[str, int]:
-        """Doses that records say were taken out of each open vial, by its number."""
-        return {}
-
-    async def singles(self) -> Mapping[tuple[str, str], int]:
-        """Doses that records say this place gave today out of no open vial, by vaccine and lot."""
-        return {}
+    def __init__(
+        self,
+        desk: Desk,
+        store: VaccineStore,
+        drawn: Callable[[], Awaitable[Mapping[str, int]]],
+        singles: Callable[[], Awaitable[Mapping[tuple[str, str], int]]],
+    ) -> None:
+        self._desk = desk
+        self._store = store
+        self._drawn = drawn
+        self._singles = singles
 
     def vaccine_in(self, item: str) -> Vaccine | None:
         """The vaccine that a stock item contains: ``mr`` and ``mr-5`` are measles-rubella."""
-        found = (each for each in self.schedule if _is_of(item, each))
+        found = (each for each in self._store.schedule if _is_of(item, each))
         return max(found, key=lambda each: len(each.code), default=None)  # hepb-birth is no hepb
 
     @act(name="open", example="mr --lot L7", words=words.opened)
@@ -176,15 +181,15 @@ class VialDesk(EventDesk):
     @act(words=words.vials)
     async def vials(self) -> OpenVials:
         """Open vials, with the doses left in each."""
-        drawn, now = await self.drawn(), self._desk.now_ms()
-        rows = sorted(self._open(), key=lambda pair: pair[1].vial.at)
+        drawn, now = await self._drawn(), self._desk.now_ms()
+        rows = sorted(self.still_open(), key=lambda pair: pair[1].vial.at)
         return OpenVials(vials=tuple(self._shown(vial, row, drawn, now) for vial, row in rows))
 
     def all_vials(self) -> Iterator[tuple[bytes, VialRow]]:
         """Vials that were opened at this place, also those that have ended."""
         yield from vials_at(self._desk.state(), own_place(self._desk))
 
-    def _open(self) -> list[tuple[bytes, VialRow]]:
+    def still_open(self) -> list[tuple[bytes, VialRow]]:
         return [(vial, row) for vial, row in self.all_vials() if not row.ended]
 
     def _shown(self, vial: bytes, row: VialRow, drawn: Mapping[str, int], now: int) -> OpenVial:
@@ -214,9 +219,9 @@ class VialDesk(EventDesk):
         ] = None,
     ) -> Evening:
         """Throw an open vial away, or say that it is empty."""
-        known = dict(self._open())
+        known = dict(self.still_open())
         found = find_one(known, vial, "vial", "see `p2pmed vaccines vials`")
-        row, drawn = known[found], await self.drawn()
+        row, drawn = known[found], await self._drawn()
         count = max(row.given, drawn.get(vial_number(found), 0)) if given is None else given
         await self._count(found, row, count, ended=True, holder=row.holder)
         return Evening(thrown=(self._rest(row, row.vial.doses - count),), kept=(), sealed=())
@@ -227,10 +232,10 @@ class VialDesk(EventDesk):
 
         What comes back unopened is what the book has: count it.
         """
-        place, drawn, now = own_place(self._desk), await self.drawn(), self._desk.now_ms()
+        place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")
         thrown, kept = list[str](), list[str]()
-        for vial, row in self._open():
+        for vial, row in self.still_open():
             if row.holder != holder:
                 continue
             vaccine = self.vaccine_in(row.vial.item)
@@ -297,7 +302,7 @@ class VialDesk(EventDesk):
                 return
 
     async def _book_singles(self, place: str) -> None:
-        state, day, given = self._desk.state(), self._desk.days.this_day(), await self.singles()
+        state, day, given = self._desk.state(), self._desk.days.this_day(), await self._singles()
         lots = {
             (each.item, each.lot): given[known.code, each.lot]
             for each in shelves(state, place)

@@ -15,9 +15,8 @@ from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.medical.asked import Card, Patient
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import AllWithheld, Withheld
-from p2pmed.medical.care.visits.questions import Questions
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.unfinished import WITHHELD
+from p2pmed.medical.care.visits.unfinished import WITHHELD, Unfinished
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
@@ -73,8 +72,12 @@ class VisitRecords(Together):
             raise
 
 
-class WithheldEntries(Questions):
+class WithheldEntries:
     """The part of ``node.visits`` that finishes such visits."""
+
+    def __init__(self, node: Clinic, unfinished: Unfinished) -> None:
+        self._node = node
+        self.unfinished = unfinished
 
     @act(words=words.withheld)
     def withheld(self, *, patient: Patient | None = None) -> AllWithheld:

@@ -93,7 +93,8 @@ def _alert(desk: Desk, text: str) -> bytes:
 class Alerts:
     """What ``node.drugs`` knows of copies."""
 
-    _desk: Desk
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
 
     @act(words=_listed)
     def alerts(self) -> SeenPacks:

@@ -128,7 +128,8 @@ def scanned_packs(desk: Desk, scans: Iterable[str]) -> tuple[tuple[Pack, ...], t
 class Boxes:
     """Packs in cases, cases on pallets."""
 
-    _desk: Desk
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
 
     @act(example=f"{SSCC} '(01)09506000134352(21)A0001'", words=_packed)
     async def pack(self, box: Box, scans: Scans) -> PackedBox:

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.asked import Card, Patient
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.medicine_names import with_card
@@ -14,13 +13,13 @@ from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import SEEN, SeenPack, is_elsewhere
 from p2pmed.medical.supply.drugs.answers import Advice, CheckedPack, HandedPack
+from p2pmed.medical.supply.drugs.asked import Expiry, Scanned
 from p2pmed.medical.supply.drugs.barring import bars
 from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.likeness import alike
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_of, verify_unit
 from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, read_code
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, lot_key, unit_key
-from p2pmed.medical.supply.drugs.service import Expiry, Scanned
 from p2pmed.medical.supply.drugs.tracing import patient_of
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
@@ -35,8 +34,9 @@ PACK = "09506000134352"
 class PackChecks:
     """What ``node.drugs`` says of one pack."""
 
-    _desk: Desk
-    _node: Clinic
+    def __init__(self, node: Clinic) -> None:
+        self._desk = node.desk
+        self._node = node
 
     @act(
         name="verify",

@@ -12,7 +12,6 @@ import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.answers import Written
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.finding import built
 from p2pmed.medical.function import Says, act
@@ -20,10 +19,10 @@ from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import CALLS, REACHED, CalledPatient, CallOutcome
 from p2pmed.medical.supply.drugs.answers import LotPatients, PackPatient
+from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
-from p2pmed.medical.supply.drugs.service import Scanned
 from p2pmed.medical.supply.drugs.tracing import patient_of
 from p2pmed.wire.typed_codes import read_hex
 
@@ -48,8 +47,9 @@ class CalledOne(Written, kw_only=True):
 class RecallCalls:
     """What ``node.drugs`` does for patients after a recall."""
 
-    _desk: Desk
-    _node: Clinic
+    def __init__(self, node: Clinic) -> None:
+        self._desk = node.desk
+        self._node = node
 
     @act(example=f"{PACK} L1", words=words.patients, ignored=("--wait S",))
     async def patients(self, gtin: Scanned, lot: str = "") -> LotPatients:

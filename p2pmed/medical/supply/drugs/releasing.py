@@ -13,9 +13,9 @@ from p2pmed.medical.columns import columns, moment, verdict_lines, who
 from p2pmed.medical.desk import Desk, Device
 from p2pmed.medical.finding import built
 from p2pmed.medical.function import Says, act
+from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
 from p2pmed.medical.supply.drugs.questions import read_code
-from p2pmed.medical.supply.drugs.service import Scanned
 from p2pmed.sentences import say, say_count
 from p2pmed.values import Moment, Value
 
@@ -92,7 +92,8 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
 class Makers:
     """What a manufacturer writes of its lots."""
 
-    _desk: Desk
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
 
     @act(name="record", example=f"{PACK} L1 sterility-test test.pdf", words=_recorded)
     async def commit_record(

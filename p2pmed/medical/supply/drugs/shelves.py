@@ -11,6 +11,7 @@ from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import built, day_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.drugs import shelf_words as words
+from p2pmed.medical.supply.drugs.asked import Scanned, Shipment
 from p2pmed.medical.supply.drugs.boxing import scanned_packs
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX
 from p2pmed.medical.supply.drugs.ending import CountShelf, DestroyPacks, LooseCount, ReturnPack
@@ -18,7 +19,6 @@ from p2pmed.medical.supply.drugs.listing import handed_over, orders, picks
 from p2pmed.medical.supply.drugs.queries import left_in, shelf_of, stock
 from p2pmed.medical.supply.drugs.questions import ask_which_pack, read_code, typed_code
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState, unit_key
-from p2pmed.medical.supply.drugs.service import Scanned, Shipment
 from p2pmed.medical.supply.drugs.shelf_answers import (
     CountedShelf,
     Ending,
@@ -40,7 +40,8 @@ Several = Annotated[tuple[str, ...], Says(metavar="SERIAL", items=UNITS_MAX, tog
 class Shelves:
     """What ``node.drugs`` does with a shelf."""
 
-    _desk: Desk
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
 
     def _on_shelf(self, gtin: str = "", lot: str = "") -> list[Pack]:
         """Packs that the ledger has on this shelf now, without those given since a count."""

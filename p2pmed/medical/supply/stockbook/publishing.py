@@ -14,7 +14,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = ["NormLine", "Norms", "Published", "write"]
+__all__ = ["NormLine", "Norms", "StockNorms", "write"]
 
 KIND: Final = "stock.move"
 
@@ -47,7 +47,7 @@ async def write(desk: Desk, body: Wire) -> Receipt:
     return await desk.submit(body)
 
 
-class Published:
+class StockNorms:
     """Tolerances, intervals and classes."""
 
     def __init__(self, desk: Desk) -> None:

@@ -14,6 +14,7 @@ from p2pmed.medical.asked import Day, Patient
 from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.finding import built, find_one
 from p2pmed.medical.function import Says, act
+from p2pmed.medical.parts import delegate
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
 from p2pmed.medical.supply.stockbook.bodies import (
@@ -35,7 +36,7 @@ from p2pmed.medical.supply.stockbook.finding import (
 )
 from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.moving import Asked, record
-from p2pmed.medical.supply.stockbook.publishing import Published, write
+from p2pmed.medical.supply.stockbook.publishing import StockNorms, write
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text
 from p2pmed.medical.supply.stockbook.queries import balance, item_of, items
 from p2pmed.medical.supply.stockbook.reasons import Why
@@ -71,8 +72,15 @@ def _step(desk: Desk, text: str) -> bytes:
 Gift = Annotated[bytes | None, Says(help="first digits of its pledge", find=_gift)]
 
 
-class Stock(Published):
+class Stock:
     """``node.stock``: receive, move and count goods by item and lot."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+        self._norms = StockNorms(desk)
+
+    norms = delegate("_norms", StockNorms.norms)
+    publish = delegate("_norms", StockNorms.publish)
 
     @act(example='gloves-m "Gloves, medium" --unit glove --pack box=100')
     async def item(

@@ -1,0 +1,97 @@
+"""What ``node.vaccines`` does without a patient's record: schedules."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from p2pmed.errors import ConfigError
+from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.medical.asked import Day
+from p2pmed.medical.care.vaccines import words
+from p2pmed.medical.care.vaccines.answers import Published
+from p2pmed.medical.care.vaccines.products import Product, line_for, named
+from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
+from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, who_schedule
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import day_text
+from p2pmed.medical.function import Says, act
+from p2pmed.medical.sheet_tables import from_sheet
+from p2pmed.mesh.membership import member
+
+KIND = "vaccine.schedule"
+
+
+class VaccineStore:
+    """The half of ``node.vaccines`` that needs no record."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @property
+    def schedule(self) -> tuple[Vaccine, ...]:
+        """What is given now, in the order of the card."""
+        return schedule_on(self._desk.state(), self._desk.days.this_day())
+
+    def find(self, text: str) -> Vaccine:
+        """A vaccine by its code or name. Raises ``ConfigError`` unless it is one."""
+        return self.product(text).line
+
+    def product(self, text: str) -> Product:
+        """The very vaccine that ``text`` names, with its line. Raises ``ConfigError``."""
+        wanted, schedule = text.strip().casefold(), self.schedule
+        exact = (each for each in schedule if wanted in (each.code, each.name.casefold()))
+        line = next(exact, None) or line_for(schedule, (wanted,))
+        if line is None:
+            known = ", ".join(each.code for each in schedule)
+            hint = f"one of {known}" if known else "an authority publishes a schedule first"
+            raise ConfigError(f"vaccine: {text[:40]!r} is none of the schedule", hint=hint)
+        return named(line, wanted)
+
+    @act(
+        name="schedule",
+        example="schedule.json --confirmed-by 'Shan health office'",
+        words=words.published,
+    )
+    async def publish(
+        self,
+        table: Annotated[
+            dict[str, Any] | None,
+            Says(
+                form="json",
+                sheet=True,
+                help="ages and intervals; without one, those of the WHO's summary",
+            ),
+        ] = None,
+        *,
+        confirmed_by: Annotated[str, Says(help="who answers for it here", limit=160)] = "",
+        since: Annotated[Day | None, Says(help="from when on it holds; else today")] = None,
+    ) -> Published:
+        """Publish a vaccination schedule.
+
+        An authority, a county or a regulator does that, and answers for it. What the WHO's summary
+        leaves open is a country's decision.
+        """
+        me = member(self._desk.state(), self._desk.key)
+        if me is not None and OVERSEERS.isdisjoint(me.roles):
+            raise ConfigError(
+                "only an authority, a county or a regulator publishes a schedule",
+                hint="for practice, do it at the county's site: `p2pmed practice county`",
+            )
+        if not self._desk.knows(KIND, 1):
+            raise ConfigError(
+                "the mesh goes by older rules, which do not know vaccination schedules yet",
+                hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
+            )
+        rows, left_out = from_sheet(table if table is not None else who_schedule(), SHEET)
+        body = read_schedule(
+            rows,
+            since=self._desk.days.this_day() if since is None else since,
+            confirmed_by=confirmed_by,
+        )
+        return Published(
+            receipt=await self._desk.submit(body),
+            vaccines=len(body.vaccines),
+            since=day_text(body.since),
+            unconfirmed=sum(not each.confirmed_by for each in body.vaccines),
+            left_out=left_out,
+        )

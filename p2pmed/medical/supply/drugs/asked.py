@@ -1,0 +1,53 @@
+"""Argument types that the operations on packs share: a scan, an expiry date, a shipment."""
+
+from __future__ import annotations
+
+from typing import Annotated, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.desk import Desk
+from p2pmed.medical.finding import find_one
+from p2pmed.medical.function import Says
+from p2pmed.medical.supply.drugs.boxes import packs_in
+from p2pmed.medical.supply.drugs.boxing import box_or_pack
+from p2pmed.medical.supply.drugs.custody import UNITS_MAX
+from p2pmed.medical.supply.drugs.rows import SHIPMENTS, Pack
+
+SEE_STOCK: Final = "see `p2pmed drugs stock`"
+
+Scanned: TypeAlias = Annotated[
+    str, Says(help="the GTIN; or all that the scanner read, without the rest")
+]
+"""A GTIN as it is typed, or the whole code of a pack."""
+Expiry: TypeAlias = Annotated[
+    str,
+    Says(help="the last day of use: 2027-03-31, 2027-03 for its last day, or 270331 as printed"),
+]
+Serials: TypeAlias = Annotated[tuple[str, ...], Says(metavar="serial", items=UNITS_MAX)]
+Missing: TypeAlias = Annotated[
+    tuple[str, ...],
+    Says(
+        help="packs that have not come yet",
+        metavar="SERIAL",
+        items=UNITS_MAX,
+        together=True,
+    ),
+]
+
+
+def find_shipment(desk: Desk, text: str) -> bytes:
+    """By the first digits of its number, or by a pack or box of it that was scanned."""
+    state, box = desk.state(), box_or_pack(text)
+    if box:
+        inside = {*packs_in(state, box)} or {Pack(gtin=box[2:16], serial=box[18:])}
+        for key, row in SHIPMENTS.scan(state):
+            if not row.received and not inside.isdisjoint(row.units):
+                return key
+        raise ConfigError("that is not on its way in any shipment", hint=SEE_STOCK)
+    return find_one((key for key, _ in SHIPMENTS.scan(state)), text, "shipment", SEE_STOCK)
+
+
+Shipment: TypeAlias = Annotated[
+    bytes,
+    Says(help="first digits of its number, or the scan of a pack or box in it", find=find_shipment),
+]
