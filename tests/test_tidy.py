@@ -300,7 +300,6 @@ WHOLE = {
     "connecting": "it opens and closes a node",
     "desk": "it carries the desk out",
     "inner": "it is what a node is made of",
-    "keeping": "and the part of it that p2pmed's own services have",
     "news": "it wakes the services that wait for news",
     "node": "it is the node",
     "operations": "a face calls any service of a node",
@@ -364,6 +363,45 @@ def test_functions_see_each_other_by_what_they_offer() -> None:
             if is_inner and not is_offered:
                 seen.add((own, other))
     assert seen == set(INNER)
+
+
+def test_no_class_is_spread_over_files_by_inheritance() -> None:
+    """A class with methods is no base of just one class in another file.
+
+    Such a pair is one class cut in two. Merge them, or hold the base as an attribute.
+    """
+    classes = {
+        (module_of(path), node.name): (path, node)
+        for path in modules()
+        for node in tree_of(path).body
+        if isinstance(node, ast.ClassDef)
+    }
+    heirs: dict[tuple[str, str], list[tuple[str, str]]] = {}
+    for name, (path, node) in classes.items():
+        homes = {
+            alias.asname or alias.name: (each.module or "", alias.name)
+            for each in tree_of(path).body
+            if isinstance(each, ast.ImportFrom)
+            for alias in each.names
+        }
+        for base in map(name_in, node.bases):
+            heirs.setdefault(homes.get(base, (name[0], base)), []).append(name)
+    spread = {
+        heir[1]
+        for base, (heir, *others) in heirs.items()
+        if base in classes and not others and heir[0] != base[0]
+        if "Protocol" not in map(name_in, classes[base][1].bases)
+        if any(hasattr(each, "args") for each in classes[base][1].body)
+    }
+    assert spread == set(SPECIAL_CASES)
+
+
+SPECIAL_CASES = {
+    "Actor": "a node of the demo, which is a real node in a process of its own",
+    "VisitRecords": "a batch of records that keeps back what it has no key for",
+    "_SmallEpoch": "an epoch with an injected defect",
+}
+"""Classes that are the only heir of a base in another file, and really are a kind of it."""
 
 
 # --- order ----------------------------------------------------------------------------------

@@ -34,7 +34,7 @@ OPTIONS = {
 }
 
 HANDED_OUT = (
-    "p2pmed.medical.patient.registration.records.TimelineItem",
+    "p2pmed.medical.patient.timelines.service.TimelineItem",
     "p2pmed.medical.record.access.opening.Opening",
     "p2pmed.medical.patient.consent.readers.Reader",
     "p2pmed.medical.patient.consent.requests.Requests",

@@ -56,6 +56,17 @@ MOVED: Final = {
 }
 
 MERGED: Final = {
+    "record.access.referred": "care.referrals.service",
+    "care.surgery.operations": "care.surgery.service",
+    "patient.attachments.attachments": "patient.attachments.service",
+    "patient.cards.reader": "patient.cards.service",
+    "patient.cards.cards": "patient.cards.service",
+    "patient.consent.access": "patient.consent.service",
+    "patient.emergencies.opening": "patient.emergencies.service",
+    "patient.registration.records": "patient.registration.service",
+    "patient.search.sealed": "patient.search.service",
+    "patient.timelines.timeline": "patient.timelines.service",
+    "care.appointments.booking": "care.appointments.service",
     "supply.drugs.counter": "supply.drugs.service",
     "care.prescriptions.prescribing": "care.prescriptions.service",
     "care.visits.before": "care.visits.service",

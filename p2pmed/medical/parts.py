@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import wraps
 from inspect import iscoroutinefunction
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -35,4 +35,7 @@ def delegate(
     async def wait(self: Any, /, *args: Any, **named: Any) -> Any:
         return await call(self, *args, **named)
 
-    return wraps(method)(wait if iscoroutinefunction(method) else call)
+    return cast(
+        "Callable[Concatenate[Any, P], T]",
+        wraps(method)(wait if iscoroutinefunction(method) else call),
+    )

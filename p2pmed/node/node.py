@@ -8,11 +8,14 @@ caller and known to the disk), and the node is never between two states.
 from __future__ import annotations
 
 import asyncio
+import warnings
+from collections import deque
 from collections.abc import (
     AsyncGenerator,
     AsyncIterator,
     Awaitable,
     Callable,
+    Collection,
     Iterable,
     Sequence,
 )
@@ -55,7 +58,6 @@ from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
 from p2pmed.node.desk import NodeDesk
 from p2pmed.node.evidence import Evidence
-from p2pmed.node.formerly import Formerly
 from p2pmed.node.functions import all_functions, functions, installed_functions, not_offered
 from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.home.daily_backup import keep_backing_up
@@ -80,7 +82,7 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.appointments.booking import Appointments
+    from p2pmed.medical.care.appointments.service import Appointments
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
     from p2pmed.medical.care.forms.service import Forms
@@ -131,6 +133,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Happening", "Node", "open_node"]
 
+MOVED = ("replica", "shell", "waiters", "world")
+"""Attributes of version 0.1.0 that are now on ``node.inner``; they still work, and warn."""
 RESTS_S = 0.01
 """Between looks at a ledger that executes what was imported."""
 SUBMIT_MAX = 4_096
@@ -149,7 +153,7 @@ class _TryAgain(Exception):
     """Nothing was heard of a question."""
 
 
-class Node(Formerly):
+class Node:
     """One node of a network; made by ``open_node``."""
 
     last_status: dict[str, Any] | None = None
@@ -238,9 +242,13 @@ class Node(Formerly):
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> Any:
+            if name in MOVED:
+                text = f"node.{name} is p2pmed's own, and may change: node.inner.{name}"
+                warnings.warn(text, DeprecationWarning, stacklevel=2)
+                return getattr(self.inner, name)
             function = vars(self).get("_built_in", {}).get(name)
             if function is None or name not in Node.__annotations__:
-                return super().__getattr__(name)
+                raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return self._service_of(function)
 
     def _service_of(self, function: Function) -> Any:
@@ -287,6 +295,27 @@ class Node(Formerly):
         await asyncio.wait({stopped})
         if not stopped.cancelled():
             stopped.result()
+
+    @property
+    def alarms(self) -> deque[node_events.Alarm]:
+        """The latest alarms, the newest last."""
+        return self.inner.news.alarms
+
+    def on_notice(self, notice: node_events.Notice) -> None:
+        """Internal: the I/O driver reports an event of the core to the services."""
+        self.inner.news.on_notice(notice)
+
+    def on_reply(self, reply: node_events.Reply) -> None:
+        """Internal: the I/O driver delivers the reply to a command."""
+        self.inner.on_reply(reply)
+
+    def on_renewed(self, replica: Replica, waiting: Collection[int]) -> None:
+        """Internal: the I/O driver reports that the core was restarted from the disk."""
+        self.inner.on_renewed(replica, waiting)
+
+    def on_stopped(self, error: BaseException) -> None:
+        """Internal: fail everything that waits for the node, which has stopped."""
+        self.inner.on_stopped(error)
 
     # --- who ----------------------------------------------------------------------------------
 

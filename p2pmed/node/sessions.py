@@ -7,6 +7,9 @@ next person gets a vault of their own. ``node.sessions``.
 
 What locking cannot do: take plaintext back out of this process's memory. References are dropped
 and freed memory is given back, but Python overwrites nothing; the keys themselves were never here.
+
+Rule of this file: one person has the device at a time, and tasks take time. What somebody asked for
+is never carried on in the name of whoever comes next.
 """
 
 from __future__ import annotations
@@ -16,7 +19,8 @@ import contextlib
 import ctypes
 import gc
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextvars import ContextVar
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,11 +34,18 @@ from p2pmed.medical.record.vault.messages import Begun
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.recovery import were_told
-from p2pmed.node.session_tasks import HINT, Tasks
 
 if TYPE_CHECKING:
-    from p2pmed.identity.persons import Countersignature
     from p2pmed.medical.ports import Clinic
+
+
+HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
+HURRY_S: Final = 1.0
+"""A page that takes longer waits for something, perhaps for the very work that gives way."""
+
+_unattended: ContextVar[bool] = ContextVar("unattended", default=False)
+_acting: ContextVar[bytes | None] = ContextVar("acting", default=None)
+_served: ContextVar[bytes] = ContextVar("served", default=b"")
 
 
 IDLE_S: Final = 300.0
@@ -44,7 +55,7 @@ SLEPT_S: Final = 2.0
 """A machine that was suspended longer than this comes back locked."""
 
 
-class Sessions(Tasks):
+class Sessions:
     """``node.sessions``: lock and unlock records; one staff member is signed in at a time."""
 
     def __init__(
@@ -56,7 +67,10 @@ class Sessions(Tasks):
         idle_s: float | None = None,
         cost: Cost = USUAL,
     ) -> None:
-        super().__init__()
+        self._begun: Begun | None = None
+        """Whoever is at the device."""
+        self._hurrying: dict[object, tuple[asyncio.Future[None], float]] = {}
+        """For each task that makes a page: its completion, and when long work stops waiting."""
         self._node = node
         self._home = home
         self._vault_of = vault
@@ -74,6 +88,100 @@ class Sessions(Tasks):
         """The node has ended, and nobody can unlock it."""
         self.idle_s = idle_s
         """Seconds without a request after which the session ends; ``None``: never."""
+
+    @property
+    def actor(self) -> bytes:
+        """The key of the person to whom new transactions are attributed; empty for nobody.
+
+        Raises ``Locked`` if the task was ``serving`` somebody else.
+        """
+        begun = self._begun
+        if begun is None or _unattended.get():
+            return b""
+        self.refuse_another()
+        if (acting := _acting.get()) is not None:
+            return acting
+        return b"" if begun.anonymous else begun.person
+
+    @property
+    def person(self) -> bytes:
+        """The key of the person who is signed in, ``keeper`` included; empty while locked."""
+        return self._begun.person if self._begun else b""
+
+    @property
+    def is_attended(self) -> bool:
+        """Whether this task serves a person's request, rather than background work."""
+        return not _unattended.get()
+
+    @contextlib.contextmanager
+    def unattended(self) -> Iterator[None]:
+        """Attribute what this task writes in the block to the device, and to no person."""
+        token = _unattended.set(True)
+        try:
+            yield
+        finally:
+            _unattended.reset(token)
+
+    @contextlib.contextmanager
+    def acting(self, person: bytes) -> Iterator[None]:
+        """Attribute what this task does in the block to ``person`` (a key; empty for the device).
+
+        Raises ``Locked`` unless that person, or the home's own keeper, has the node unlocked: what
+        it reads is open by their keys.
+        """
+        begun = self._begun
+        if person and not (begun and (begun.anonymous or begun.person == person)):
+            raise Locked("the person in whose name this is done has not unlocked it", hint=HINT)
+        token = _acting.set(person)
+        try:
+            with self.serving():
+                yield
+        finally:
+            _acting.reset(token)
+
+    @contextlib.contextmanager
+    def serving(self) -> Iterator[None]:
+        """Bind this task to the person who is signed in.
+
+        Once somebody else signs in, it can no longer read or write in that person's name
+        (``Locked``).
+        """
+        token = _served.set(self._begun.person if self._begun else b"")
+        try:
+            yield
+        finally:
+            _served.reset(token)
+
+    @contextlib.contextmanager
+    def hurrying(self) -> Iterator[None]:
+        """Give this block priority over background work, because somebody waits at a screen."""
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+        ended: asyncio.Future[None] = loop.create_future()
+        self._hurrying[task] = ended, loop.time() + HURRY_S
+        try:
+            yield
+        finally:
+            del self._hurrying[task]
+            ended.set_result(None)
+
+    def patience(self, seconds: float) -> float:
+        """How long this task waits for long work: not at all while that gives way to it."""
+        return 0 if asyncio.current_task() in self._hurrying else seconds
+
+    async def give_way(self) -> None:
+        """Yield between two steps of long work, so that pages and other tasks come first."""
+        await asyncio.sleep(0)
+        if asyncio.current_task() in self._hurrying:
+            return
+        for ended, until in list(self._hurrying.values()):
+            if (left := until - asyncio.get_running_loop().time()) > 0:
+                await asyncio.wait([ended], timeout=left)
+
+    def refuse_another(self) -> None:
+        """Raise ``Locked`` if this task began for another person than is signed in now."""
+        begun, served = self._begun, _served.get()
+        if begun and served and served != begun.person and self.is_attended:
+            raise Locked("another person has taken over this device", hint="unlock it again")
 
     def __repr__(self) -> str:
         return f"<Sessions {'unlocked' if self.unlocked else 'locked'}>"

@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from p2pmed.consensus.bft.ballots import Ballots
+from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.execution import Execution
 from p2pmed.consensus.bft.greeting import Greeting, Phase
 from p2pmed.consensus.bft.intake import Intake
@@ -35,7 +35,6 @@ from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import DELTA_MS, Pacemaker
 from p2pmed.consensus.bft.proposals import Proposals
 from p2pmed.consensus.bft.reads import Reads
-from p2pmed.consensus.bft.restraint import SKIP_MAX
 from p2pmed.consensus.bft.rounds import Rounds
 from p2pmed.consensus.interface import (
     Application,

@@ -45,13 +45,12 @@ from __future__ import annotations
 from enum import Enum
 from typing import Final
 
-from p2pmed.consensus.bft.ballots import Ballots
+from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.journal import Journal
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.bft.messages import Decided, Hello, Standing, Vote
 from p2pmed.consensus.bft.news import ASK_MS, Limit
 from p2pmed.consensus.bft.outbox import Outbox
-from p2pmed.consensus.bft.restraint import SKIP_MAX
 from p2pmed.consensus.interface import Recovered
 from p2pmed.engine import Instant, Rng
 from p2pmed.quorum.certificate import Epoch

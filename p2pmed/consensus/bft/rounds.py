@@ -7,14 +7,13 @@ in this order, and once more as long as any of it was news.
 
 from __future__ import annotations
 
-from p2pmed.consensus.bft.ballots import Ballots
+from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.execution import Execution
 from p2pmed.consensus.bft.live import Live
 from p2pmed.consensus.bft.news import News
 from p2pmed.consensus.bft.outbox import Outbox
 from p2pmed.consensus.bft.pacemaker import Pacemaker
 from p2pmed.consensus.bft.proposals import Proposals
-from p2pmed.consensus.bft.restraint import SKIP_MAX
 from p2pmed.consensus.interface import Application, Decide, Header
 from p2pmed.engine import Instant
 from p2pmed.quorum.certificate import Certificate, VoteKind

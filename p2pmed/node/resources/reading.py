@@ -27,7 +27,7 @@ from p2pmed.node.resources.record import Held, directory_of, held, person
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Clinic
 
 ROWS_A_SLICE: Final = 64

@@ -20,7 +20,7 @@ from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Clinic
 
 DELETED: Final = "deleted"

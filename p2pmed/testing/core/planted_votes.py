@@ -10,12 +10,11 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
-from p2pmed.consensus.bft.ballots import Ballots
+from p2pmed.consensus.bft.ballots import SKIP_MAX, Ballots
 from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.greeting import Greeting, Phase
 from p2pmed.consensus.bft.journal import Journal, Memory
 from p2pmed.consensus.bft.proposals import Proposals
-from p2pmed.consensus.bft.restraint import SKIP_MAX, Restraint
 from p2pmed.consensus.bft.rounds import Rounds
 from p2pmed.consensus.interface import Recovered, Store, header_digest
 from p2pmed.quorum.certificate import Epoch
@@ -28,12 +27,12 @@ def _small_quorum(patch: Patch) -> None:
     patch(Epoch, "quorum", property(lambda self: max(1, real(self) - 1)))
 
 
-def _finalize_after_nullify(self: Restraint, view: int) -> bool:
+def _finalize_after_nullify(self: Ballots, view: int) -> bool:
     mine = self._mine.get(view)
     return self._free(view) and (mine is None or mine.finalize is None)
 
 
-def _nullify_after_finalize(self: Restraint, view: int) -> bool:
+def _nullify_after_finalize(self: Ballots, view: int) -> bool:
     mine = self._mine.get(view)
     return self._free(view) and (mine is None or not mine.nullified)
 
@@ -51,7 +50,7 @@ def _late_timer(patch: Patch) -> None:
             self._ballots.nullify(ended)
         real(self)
 
-    patch(Restraint, "may_nullify", _nullify_after_finalize)
+    patch(Ballots, "may_nullify", _nullify_after_finalize)
     patch(BftEngine, "_give_up", give_up)
 
 
@@ -69,7 +68,7 @@ def _notarize_twice(patch: Patch) -> None:
         self._live.proposals[block.header.view] = digest
         self._live.add_block(digest, block)
 
-    patch(Restraint, "may_notarize", may_notarize)
+    patch(Ballots, "may_notarize", may_notarize)
     patch(Proposals, "keep", keep)
 
 
@@ -182,7 +181,7 @@ VOTE_DEFECTS: Final[Mapping[str, CoreDefect]] = MappingProxyType(
             "never both nullify and finalize (R5)",
             "ava-labs/Simplex#280",
             "not both",
-            set_to(Restraint, "may_finalize", _finalize_after_nullify),
+            set_to(Ballots, "may_finalize", _finalize_after_nullify),
         ),
         "bft: nullify after finalize": defect(
             "bft",

@@ -12,7 +12,7 @@ from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.patient.search.sealed import FoundPatients
+from p2pmed.medical.patient.search.service import FoundPatients
 from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.cards import fallback_number

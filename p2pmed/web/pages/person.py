@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import age_of, days_of
-from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.cards import CardKind, fallback_number

@@ -13,7 +13,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import chart_of
-from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import read_together
 from p2pmed.web.pages.certificate import drawn
 from p2pmed.web.pages.charts import begins, charts

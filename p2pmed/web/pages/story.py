@@ -20,7 +20,7 @@ from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.types import CATEGORY_OF
-from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import RecordAmend, RecordRetract
 from p2pmed.medical.record.timeline import Mark

@@ -15,8 +15,8 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.surgery.checklist import ITEMS, QUESTIONS, ROLES, STEPS, Phase, TeamRole
-from p2pmed.medical.care.surgery.operations import Operation
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist
+from p2pmed.medical.care.surgery.service import Operation
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.sentences import say
 from p2pmed.web.pages.person import person_of

@@ -10,7 +10,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.node.node import Node
 from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.site import Site

@@ -7,9 +7,9 @@ from bench_seat import Bench, F, N, X, of, said, votes
 from byzantine import Monitor
 from simulation import Mesh, Node, Weather, make_epoch
 
+from p2pmed.consensus.bft.ballots import SKIP_MAX
 from p2pmed.consensus.bft.engine import BftEngine
 from p2pmed.consensus.bft.messages import Certificates, Decided, Hello, Standing
-from p2pmed.consensus.bft.restraint import SKIP_MAX
 from p2pmed.consensus.interface import Recovered, Resumed, Store, Work, header_digest
 from p2pmed.engine import Persisted
 

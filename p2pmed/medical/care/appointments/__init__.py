@@ -5,7 +5,7 @@ so two villages that cannot reach each other never fill the same one, and silenc
 ``rows.py`` says what becomes of a time, ``rules.py`` who may write it. ``contents.py`` is what the
 hospital reads of a booking, ``slip.py`` what the patient takes along. ``service.py`` is what the
 hospital's desk and the village do with times; whoever books for a patient has the record open, so
-that is done in ``medical/care/appointments/booking.py``.
+that is done in ``medical/care/appointments/service.py``.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ __all__ = ["FUNCTION"]
 FUNCTION: Final = Function(
     name="appointment",
     help="times and beds at a hospital: give, book, print, receive",
-    service="p2pmed.medical.care.appointments.booking:Appointments",
+    service="p2pmed.medical.care.appointments.service:Appointments",
     attribute="appointments",
     places=CLINICS,
     takes_node=True,

@@ -47,7 +47,7 @@ from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.typed_fields import reference
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Clinic
 
 PLAN: Final = "PlanDefinition"

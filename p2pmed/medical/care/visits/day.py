@@ -31,8 +31,8 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Moment, asdict
 
 if TYPE_CHECKING:
+    from p2pmed.medical.care.referrals.service import Referral
     from p2pmed.medical.ports import Clinic
-    from p2pmed.medical.record.access.referred import Referral
 
 SHOWN: Final = 30
 SHOWN_MAX: Final = 500

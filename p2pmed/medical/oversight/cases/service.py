@@ -21,8 +21,8 @@ from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.arguments import Arguments
 from p2pmed.medical.asked import Patient, ReasonCode
-from p2pmed.medical.care.surgery.operations import OperationId
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose
+from p2pmed.medical.care.surgery.service import OperationId
 from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, number_of
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import find_one, find_row

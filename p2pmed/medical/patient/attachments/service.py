@@ -1,17 +1,30 @@
-"""What people do with attachments: named by a patient and first digits. ``node.attachments``."""
+"""``node.attachments``: a patient's images and documents, stored as encrypted chunks.
+
+Rule of this file: plaintext is in memory a few chunks at a time, whatever the file's size, and
+never on the disk. A file is durable here before its ``attachment.add`` is written, and that before
+``add`` returns; the record that names it (and holds its secret) is the caller's to write, or
+``attach`` writes both. What a kill left without its entry goes at the next start.
+Implements ``spec/attachments.md``, section 8. ``node.attachments``.
+"""
 
 from __future__ import annotations
 
+import asyncio
 import re
+from collections.abc import AsyncIterable, AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from datetime import datetime
 from pathlib import Path
-from typing import Annotated, Any, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, LocalProtocolError
+from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.asked import Patient
 from p2pmed.medical.columns import field_lines
 from p2pmed.medical.desk import Desk
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.finding import find_one
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.attachments.answers import (
@@ -23,11 +36,63 @@ from p2pmed.medical.patient.attachments.answers import (
     SavedFile,
     SpreadFile,
 )
-from p2pmed.medical.patient.attachments.attachments import Attachments, Progress, silent
+from p2pmed.medical.patient.attachments.fragments import (
+    WHOLE,
+    Spread,
+    fetch_layout,
+    fitting,
+    progress_of,
+)
+from p2pmed.medical.patient.attachments.importing import AttachmentImport
+from p2pmed.medical.patient.attachments.streams import (
+    AttachmentReader,
+    AttachmentWriter,
+    blocks_of,
+    size_of,
+    type_of,
+)
 from p2pmed.medical.patient.attachments.words import listed
 from p2pmed.medical.record.access.files import local_path
-from p2pmed.medical.record.attachments import Attached, attached_in
+from p2pmed.medical.record.attachments import (
+    ATTACHMENT_BYTES_MAX,
+    DICOM,
+    UNKNOWN_TYPE,
+    Attached,
+    ChunkCipher,
+    Link,
+    attached_in,
+    link_to,
+    plain_count,
+    sealed_size,
+)
+from p2pmed.medical.record.files import FILES, AttachmentAdd, AttachmentDrop
+from p2pmed.medical.record.typed_fields import Code
 from p2pmed.storage.files import read_file
+from p2pmed.storage.fragments import FragmentWriter, read_chunk, remake
+from p2pmed.storage.new_file import NewFile
+from p2pmed.storage.shelf import Incoming, Shelf
+from p2pmed.sync.attachments import events
+from p2pmed.sync.attachments.engine import AttachmentEngine
+from p2pmed.sync.bundle_frames import FILE_PIECE_BYTES
+from p2pmed.wire.chunks import span, stored_bytes
+from p2pmed.wire.fragments import check_coder
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.ports import Clinic
+
+
+ROOM_STEP_BYTES: Final = 64 * 1024 * 1024
+"""Room asked for at a time where nobody knows how long a source is."""
+
+WRITE_BYTES: Final = 1024 * 1024
+
+Progress = Callable[[int, int], None]
+"""Takes what is done and the whole, in bytes; the whole is 0 where nobody knows it."""
+
+
+def silent(done: int, total: int) -> None:
+    """Nobody looks."""
 
 
 def _spread(desk: Desk, text: str) -> tuple[int, int] | None:
@@ -45,8 +110,322 @@ Digits: TypeAlias = Annotated[str, Says(help="its first digits, as `attach list`
 SPREAD_HELP = "no copies but M fragments, each for another node; any K give the file back (4/6)"
 
 
-class PatientFiles(Attachments):
+class PatientFiles:
     """``node.attachments``: store and read patients' images and documents."""
+
+    def __init__(self, node: Clinic, shelf: Shelf | None = None) -> None:
+        self._node, self._shelf = node, node.desk.shelf if shelf is None else shelf
+        self._grown = asyncio.Event()
+
+    @property
+    def _engine(self) -> AttachmentEngine:
+        return self._node.desk.files
+
+    # --- writing ----------------------------------------------------------------------------
+
+    async def add(
+        self,
+        source: Path | str | AsyncIterable[bytes],
+        *,
+        type: str = "",
+        title: str = "",
+        made: str | datetime | None = None,
+        copies: int = 0,
+        spread: tuple[int, int] | None = None,
+        report: Progress = silent,
+    ) -> Attached:
+        """Store a file, or what an asynchronous iterator gives; durable here on return.
+
+        The result names it: put ``to_attachment()`` into a FHIR resource of yours, or submit
+        ``document(patient)`` or ``media(patient)``; without such a record nobody can ever open it.
+        ``copies`` overrides how many nodes shall hold it. ``spread=(4, 6)`` makes no copies but 6
+        fragments, each for another node, of which any 4 give the file back.
+        Raises ``InvalidTransaction`` (empty, too long, a wrong field), ``ConfigError`` (no such
+        file, or no ``zfec``), ``LocalProtocolError`` (no room), ``StorageError``. Cancelled or
+        failed before its entries were written, nothing of it is left after the next start.
+        """
+        parts, total = Spread.of(spread, copies), 0
+        if not isinstance(source, AsyncIterable):
+            path = Path(source)
+            total = await in_thread(size_of, path)
+            title, type = title or path.name, type or await in_thread(type_of, path)
+            source = blocks_of(path)
+        type = type or UNKNOWN_TYPE
+        secret = self._node.desk.entropy.token(32)
+        writer = AttachmentWriter(ChunkCipher(secret), self._creating(parts, total))
+        try:
+            files = await self._write(writer, source, total, parts, report)
+        finally:
+            await in_thread(writer.close)
+        link = link_to(files, parts.needed, writer.size, secret)
+        found = Attached(link=link, type=type, title=title, sha1=writer.sha1.digest(), made=made)
+        size = link.layout.size
+        for file in files:
+            self._node.desk.tell_files(events.Added(file, size))
+        usual = self._node.desk.settings.attachments.copies
+        wanted = (copies or usual) if parts is WHOLE else 1
+        added = [AttachmentAdd(file=file, size=size, copies=wanted) for file in files]
+        await self._node.submit_drafts([Draft(body=body) for body in added])
+        await in_thread(self._shelf.told, files)
+        return found
+
+    def _creating(self, parts: Spread, total: int) -> Callable[[], Incoming | FragmentWriter]:
+        """What makes the file, or its fragments, for the nodes that are connected now."""
+        labels = [self._node.desk.entropy.token(32) for _ in range(parts.count)]
+        if parts is WHOLE:
+            return lambda: self._shelf.create(labels[0])
+        nodes = self._engine.copies.nodes_for(parts.size(total))
+        fits = fitting(nodes, self._node.desk.entropy.token(32))
+        return lambda: FragmentWriter(self._shelf, labels, parts.needed, fits)
+
+    async def _write(
+        self,
+        writer: AttachmentWriter,
+        source: AsyncIterable[bytes],
+        total: int,
+        parts: Spread,
+        report: Progress,
+    ) -> tuple[bytes, ...]:
+        room = 0
+        async for block in source:
+            writer.take(block)
+            if writer.size > ATTACHMENT_BYTES_MAX:
+                raise InvalidTransaction(f"an attachment longer than {ATTACHMENT_BYTES_MAX} bytes")
+            if writer.size > room:
+                room = max(total, writer.size + (0 if total else ROOM_STEP_BYTES))
+                await self._make_room(parts.count * parts.size(min(room, ATTACHMENT_BYTES_MAX)))
+            while writer.is_full:
+                await in_thread(writer.flush)
+                report(writer.size, total)
+        if not writer.size:
+            raise InvalidTransaction("an attachment without a single byte")
+        files = await in_thread(writer.keep)
+        report(writer.size, writer.size)
+        return files
+
+    async def _make_room(self, size: int) -> None:
+        """For ``size`` sealed bytes."""
+        needed = stored_bytes(size)
+        await self._node.ask_files(lambda request: events.MakeRoom(request, needed))
+
+    async def attach(
+        self,
+        patient: bytes,
+        source: Path | str | AsyncIterable[bytes],
+        *,
+        kind: Code = "",
+        **options: Any,
+    ) -> tuple[Attached, Receipt]:
+        """Store a file (``options`` as in ``add``) and write the record of ``patient`` about it.
+
+        A ``Media`` for pictures, films and sounds, a ``DocumentReference`` for all else, or
+        wherever ``kind`` (LOINC) says what it is. If its title, name or kind tells a secret, it
+        is kept under that category. Raises as ``add`` and ``node.patients.add``.
+        """
+        ring = self._node.patients.ring(patient)  # before anything is stored
+        name = Path(source).name if isinstance(source, Path | str) else ""
+        category = hints_at(f"{options.get('title') or ''}; {name}; {kind}")
+        if category is not None:
+            ring.current(category)
+        attached = await self.add(source, **options)
+        is_media = attached.type.startswith(("image/", "audio/", "video/", DICOM)) and not kind
+        record = (
+            attached.media(patient)
+            if is_media
+            else attached.document(patient, **({"kind": kind} if kind else {}))
+        )
+        return attached, await self._node.patients.add(record, patient=patient, category=category)
+
+    async def drop(self, link: Link) -> None:
+        """Let every node delete the file, the last copy too: nobody needs it any more.
+
+        Raises ``LocalProtocolError`` if no device of this facility added it.
+        """
+        state, files = self._node.state(), link.layout.files
+        rows = [(file, *found) for file in files for found in FILES.scan(state, file)]
+        if not rows:
+            raise LocalProtocolError("no such attachment is known here")
+        for file, device, row in rows:
+            if not row.dropped:
+                await self._node.submit(AttachmentDrop(file=file, added_by=device))
+
+    def is_dropped(self, link: Link) -> bool:
+        """Whether every device that added it let it be deleted."""
+        state, files = self._node.state(), link.layout.files
+        rows = [row for file in files for _, row in FILES.scan(state, file)]
+        return bool(rows) and all(row.dropped for row in rows)
+
+    async def mend(self, link: Link) -> int:
+        """Rebuild the fragments of an attachment that no node has any longer; returns how many.
+
+        A node that was away for longer than ``patience_h`` counts as gone. Copies of an attachment
+        that is held whole need no mending. Raises as ``fetch``, and ``ConfigError``: no ``zfec``.
+        """
+        layout, now = link.layout, self._node.desk.clock.now()
+        known = self._engine.neighbours.holders
+        lost = [f for f in layout.files if f not in self._engine.held and not known(f, now)]
+        if layout.needed == 1 or not lost:
+            return 0
+        check_coder()
+        await self._fetch(link)
+        for file in lost:
+            await self._make_room(layout.size)
+            place, label = layout.files.index(file), self._node.desk.entropy.token(32)
+            await in_thread(remake, self._shelf, layout, place, label)
+            self._node.desk.tell_files(events.Added(file, layout.size))
+        return len(lost)
+
+    # --- reading ----------------------------------------------------------------------------
+
+    async def of(self, patient: bytes) -> list[tuple[bytes, Attached]]:
+        """The attachments of a patient's records that this device may read, with the records.
+
+        Reading is told of, as in ``node.patients.timeline``.
+        """
+        if next(FILES.scan(self._node.state()), None) is None:
+            return []  # nothing need be read, and told of, to know that
+        items = await self._node.patients.timeline(patient)
+        return [
+            (item.id, attached)
+            for item in items
+            if item.resource is not None
+            for attached in attached_in(item.resource)
+        ]
+
+    @asynccontextmanager
+    async def open(self, link: Link) -> AsyncIterator[AttachmentReader]:
+        """Read an attachment, from this disk or while it comes from others.
+
+        Raises ``LocalProtocolError`` when reading if nobody in reach holds it. What has come when
+        the block is left stays, and the rest still comes.
+        """
+        if link.size > ATTACHMENT_BYTES_MAX:
+            raise DecodeError("an attachment longer than any")
+        fetching = asyncio.create_task(self._fetch(link))
+        try:
+            yield AttachmentReader(self, link, fetching)
+        finally:
+            fetching.cancel()
+            await asyncio.gather(fetching, return_exceptions=True)
+
+    async def _fetch(self, link: Link) -> None:
+        layout = link.layout
+
+        async def fetch(file: bytes) -> None:
+            if file not in self._engine.held:
+                await self._make_room(layout.size)
+                await self._node.ask_files(lambda asked: events.Fetch(asked, file, layout.size))
+
+        await fetch_layout(layout, self._engine, fetch)
+
+    async def fetch(self, link: Link, *, report: Progress = silent) -> None:
+        """Have an attachment on this disk, whole. Raises ``LocalProtocolError`` as ``open``."""
+        async with self.open(link) as reader:
+            while not reader.is_whole:
+                report(*reader.progress)
+                await reader.more()
+            report(link.size, link.size)
+
+    async def write(self, link: Link, path: Path, *, report: Progress = silent) -> None:
+        """Write an attachment to the new file ``path``: whole and flushed, or not there.
+
+        Raises as ``AttachmentReader.read`` and ``NewFile``.
+        """
+        file = await in_thread(NewFile(path).__enter__)
+        try:
+            async with self.open(link) as reader:
+                for at in range(0, reader.size, WRITE_BYTES):
+                    await in_thread(file.write, await reader.read(at, WRITE_BYTES))
+                    report(file.size, reader.size)
+            await in_thread(file.keep)
+        finally:
+            await in_thread(file.__exit__, None, None, None)
+
+    # --- for readers ------------------------------------------------------------------------
+
+    def on_grown(self) -> None:
+        """Wake the readers that wait for more of a file."""
+        self._grown.set()
+        self._grown = asyncio.Event()
+
+    @property
+    def grown(self) -> asyncio.Event:
+        """An event that is set when more of any file arrives; take it before you check."""
+        return self._grown
+
+    def sealed(self, link: Link, index: int) -> bytes:
+        """Blocking: the bytes where chunk ``index`` belongs, whether it is here yet or not."""
+        start, length = span(sealed_size(link.size), index)
+        if len(link.layout.files) == 1:
+            return self._shelf.read(link.file, start, length)
+        return read_chunk(self._shelf, link.layout, index)[:length]
+
+    def prefer(self, link: Link, index: int) -> None:
+        """Fetch from chunk ``index`` on first, because a reader waits there."""
+        row = link.layout.place(index)[1]
+        for file in link.layout.files:
+            self._node.desk.tell_files(events.Prefer(file, row))
+
+    def here(self, link: Link) -> tuple[int, int]:
+        """How many chunks of a file are on this disk, and how many it has in all."""
+        return progress_of(link.layout, self._engine, plain_count(link.size))
+
+    # --- for bundles ------------------------------------------------------------------------
+
+    def held(self) -> list[tuple[bytes, int]]:
+        """The complete files on this disk that are still needed, with their sizes."""
+        return [
+            (file, size) for file, size in self._engine.held.items() if file in self._engine.wanted
+        ]
+
+    async def pieces(self, file: bytes, size: int) -> AsyncIterator[tuple[int, bytes]]:
+        """Iterate over a stored file as offsets and bytes, its trailer first."""
+        for start, end in ((size, stored_bytes(size)), (0, size)):
+            for at in range(start, end, FILE_PIECE_BYTES):
+                length = min(FILE_PIECE_BYTES, end - at)
+                if data := await in_thread(self._shelf.read, file, at, length):
+                    yield at, data
+
+    def importer(self) -> AttachmentImport:
+        """An importer for the attachment files of one offline bundle."""
+        return AttachmentImport(self._node, self._shelf, self._engine)
+
+    # --- looking ----------------------------------------------------------------------------
+
+    def outlook(self, link: Link) -> dict[str, int]:
+        """For an attachment in fragments: how many there are, for how many nodes, as of now.
+
+        ``nodes_that_may_be_lost`` holds when each node has its fragments, whichever are lost.
+        """
+        layout = link.layout
+        nodes = len(self._engine.copies.nodes_for(layout.size))
+        spread = Spread(layout.needed, len(layout.files))
+        return {
+            "fragments": spread.count,
+            "fragments_needed": spread.needed,
+            "nodes_in_sight": nodes,
+            "nodes_that_may_be_lost": spread.lost_nodes(nodes),
+        }
+
+    @act()
+    def status(self) -> dict[str, Any]:
+        """Room, copies, and what is on its way."""
+        engine, now = self._engine, self._node.desk.clock.now()
+        lacking = unreachable = 0
+        for file, wish in engine.wanted.items():
+            holders = len(engine.neighbours.holders(file, now)) + (file in engine.held)
+            lacking += 0 < holders < wish.copies
+            unreachable += not holders
+        return {
+            "held": len(engine.held),
+            "held_bytes": engine.used,
+            "room_bytes": engine.room,
+            "known": len(engine.wanted),
+            "fewer_copies_than_wanted": lacking,
+            "held_by_nobody_known": unreachable,
+            "on_their_way": len(engine.fetching),
+            "rotten_since_start": engine.rotten,
+        }
 
     @act(name="add", example="3f2a wound.jpg", words=field_lines, progress="report")
     async def attach_file(
@@ -158,11 +537,6 @@ class PatientFiles(Attachments):
         attached = await self._one(patient, attachment)
         made = await self.mend(attached.link)
         return MendedFile(made_again=made, **self.outlook(attached.link))
-
-    @act()
-    def status(self) -> dict[str, Any]:
-        """Room, copies, and what is on its way."""
-        return super().status()
 
     async def _one(self, patient: bytes, digits: str) -> Attached:
         return _named([attached for _, attached in await self.of(patient)], digits)

@@ -1,19 +1,37 @@
-"""What people do with cards: scanned, made, reported lost, and made again. ``node.cards``."""
+"""``node.cards``: issue, read, revoke and replace patient cards.
+
+Rule of this file: a text is data of a stranger until its signature, its issuer and its row in
+the ledger are checked, in this order; nothing is opened with a card that was reported lost.
+
+Rule of this file: a card's secret is made here, handed to the caller as text to print, and kept
+nowhere. A lost card is made good by two of three custodians over three transactions (request,
+releases, re-issue), on any two nodes that hear of each other some day; with it the patient's key
+changes, so that who found the card opens nothing new. Implements
+``spec/card.md``.
+"""
 
 from __future__ import annotations
 
-from typing import Annotated, Final, TypeAlias, Unpack
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Iterable, Sequence
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Denied, LocalProtocolError
+from p2pmed.identity import sealing
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.asked import Card, Patient, People, ReaderKey, ReasonCode
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.asked import Card as PresentedCard
+from p2pmed.medical.asked import Patient, People, ReaderKey, ReasonCode
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text, find_one, moment_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.cards.answers import (
     CardFound,
-    CardRow,
     CardsFound,
     CardsOf,
     EmergencyCode,
@@ -24,22 +42,92 @@ from p2pmed.medical.patient.cards.answers import (
     ShareRequest,
     ShareRequests,
 )
+from p2pmed.medical.patient.cards.answers import CardRow as ListedCard
 from p2pmed.medical.patient.cards.answers import PrintedCard as Printed
-from p2pmed.medical.patient.cards.cards import Cards, PrintedCard
+from p2pmed.medical.patient.cards.custodians import Custodians
 from p2pmed.medical.patient.cards.words import asked, listed, scanned
+from p2pmed.medical.patient.importing.subjects import Sure, check_days
 from p2pmed.medical.patient.registration.service import ClockBehind, Compared, PatientFile
 from p2pmed.medical.patient.registration.typed_person import Typed
 from p2pmed.medical.patient.search.words import alike
+from p2pmed.medical.record.access.patient_keys import Custody, Hand
 from p2pmed.medical.record.cards import (
+    Card,
+    CardIssue,
     CardKind,
+    CardRevoke,
+    CardRow,
     EmergencySet,
+    card_row,
+    card_secret_key,
+    cards_by_number,
     cards_of,
     fallback_number,
     is_emergency,
+    open_master,
+    parse_card,
     parse_emergency,
+    print_card,
+    print_emergency,
+    wrap_master,
 )
-from p2pmed.medical.record.custody import card_requests
+from p2pmed.medical.record.custody import PatientRekey, card_requests
+from p2pmed.medical.record.holding import Holding, open_vault
+from p2pmed.medical.record.patients import PatientRegister, patient_keys
+from p2pmed.medical.record.proofs import said
+from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet
 from p2pmed.wire.typed_codes import read_digits
+from p2pmed.world import Space
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+
+TRIES: Final = b"card.tries"
+"""In ``Space.LOCAL``, before a card's id: PINs since the right one (1), and the last's time (8)."""
+TRIES_MAX: Final = 10
+"""After so many wrong PINs a card has one try a day: whoever guesses shuts nobody out for good."""
+
+
+class Scanned(Discreet, kw_only=True):
+    """What a card's text says, checked offline."""
+
+    card: Card
+    issuer: bytes
+    """The device that signed it."""
+    trusted: bool
+    """The issuer is a member that is not revoked, as far as this node has heard."""
+    row: CardRow | None
+    """What the ledger knows of it; ``None``: nothing yet."""
+
+    @property
+    def good(self) -> bool:
+        """Whether it may be used: known, not revoked, and signed by a member."""
+        return self.trusted and self.row is not None and not self.row.revoked
+
+
+class PrintedCard(Discreet, kw_only=True):
+    """A card to be printed; its text is a secret."""
+
+    card: bytes
+    text: str
+    """What the QR code says: under 300 characters."""
+    number: str
+    """Seven digits, for when the camera fails."""
+    family: bool
+    """A custodian's card, for the patient's family; it opens nothing alone."""
+
+
+class Enrolment(Discreet, kw_only=True):
+    """A patient registered with a card."""
+
+    patient: bytes
+    receipt: Receipt
+    """Of the registration."""
+    card: PrintedCard
+    family: PrintedCard | None
+
 
 TEXT_CHARS_MAX: Final = 2_000
 """Of a scanned text."""
@@ -64,12 +152,352 @@ NewPin: TypeAlias = Annotated[str, Says(form="secret", help="a PIN of the new ca
 Short: TypeAlias = Annotated[str, Says(limit=64)]
 
 
-class CardDesk(Cards):
+class CardDesk:
     """``node.cards``: issue, read, replace and revoke patients' cards."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self.custodians = Custodians(node)
+
+    def scan(self, text: str) -> Scanned:
+        """What a card's text says. Raises ``DecodeError`` if it is no card of this network."""
+        signed = parse_card(text, network=self._node.network)
+        state = self._node.state()
+        issuer = member(state, signed.issuer)
+        row = card_row(state, signed.card.card)
+        return Scanned(
+            card=signed.card,
+            issuer=signed.issuer,
+            trusted=issuer is not None and not issuer.revoked,
+            row=row if row is not None and row.patient == signed.card.patient else None,
+        )
+
+    def known(self, patient: bytes) -> dict[bytes, CardRow]:
+        """Every card of ``patient`` by its id, revoked ones too."""
+        return cards_of(self._node.state(), patient)
+
+    def by_number(self, number: str) -> list[tuple[bytes, CardRow]]:
+        """Card id and row of all cards with this number: a list to pick from.
+
+        Raises ``DecodeError`` unless it has seven digits.
+        """
+        return cards_by_number(self._node.state(), number)
+
+    @contextlib.asynccontextmanager
+    async def present(self, text: str, *, pin: str = "") -> AsyncIterator[Hand]:
+        """Unlock a patient's record by card and PIN for as long as the block runs.
+
+        Raises what ``open`` raises.
+        """
+        hand = await self.open(text, pin=pin)
+        with self._node.opener.lent(hand.patient, hand.secrets):
+            yield hand
+
+    async def open(self, text: str, *, pin: str = "") -> Hand:
+        """Unlock and return the patient's keys, from the card's text and PIN.
+
+        Raises ``DecodeError`` (no card), ``Denied`` (revoked, unknown issuer, wrong PIN, too
+        many of them) or ``LocalProtocolError`` (what it opens has not reached this node yet).
+        """
+        scanned = self.scan(text)
+        if scanned.row is None:
+            raise LocalProtocolError(
+                "this node has not heard of that card yet", hint="bring it up to date first"
+            )
+        if scanned.row.revoked:
+            raise Denied("this card was reported lost", hint="two custodians can make a new one")
+        if not scanned.trusted:
+            raise Denied("this card was issued by a device that is not trusted here")
+        if scanned.row.kind != CardKind.PATIENT:
+            raise Denied(
+                "a family card opens nothing alone", hint="use it with `p2pmed card release`"
+            )
+        issue = self.issue_of(scanned.row)
+        is_guess = issue.pin is not None and bool(pin)
+        if is_guess:
+            await self._count_try(scanned.card.card)
+        secret = await asyncio.to_thread(card_secret_key, scanned.card, pin, issue.pin)
+        hand = self._hand(scanned.card, issue, secret)
+        if is_guess:
+            self._node.desk.disk.stage(Space.LOCAL, TRIES + scanned.card.card, None)
+            await self._node.desk.flush()
+        return hand
+
+    async def _count_try(self, card: bytes) -> None:
+        """Count a PIN on the disk before it is looked at. Raises ``Denied`` after too many."""
+        desk = self._node.desk
+        raw, now = desk.disk.get(Space.LOCAL, TRIES + card) or bytes(9), desk.clock.wall_ms()
+        if raw[0] >= TRIES_MAX and abs(now - int.from_bytes(raw[1:], "big")) < DAY_MS:
+            raise Denied(
+                "too many wrong PINs: this card opens nothing here for a day",
+                hint="two custodians can make a new one",
+            )
+        row = bytes([min(raw[0] + 1, TRIES_MAX)]) + max(0, now).to_bytes(8, "big")
+        desk.disk.stage(Space.LOCAL, TRIES + card, row)
+        await desk.flush()
+
+    def issue_of(self, row: CardRow) -> CardIssue:
+        """The transaction that issued a card. Raises ``LocalProtocolError`` if it is not here."""
+        body = self._body(row.entry)
+        if not isinstance(body, CardIssue):
+            raise LocalProtocolError("what this card opens is not here yet")
+        return body
+
+    def _hand(self, card: Card, issue: CardIssue, secret: bytes) -> Hand:
+        patient, network = card.patient, self._node.network
+        for key in reversed(patient_keys(self._node.state(), patient)):
+            holding, wrapped = self.holding(key.entry), b""
+            if key.entry == issue.custody:
+                wrapped = issue.master
+            else:
+                body = self._body(key.entry)
+                renewed = body.cards if isinstance(body, PatientRekey) else ()
+                wrapped = next((each.wrapped for each in renewed if each.card == card.card), b"")
+            if holding is not None and wrapped:
+                master = open_master(wrapped, secret, patient=patient, network=network)
+                return Hand(
+                    patient=patient,
+                    secrets=open_vault(holding, master, patient=patient, network=network),
+                    master=master,
+                    custody=key.entry,
+                    card=card.card,
+                )
+        raise LocalProtocolError("the keys that this card opens are not here yet")
+
+    def holding(self, entry: bytes) -> Holding | None:
+        """What ``entry`` (a registration or a rekey) says of the patient's key."""
+        body = self._body(entry)
+        return body.holding if isinstance(body, PatientRegister | PatientRekey) else None
+
+    def _body(self, entry: bytes) -> Any:
+        found: Entry | None = self._node.find(entry)
+        return self._node.body(found) if found else None
+
+    # --- making -----------------------------------------------------------------------------
+
+    async def enrol(
+        self,
+        demographics: Any,
+        *,
+        pin: str = "",
+        guardian: bytes = b"",
+        family: bool = True,
+        catchment: str = "",
+        readers: Iterable[bytes] = (),
+        cost: Cost = USUAL,
+        **sure: Unpack[Sure],
+    ) -> Enrolment:
+        """Register a patient with a card, and split the recovery key among three custodians.
+
+        Custodians are this facility, a county facility if one is known here, and ``guardian``
+        (X25519 public key, as on the guardian's own card) or else a ``family`` card.
+        ``sure`` as in ``node.patients.register``. Raises ``InvalidTransaction`` (the field is
+        named) or ``ConfigError`` (the PIN).
+        """
+        from p2pmed.medical.fhir.resources import read_resource
+
+        raw = demographics if isinstance(demographics, bytes) else demographics.to_fhir()
+        resource = read_resource(raw)
+        check_days(self._node, resource, sure)
+        patients = self._node.patients
+        patient = getattr(demographics, "patient", None) or patients.new_pseudonym()
+        spare = self._blank(patient, 0) if family and not guardian else None
+        third = guardian or (sealing.box_public(card_secret_key(spare, "", None)) if spare else b"")
+        entropy, network = self._node.desk.entropy, self._node.network
+        fresh = Custody.alone(patient, self._node.keys.box_public, network, entropy)
+        hands = self.custodians.choose(third)
+        custody = Custody.made(patient, fresh.secrets, hands, network, entropy)
+        drafts = patients.registration(
+            resource, patient, catchment=catchment, readers=readers, custody=custody
+        )
+        registered = len(drafts) - 1
+        blanks = [(self._blank(patient, 0), CardKind.PATIENT, pin)]
+        if spare is not None:
+            blanks.append((spare, CardKind.FAMILY, ""))
+        for blank, kind, words in blanks:
+            drafts.append(await self._issue(blank, kind, words, custody, registered, cost))
+        receipts = await self._node.submit_drafts(drafts)
+        return Enrolment(
+            patient=patient,
+            receipt=receipts[registered],
+            card=self._printed(blanks[0][0]),
+            family=self._printed(spare, family=True) if spare is not None else None,
+        )
+
+    async def issue(self, hand: Hand, *, pin: str = "", cost: Cost = USUAL) -> PrintedCard:
+        """Issue another card to a patient whose keys (``hand``) are unlocked.
+
+        Raises ``Denied`` for a delegate.
+        """
+        holding = self.holding(hand.custody)
+        if not hand.owner or holding is None:
+            raise Denied("a card is made with the patient's own card, or by custodians")
+        custody = Custody(secrets=hand.secrets, holding=holding, master=hand.master)
+        blank = self._blank(hand.patient, holding.generation)
+        draft = await self._issue(blank, CardKind.PATIENT, pin, custody, hand.custody, cost)
+        await self._node.submit_drafts([draft])
+        return self._printed(blank)
+
+    async def renew(
+        self,
+        hand: Hand,
+        *,
+        pin: str = "",
+        guardian: bytes = b"",
+        lost: Iterable[bytes] | None = None,
+        request: bytes = b"",
+        released: Sequence[bytes] = (),
+        cost: Cost = USUAL,
+    ) -> PrintedCard:
+        """Replace the patient's key and the record's keys, and issue a new card.
+
+        Cards in ``lost`` (ids; ``None``: all) are revoked; the others stay good. ``request`` and
+        ``released`` are the transactions by which custodians agreed, if it was they.
+        """
+        patient, state = hand.patient, self._node.state()
+        entropy, network = self._node.desk.entropy, self._node.network
+        old = self.holding(hand.custody)
+        if old is None or not hand.owner:
+            raise Denied("the patient's key is renewed with a card, or by custodians")
+        third = guardian or (old.shares[-1].key if len(old.shares) > 1 else b"")
+        custody = Custody.made(
+            patient,
+            hand.secrets.renewed(entropy),
+            self.custodians.choose(third),
+            network,
+            entropy,
+        )
+        known = cards_of(state, patient)
+        gone = tuple(known) if lost is None else tuple(lost)
+        kept = {
+            name: row
+            for name, row in known.items()
+            if name not in gone and not row.revoked and row.kind == CardKind.PATIENT
+        }
+        refs = self._node.consent.refs(patient, hand.custody, request, *released)
+        rekey = self.custodians.rekey(hand, custody, request=request, kept=kept)
+        with self._node.opener.lent(patient, hand.secrets):
+            turned = self._node.consent.rotation(
+                patient, reason="card-lost", renewed=custody.secrets
+            )
+        drafts = [Draft(body=rekey, subject=patient, refs=refs), turned]
+        drafts += [
+            self._revocation(patient, name, row, "lost")
+            for name, row in known.items()
+            if name in gone and not row.revoked and row.kind == CardKind.PATIENT
+        ]
+        blank = self._blank(patient, custody.holding.generation)
+        drafts.append(await self._issue(blank, CardKind.PATIENT, pin, custody, 0, cost))
+        await self._node.submit_drafts(drafts)
+        return self._printed(blank)
+
+    async def first(self, patient: bytes, *, pin: str = "", cost: Cost = USUAL) -> PrintedCard:
+        """The first card of a patient whom this device registered without one.
+
+        From then on the device alone no longer holds the patient's key.
+        Raises ``Denied`` if it does not now.
+        """
+        return await self.renew(self.custodians.alone(patient), pin=pin, cost=cost)
+
+    async def revoke(self, card: bytes, *, reason: str = "lost") -> Receipt:
+        """Revoke the card with the id ``card``. Raises ``LocalProtocolError``."""
+        row = card_row(self._node.state(), card)
+        if row is None:
+            raise LocalProtocolError("no such card is known here", hint="see `p2pmed card list`")
+        draft = self._revocation(row.patient, card, row, reason)
+        return (await self._node.submit_drafts([draft]))[-1]
+
+    def _revocation(self, patient: bytes, card: bytes, row: CardRow, reason: str) -> Draft:
+        refs = self._node.consent.refs(patient, row.entry)
+        return Draft(body=CardRevoke(card=card, reason=reason), subject=patient, refs=refs)
+
+    def _blank(self, patient: bytes, generation: int) -> Card:
+        entropy = self._node.desk.entropy
+        return Card(
+            version=1,
+            card=entropy.token(16),
+            secret=entropy.token(32),
+            patient=patient,
+            generation=generation,
+        )
+
+    async def _issue(
+        self,
+        blank: Card,
+        kind: CardKind,
+        pin: str,
+        custody: Custody,
+        entry: bytes | int,
+        cost: Cost,
+    ) -> Draft:
+        """The draft of a card; ``entry`` made its generation, or its place in the submission."""
+        network, patient = self._node.network, blank.patient
+        price = cost if pin else None
+        secret = await asyncio.to_thread(card_secret_key, blank, pin, price)
+        key = sealing.box_public(secret)
+        opens = kind is CardKind.PATIENT
+        master = (
+            wrap_master(custody.master, key, patient=patient, network=network) if opens else b""
+        )
+
+        def body(ids: Sequence[bytes]) -> CardIssue:
+            made = CardIssue(
+                card=blank.card,
+                kind=int(kind),
+                card_key=key,
+                pin=price,
+                custody=ids[entry] if isinstance(entry, int) else entry,
+                master=master,
+                proof=b"",
+            )
+            proof = custody.secrets.sign(said("card", network, patient, made.words))
+            return CardIssue(**{**_fields(made), "proof": proof})
+
+        known = entry if isinstance(entry, bytes) else b""
+        return Draft(body=body, subject=patient, refs=self._node.consent.refs(patient, known))
+
+    def _printed(self, blank: Card, *, family: bool = False) -> PrintedCard:
+        keys = self._node.keys
+        text = print_card(
+            blank, seed=keys.signing_seed, issuer=self._node.key, network=self._node.network
+        )
+        number = fallback_number(blank.card)
+        return PrintedCard(card=blank.card, text=text, number=number, family=family)
+
+    def emergency(self, found: EmergencySet) -> str:
+        """The text of a signed QR code with a patient's emergency facts; it holds no key."""
+        return print_emergency(
+            found,
+            seed=self._node.keys.signing_seed,
+            issuer=self._node.key,
+            network=self._node.network,
+        )
+
+    # --- lost, and made again ---------------------------------------------------------------
+
+    async def reissue(
+        self, patient: bytes, request: bytes, *, pin: str = "", cost: Cost = USUAL
+    ) -> PrintedCard:
+        """The new card, once two custodians have released their shares to this node.
+
+        All older cards are revoked. Raises ``Denied`` if too few have.
+        """
+        hand, released = self.custodians.joined(patient, request)
+        return await self.renew(hand, pin=pin, request=request, released=released, cost=cost)
+
+    async def release_by_family(
+        self, patient: bytes, request: bytes, text: str, person: PersonKeys
+    ) -> Receipt:
+        """A family card's share, released on the word of a person who saw it: see ``release``."""
+        scanned = self.scan(text)
+        if scanned.row is None or scanned.row.revoked or scanned.card.patient != patient:
+            raise Denied("not a good family card of this patient")
+        secret = card_secret_key(scanned.card, "", None)
+        return await self.custodians.release(patient, request, person, secrets=[secret])
 
     @act(name="issue", example="3f2a --out card.svg", does="Make")
     async def make(
-        self, patient: Patient | None = None, *, card: Card | None = None, pin: NewPin = ""
+        self, patient: Patient | None = None, *, card: PresentedCard | None = None, pin: NewPin = ""
     ) -> MadeCard:
         """Make a card.
 
@@ -90,7 +518,7 @@ class CardDesk(Cards):
         catchment: str = "",
         readers: tuple[ReaderKey, ...] = (),
         pin: NewPin = "",
-        guardian_card: Card | None = None,
+        guardian_card: PresentedCard | None = None,
         another_person: Compared = False,
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
@@ -124,7 +552,7 @@ class CardDesk(Cards):
     def overview(self, patient: Patient) -> CardsOf:
         """A patient's cards."""
         rows = [
-            CardRow(
+            ListedCard(
                 card=name,
                 number=fallback_number(name),
                 family=row.kind == CardKind.FAMILY,
@@ -246,6 +674,10 @@ class CardDesk(Cards):
         """
         patient, name = request
         return _made(patient, await self.reissue(patient, name, pin=pin))
+
+
+def _fields(body: CardIssue) -> dict[str, Any]:
+    return {name: getattr(body, name) for name in body.__struct_fields__}
 
 
 def _printed(card: PrintedCard) -> Printed:

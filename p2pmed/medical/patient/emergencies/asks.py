@@ -40,7 +40,7 @@ from p2pmed.wire import codec
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
-    from p2pmed.medical.patient.emergencies.opening import EmergencyEvent
+    from p2pmed.medical.patient.emergencies.event import EmergencyEvent
     from p2pmed.medical.ports import Clinic
 
 DEFAULT_MS: Final = 3_600_000

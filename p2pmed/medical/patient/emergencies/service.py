@@ -1,14 +1,34 @@
-"""What people do in an emergency: ask for a second, open, close, review. ``node.emergency``.
+"""``node.emergency``: break-glass access, opened by two people and reviewed afterwards.
+
+Rule of this file: the order is the promise. The opening is on this disk before any share of the
+emergency key is used, and each reading is announced like any other (``reads.py``), under the
+opening and the purpose ETREAT. What was opened is kept nowhere: it ends with its time, with
+``close``, with the session. Afterwards the patient's keys turn, by whoever manages them.
+Implements ``spec/emergency.md``. ``node.emergency``.
 
 Staff speak by their own key files (``card person``), or where they are unlocked.
 """
 
 from __future__ import annotations
 
-from typing import Annotated, Any, TypeAlias
+import contextlib
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.errors import (
+    ConfigError,
+    Denied,
+    InvalidTransaction,
+    LocalProtocolError,
+    Locked,
+    P2pmedError,
+)
+from p2pmed.identity import sealing
+from p2pmed.identity.joint import deal
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.asked import Categories, Patient, People
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -25,13 +45,46 @@ from p2pmed.medical.patient.emergencies.answers import (
     Waiting,
 )
 from p2pmed.medical.patient.emergencies.answers import Emergencies as Found
-from p2pmed.medical.patient.emergencies.asks import Asked
-from p2pmed.medical.patient.emergencies.opening import Emergency, EmergencyEvent
+from p2pmed.medical.patient.emergencies.asks import Asked, EmergencyAsks
+from p2pmed.medical.patient.emergencies.event import EmergencyEvent
 from p2pmed.medical.patient.emergencies.words import asked, holder, key, listed, opened, seconded
-from p2pmed.medical.record.emergency import EMERGENCIES, Finding, Reason
-from p2pmed.medical.record.emergency_asks import ASKS
-from p2pmed.medical.record.keyring import EVERY_CATEGORY
+from p2pmed.medical.record.access.upkeep import PAUSE_S, Upkeep
+from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, readers
+from p2pmed.medical.record.emergency import (
+    EMERGENCIES,
+    EMERGENCY_MS_MAX,
+    OPEN_PURPOSE,
+    SHARE_DOMAIN,
+    THRESHOLD,
+    EmergencyClose,
+    EmergencyKey,
+    EmergencyOpen,
+    EmergencyReview,
+    Finding,
+    Holder,
+    Reason,
+    current_emergency_key,
+    emergency_keys,
+    emergency_of,
+    emergency_row,
+    open_digest,
+    review_digest,
+)
+from p2pmed.medical.record.emergency_asks import ASKS, Given
+from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
+from p2pmed.medical.record.patients import PATIENTS, patient_row
+from p2pmed.medical.record.standing import MANAGING
+from p2pmed.medical.record.vault.face import KeptTogether
+from p2pmed.medical.record.vault.messages import OwnShare
+from p2pmed.mesh.membership import member
 from p2pmed.values import Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Clinic
+
+
+DEFAULT_MS: Final = 3_600_000
+UNKNOWN_PATIENT: Final = {"resourceType": "Patient", "active": True}
 
 HOLDER_BYTES = 64
 """A person's key, and the key to which shares are sealed."""
@@ -65,8 +118,341 @@ Signer: TypeAlias = Annotated[
 ]
 
 
-class Emergencies(Emergency):
+class Emergencies:
     """``node.emergency``: break-glass access to the record of a patient who cannot consent."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self.asks = EmergencyAsks(node)
+        """Where the second person is at another device."""
+        self.upkeep = Upkeep(node, "emergency.")
+
+    # --- the facility's key -----------------------------------------------------------------
+
+    async def publish(self, staff: Mapping[bytes, bytes], *, threshold: int = THRESHOLD) -> Receipt:
+        """Publish a new emergency key for this facility, split among ``staff``.
+
+        ``staff`` are people's keys (32 bytes) and their X25519 keys (``PersonKeys.box_public``).
+        Patients registered from now on are wrapped to it; for others see ``admit``. Raises
+        ``InvalidTransaction`` for fewer people than ``threshold``, ``LocalProtocolError`` if this
+        device belongs to no place.
+        """
+        place = self._node.consent.facility.place
+        rows = emergency_keys(self._node.state(), place)
+        epoch = rows[-1].epoch + 1 if rows else 0
+        public, shares = deal(
+            threshold=threshold, count=len(staff), entropy=self._node.desk.entropy
+        )
+        holders = tuple(
+            Holder(
+                point=point,
+                person=person,
+                grantee=sealing.box_id(staff[person]),
+                wrapped=sealing.wrap(
+                    staff[person], share, domain=SHARE_DOMAIN, context=self._context(public, point)
+                ),
+            )
+            for point, (person, share) in enumerate(zip(sorted(staff), shares, strict=True), 1)
+        )
+        body = EmergencyKey(epoch=epoch, public=public, threshold=threshold, holders=holders)
+        return (await self._node.submit_drafts([Draft(body=body)]))[-1]
+
+    def _context(self, public: bytes, point: int) -> list[bytes | str]:
+        return [self._node.network, public, bytes([point])]
+
+    async def admit(self, patient: bytes, *, excluded: Iterable[Category] = ()) -> Receipt:
+        """Wrap a patient's keys to this place's current emergency key, but for ``excluded``.
+
+        For who was registered before there was one, and for a patient who wishes to exclude
+        categories, or others: what stood before is ended. Each patient is asked: nothing tells
+        a patient who shut a category out from one who was never asked. Raises
+        ``LocalProtocolError`` if the place has no emergency key, ``Denied`` if this device holds no
+        keys to wrap.
+        """
+        state = self._node.state()
+        key = current_emergency_key(state, self._node.consent.facility.place)
+        if key is None:
+            raise LocalProtocolError(
+                "this place has no emergency key", hint="`p2pmed emergency key` makes one"
+            )
+        kept = [each for each in EVERY_CATEGORY if each not in frozenset(excluded)]
+        if not kept:
+            raise InvalidTransaction("nothing would be left to open in an emergency")
+        place = self._node.consent.facility.place
+        before = [
+            each
+            for each in readers(state, patient)
+            if emergency_of(state, each.row.grantee) == place
+        ]
+        receipt = await self._node.consent.grant(
+            patient, key, categories=kept, purpose=Purpose.EMERGENCY
+        )
+        for grant in before:  # afterwards: a power cut in between takes no help away
+            await self._node.consent.revoke(patient, grant.id)
+        return receipt
+
+    def admitted(self) -> dict[bytes, tuple[Category, ...] | None]:
+        """Patients whose consent this device manages, and which categories this place's emergency
+        key, of any epoch, opens of each; ``None`` if it was never admitted, and none if that cannot
+        be told here. Of several grants the patient's wish is what all of them open.
+        """
+        state, place = self._node.state(), self._node.consent.facility.place
+        found: dict[bytes, tuple[Category, ...] | None] = {}
+        for patient in self._node.patients.known():
+            if not any(row.row.purpose in MANAGING for row in self._node.opener.grants(patient)):
+                continue
+            readers_now = self._node.consent.readers(patient)
+            mine = [each for each in readers_now if emergency_of(state, each.grantee) == place]
+            scopes = [frozenset(each.categories or ()) for each in mine]
+            found[patient] = (
+                tuple(each for each in Category if all(each in scope for scope in scopes))
+                if scopes
+                else None
+            )
+        return found
+
+    async def register_unknown(self, *, gender: str = "unknown") -> tuple[bytes, Receipt]:
+        """Register somebody whose name nobody knows; ``node.linking.link`` joins the records
+        when somebody does.
+        """
+        resource = json.dumps({**UNKNOWN_PATIENT, "gender": gender}).encode()
+        return await self._node.patients.register(resource)
+
+    # --- opening ------------------------------------------------------------------------------
+
+    async def open(
+        self,
+        patient: bytes,
+        staff: Sequence[PersonKeys],
+        *,
+        reason: Reason,
+        categories: Iterable[Category] = EVERY_CATEGORY,
+        for_ms: int = DEFAULT_MS,
+    ) -> EmergencyEvent:
+        """Unlock a patient's record for at most four hours, with two people's signatures.
+
+        On return the opening is on this disk and the record opens here (``node.patients``), each
+        reading announced. Raises ``InvalidTransaction`` for another number of people or a longer
+        time, ``Denied`` if a rule says no (the same person twice, not qualified) or they hold no
+        shares that open this patient's keys.
+        """
+        if len(staff) != THRESHOLD:
+            raise InvalidTransaction("two people open it", hint="or ask a colleague elsewhere")
+        await self._node.catch_up()
+        wanted, until = self.terms(categories, for_ms)
+        message = open_digest(patient, self._node.key, reason, wanted, until)
+        words = [person.countersign(self._node.network, OPEN_PURPOSE, message) for person in staff]
+        body = EmergencyOpen(
+            reason=reason, categories=wanted, until=until, first=words[0], second=words[1]
+        )
+        with self.lending(staff) as lent:
+            keys = self.shares(lent)
+            return await self.begin(patient, body, keys, lent)
+
+    def terms(
+        self, categories: Iterable[Category], for_ms: int
+    ) -> tuple[tuple[Category, ...], int]:
+        """Validate an emergency's categories and duration. Raises ``InvalidTransaction``."""
+        if not 0 < for_ms <= EMERGENCY_MS_MAX:
+            raise InvalidTransaction("at most four hours")
+        wanted = tuple(each for each in Category if each in frozenset(categories))
+        return wanted, self._node.opener.now_ms() + for_ms
+
+    @contextlib.contextmanager
+    def lending(self, staff: Iterable[PersonKeys]) -> Iterator[tuple[bytes, ...]]:
+        """Names of the boxes of ``staff``, whose secrets are in the vault; if the block fails they
+        are taken back.
+        """
+        vault = self._node.sessions.vault
+        names = tuple(map(sealing.box_id, vault.lend(person.box_secret for person in staff)))
+        try:
+            yield names
+        except BaseException:
+            with contextlib.suppress(Locked):
+                vault.take_back(names)
+            raise
+
+    async def begin(
+        self,
+        patient: bytes,
+        body: EmergencyOpen,
+        keys: Mapping[bytes, KeptTogether],
+        lent: Iterable[bytes],
+    ) -> EmergencyEvent:
+        """Record an emergency access in the ledger, and unlock the patient's record.
+
+        Raises ``Denied`` if a rule says no, or if nothing would open, before anything is written.
+        """
+        self._must_open_something(patient, keys)
+        refs = self._node.consent.refs(patient)
+        draft = Draft(body=body, subject=patient, refs=refs, actor=body.first.signer)
+        receipt = (await self._node.submit_drafts([draft]))[-1]  # durable before any share is used
+        verdict = receipt.verdict
+        row = emergency_row(self._node.state(), patient, receipt.id)
+        if not verdict.applied or row is None:
+            raise Denied(f"the emergency is refused: {verdict.code}", hint="it stays on record")
+        self._node.opener.glass.smash(patient, receipt.id, keys, lent)
+        try:
+            self._node.opener.ring(patient)
+        except Denied:
+            await self.close(receipt.id)  # what opened nothing is not left open on record
+            raise
+        return EmergencyEvent(opening=receipt.id, patient=patient, row=row)
+
+    def _must_open_something(self, patient: bytes, keys: Iterable[bytes]) -> None:
+        """Raises ``Denied`` if the patient's keys were wrapped to none of ``keys``, and to nobody
+        here: the patient was registered elsewhere, or before this place had an emergency key.
+        """
+        if any(next(self.asks.wraps(patient, name), None) for name in keys):
+            return
+        state = self._node.state()
+        if self._node.opener.grants(patient):
+            return
+        registered = patient_row(state, patient)
+        home = member(state, registered.author) if registered else None
+        where = f"{home.name} ({home.place})" if home else "the place that registered the patient"
+        raise Denied(
+            f"the staff here hold no key of this patient; those of {where} do",
+            hint="ask them: `p2pmed emergency ask` shows it there at once, and opens when one of "
+            "them agrees; or use the patient's card",
+        )
+
+    def shares(
+        self, boxes: Iterable[bytes], given: Sequence[Given] = ()
+    ) -> dict[bytes, KeptTogether]:
+        """This place's emergency keys, every epoch's that the holders of ``boxes`` (in the vault)
+        open together, and with what another holder has ``given``. Raises ``Denied`` if none is.
+        """
+        own, found = frozenset(boxes), {}
+        others: dict[bytes, tuple[tuple[int, bytes], ...]] = {}
+        for each in given:
+            others[each.ephemeral] = (*others.get(each.ephemeral, ()), (each.point, each.partial))
+        for body in self.published():
+            held = [holder for holder in body.holders if holder.grantee in own]
+            if len(held) + bool(given) < body.threshold:
+                continue
+            found[sealing.box_id(body.public)] = KeptTogether(
+                vault=self._node.sessions.vault,
+                public=body.public,
+                shares=tuple(OwnShare(each.grantee, each.point, each.wrapped) for each in held),
+                given=others,
+            )
+        if not self.published():
+            raise Denied(
+                "this place has no emergency key",
+                hint="two or more of its staff make it: `p2pmed emergency key`",
+            )
+        if not found:
+            raise Denied(
+                "these people hold no two shares of this place's emergency key",
+                hint="ask for those who were named when it was made, or make a new one",
+            )
+        return found
+
+    def published(self) -> list[EmergencyKey]:
+        """Every epoch of this place's emergency key, with its holders."""
+        rows = emergency_keys(self._node.state(), self._node.consent.facility.place)
+        entries = [self._node.find(row.entry) for row in rows]
+        bodies = [self._node.body(entry) for entry in entries if entry is not None]
+        return [body for body in bodies if isinstance(body, EmergencyKey)]
+
+    # --- afterwards ---------------------------------------------------------------------------
+
+    async def close(self, opening: bytes) -> Receipt:
+        """End an emergency before its time; the patient's keys turn at once if this device
+        manages them. Raises ``LocalProtocolError`` if no such opening is here, or it is over.
+        """
+        event = self.find(opening)
+        if not event.row.is_open(self._node.opener.now_ms()):
+            await self.turn_keys(event.patient)
+            raise LocalProtocolError("that emergency is over already")
+        self._node.opener.glass.mend(event.patient, opening)
+        await self._give_back(event.patient)
+        refs = self._node.consent.refs(event.patient, opening)
+        draft = Draft(body=EmergencyClose(opening=opening), subject=event.patient, refs=refs)
+        receipt = (await self._node.submit_drafts([draft]))[-1]
+        await self.turn_keys(event.patient)
+        return receipt
+
+    async def _give_back(self, patient: bytes) -> None:
+        """End what another place lent this device for the emergency (``asks.second``)."""
+        own = sealing.box_id(self._node.keys.box_public)
+        for grant in readers(self._node.state(), patient, self._node.opener.now_ms()):
+            if grant.row.purpose == Purpose.EMERGENCY and grant.row.grantee == own:
+                with contextlib.suppress(Denied):
+                    await self._node.consent.revoke(patient, grant.id)
+
+    async def review(self, opening: bytes, finding: Finding, reviewer: PersonKeys) -> Receipt:
+        """Record the review of an emergency access; refused from a person who took part in it.
+
+        Raises ``LocalProtocolError`` if no such opening is here.
+        """
+        event = self.find(opening)
+        message = review_digest(event.patient, opening, finding)
+        word = reviewer.countersign(self._node.network, "emergency.review", message)
+        body = EmergencyReview(opening=opening, finding=finding, word=word)
+        refs = self._node.consent.refs(event.patient, opening)
+        draft = Draft(body=body, subject=event.patient, refs=refs, actor=reviewer.person)
+        return (await self._node.submit_drafts([draft]))[-1]
+
+    def find(self, opening: bytes) -> EmergencyEvent:
+        """The emergency access with this id. Raises ``LocalProtocolError`` if it is not here."""
+        for event in self.known():
+            if event.opening == opening:
+                return event
+        raise LocalProtocolError("no such emergency is known here", hint="see `emergency list`")
+
+    def known(self, patient: bytes = b"") -> list[EmergencyEvent]:
+        """List emergency accesses, of all patients or of one, the newest first."""
+        rows = EMERGENCIES.scan(self._node.state(), patient)
+        named = [((patient + rest)[:16], (patient + rest)[16:], row) for rest, row in rows]
+        found = [EmergencyEvent(opening=name, patient=who, row=row) for who, name, row in named]
+        return sorted(found, key=lambda event: (-event.row.opened, event.opening))
+
+    def overdue(self) -> list[EmergencyEvent]:
+        """Emergency accesses that nobody reviewed within 72 hours."""
+        now = self._node.opener.now_ms()
+        return [event for event in self.known() if event.is_overdue(now)]
+
+    def due(self) -> list[bytes]:
+        """Patients whose emergency access has ended, and whose keys are not yet rotated."""
+        state, now, found = self._node.state(), self._node.opener.now_ms(), {}
+        for event in self.known():
+            if not event.row.is_open(now) and not self._turned_since(event):
+                found[event.patient] = PATIENTS.get(state, event.patient) is not None
+        return [patient for patient, known in found.items() if known]
+
+    def _turned_since(self, event: EmergencyEvent) -> bool:
+        for name, row in EPOCH_KEYS.scan(self._node.state(), event.patient):
+            entry = self._node.find(name)
+            if row.epoch and entry is not None and entry.envelope.hlc >> 16 >= event.row.opened:
+                return True
+        return False
+
+    async def turn_keys(self, patient: bytes) -> Receipt | None:
+        """Rotate a patient's keys after an emergency; ``None`` if that is not due, or if another
+        device manages the patient's consent and will do it on contact.
+        """
+        if patient not in self.due():
+            return None
+        try:
+            return await self._node.consent.rotate(patient, reason="emergency")
+        except Denied:
+            return None
+
+    async def keep(self, *, pause_s: float = PAUSE_S) -> None:
+        """Background task: rotate the keys that are due after emergencies and that this device
+        manages, until the node closes.
+
+        May be cancelled at any time.
+        """
+        async for _ in self.upkeep.turns(pause_s):
+            if not all(map(self._turned_since, self.known())):
+                self.upkeep.stir()  # one is still open, or its keys are others' to turn
+            for patient in self.due():
+                # A full disk, a locked session: the next news is another chance.
+                with contextlib.suppress(P2pmedError):
+                    await self.turn_keys(patient)
 
     @act(name="key", example="--person nurse.keys --person doctor.keys", words=key)
     async def make_key(

@@ -40,7 +40,7 @@ from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.terms import person_of_resource
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.registration.records import TimelineItem
+    from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Clinic
 
 SLICE = 16

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
-from p2pmed.medical.patient.search.sealed import FoundPatient
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.matching import (
     BLOCK_MAX,
@@ -26,6 +25,7 @@ from p2pmed.medical.record.matching import (
 )
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.terms import birth_as_written, person_of_resource
+from p2pmed.values import Discreet
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -38,6 +38,19 @@ FEW: Final = 256
 """Up to this many new patients are read while the user waits; more, in the background."""
 PATIENCE_S: Final = 2.0
 """For a command on a stopped home, after which nothing goes on."""
+
+
+class FoundPatient(Discreet, kw_only=True):
+    """A patient whom this device may open and who fits what was asked."""
+
+    patient: bytes
+    """Pseudonym, 16 bytes."""
+    score: int
+    """0 to 100; the surest first."""
+    demographics: bytes
+    """The FHIR Patient as it came in."""
+    reasons: tuple[str, ...]
+    """What fits, as codes."""
 
 
 async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:

@@ -1,10 +1,20 @@
-"""What people ask of ``node.search``: patients by name, birth or number, records by a code."""
+"""``node.search``: find patients and records by an encrypted index.
+
+Rule of this file: tokens propose, an opened record decides. What a token names by chance, or
+by somebody's lie, falls away when the record is opened; what this device may not open is
+counted and not named. Implements ``spec/search.md``, clauses 18 to 20.
+"""
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical.asked import DeviceKey
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -18,17 +28,70 @@ from p2pmed.medical.patient.search.answers import (
     RecordFound,
     RecordsFound,
 )
-from p2pmed.medical.patient.search.namesakes import Learning, namesakes
-from p2pmed.medical.patient.search.sealed import FOUND_MAX, FoundPatient, Search
+from p2pmed.medical.patient.search.first_letters import FirstLetters
+from p2pmed.medical.patient.search.index_keys import IndexKeys
+from p2pmed.medical.patient.search.index_table import IndexTable
+from p2pmed.medical.patient.search.indexing import INDEX_BY_THE_WAY, Indexing
+from p2pmed.medical.patient.search.namesakes import FoundPatient, Learning, namesakes
 from p2pmed.medical.record.access.deaths import died
-from p2pmed.medical.record.blind_index import SCOPES, IndexUse
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.asking import PersonQuery
+from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
 from p2pmed.medical.record.calendars import typed_date
-from p2pmed.medical.record.names import resident_id_fault
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.names import NAME_CHARS_MAX, resident_id_fault
+from p2pmed.medical.record.terms import Term, code_term, record_terms
 from p2pmed.mesh.membership import member
+from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Clinic
     from p2pmed.medical.record.typed import Demographics
+
+
+OPENED_MAX: Final = 160
+"""Candidates opened for one search: a third of a millisecond each."""
+WEAK_OPENED_MAX: Final = 48
+"""Of these, candidates that share a single word of a name and nothing else."""
+FOUND_MAX: Final = 100
+ENOUGH: Final = 5
+"""Candidates by what says much, beyond which single words of a name are not asked for."""
+SUBMIT_AT_ONCE: Final = 128
+EPOCHS_ASKED: Final = 4
+"""Newest epochs that a search asks for; what is older has been indexed again, or will be."""
+SLICE: Final = 16
+WEIGHT: Final = {
+    Field.IDENTIFIER: 12,
+    Field.LETTERS: 8,
+    Field.SOUNDS: 6,
+    Field.PHONE: 6,
+    Field.BIRTH: 4,
+    Field.WORD: 2,
+    Field.CODE: 1,
+    Field.DRUG: 1,
+}
+"""How much a token says before anything is opened: the order in which candidates are."""
+
+
+class FoundPatients(Discreet, kw_only=True):
+    """The answer to a search for people."""
+
+    patients: tuple[FoundPatient, ...]
+    closed: int
+    """People whom the index names and this device may not open: ask them for a grant."""
+    more: bool
+    """Whether candidates were left unopened: ask for more than a common name."""
+    unread: int = 0
+    """People whose names were not read yet, so that first letters do not find them."""
+
+
+class FoundRecord(Value, kw_only=True):
+    """A record with the code that was asked for."""
+
+    patient: bytes
+    record: bytes
+    """Transaction id."""
+
 
 RESIDENT_ID_CHARS: Final = 18
 
@@ -38,17 +101,202 @@ Place: TypeAlias = Annotated[
 Linkage: TypeAlias = Annotated[bool, Says(help="for finding duplicates")]
 
 
-class Finding(Search):
+class Finding:
     """``node.search``: search encrypted records for people, diagnoses and medicines."""
 
     def __init__(self, node: Clinic) -> None:
-        super().__init__(node)
         self._node = node
+        self.table = IndexTable(
+            disk=node.desk.disk,
+            logs=lambda: node.desk.logs,
+            body=node.body,
+            flush=node.desk.flush,
+        )
+        self.keys = IndexKeys(node, self.table)
+        self.indexing = Indexing(node, self.table, self.keys)
+        self._letters = FirstLetters(node)
         self.learning = Learning(node)
 
+    # --- asking -------------------------------------------------------------------------------
+
+    async def patients(
+        self,
+        *,
+        name: str = "",
+        birth: str = "",
+        identifier: str = "",
+        phone: str = "",
+        limit: int = 20,
+        beginnings: bool = True,
+    ) -> FoundPatients:
+        """Search for patients whose records this device may read, the best match first.
+
+        ``name`` in any script and order, also its first letters unless ``beginnings`` is false;
+        ``birth`` as ``YYYY-MM-DD``, where day and month may be changed over.
+
+        Raises ``ConfigError`` if nothing is asked for or a text is too long, ``Denied`` if this
+        device holds no index key. Cancelling changes nothing.
+        """
+        asked = PersonQuery.of(name=name, birth=birth, number=identifier, phone=phone)
+        if not 1 <= limit <= FOUND_MAX:
+            raise ConfigError(f"limit {limit} where 1 to {FOUND_MAX} can be")
+        await self._prepare()
+        votes = await self._votes(asked)
+        ranked = sorted(votes, key=lambda patient: (-votes[patient], patient))
+        strong = sum(vote > WEIGHT[Field.WORD] for vote in votes.values())
+        room = min(OPENED_MAX, strong + WEAK_OPENED_MAX)
+        begun, unread = [], 0
+        if beginnings and asked.is_name and self._is_admitted():
+            unread = await self._letters.refresh(found=bool(ranked))
+            begun = list(islice(self._letters.proposed(asked.begun), room + limit + 1))
+            if len(begun) > room + limit:  # a common name: the page is full anyway
+                room = min(room, strong + limit)
+        opened = ranked[:room]
+        begun = [patient for patient in begun if patient not in opened]
+        found, closed = await self._fitting(asked, opened + begun[:limit])
+        more = len(ranked) > room or len(begun) > limit or len(found) > limit
+        return FoundPatients(
+            patients=tuple(found[:limit]),
+            closed=len(closed.intersection(opened)),
+            more=more,
+            unread=unread,
+        )
+
+    async def called(self, text: str) -> list[bytes]:
+        """Who may be called so, of all whom this session may read: only a record can tell."""
+        return await self._letters.called(text)
+
+    def _is_admitted(self) -> bool:
+        """Whether this device holds newest keys of any index, and was not put out."""
+        held = self.keys.held(IndexUse.SEARCH)
+        return any(self.keys.current(IndexUse.SEARCH, place) for place, _ in held)
+
+    async def _fitting(
+        self, asked: PersonQuery, patients: Sequence[bytes]
+    ) -> tuple[list[FoundPatient], set[bytes]]:
+        """Those of ``patients`` who fit, the surest first, and those who are closed here."""
+        found, closed = list[FoundPatient](), set[bytes]()
+        lives = self._node.people.lives(patients)
+        async with self._node.reads.searched(entries_in(lives)):
+            for number, (patient, life) in enumerate(lives.items()):
+                if number % SLICE == SLICE - 1:
+                    await asyncio.sleep(0)
+                raw = self._node.people.read(life)
+                if raw is None:
+                    closed.add(patient)
+                    continue
+                score, reasons = asked.score(raw)
+                if score:
+                    found.append(
+                        FoundPatient(
+                            patient=patient, score=score, demographics=raw, reasons=reasons
+                        )
+                    )
+        found.sort(key=lambda one: (-one.score, one.patient))
+        return found, closed
+
+    async def records(
+        self,
+        *,
+        code: str = "",
+        drug: str = "",
+        category: Category | None = None,
+        limit: int = FOUND_MAX,
+    ) -> list[FoundRecord]:
+        """Records with a diagnosis or procedure ``code``, or a ``drug``'s, that open here.
+
+        ``category`` narrows it to one. Raises ``ConfigError`` or ``Denied`` as ``patients``.
+        """
+        terms = [(Field.CODE, code_term(code))] if code.strip() else []
+        terms += [(Field.DRUG, code_term(drug))] if drug.strip() else []
+        if not terms or max(len(code), len(drug)) > NAME_CHARS_MAX:
+            raise ConfigError("a code is needed", hint="such as E11.9, or a drug's A10BA02")
+        await self._prepare()
+        named: dict[tuple[bytes, bytes], None] = {}
+        for key_category in [category] if category else list(Category):
+            for found in self._named(terms, key_category):
+                named[found] = None
+            await asyncio.sleep(0)
+        records: list[FoundRecord] = []
+        wanted = [pair for pair in named if pair[1]]
+        for at in range(0, len(wanted), SUBMIT_AT_ONCE):
+            if len(records) >= limit:
+                break
+            some = wanted[at : at + SUBMIT_AT_ONCE]
+            entries = [entry for _, record in some if (entry := self._node.find(record))]
+            async with self._node.reads.searched(entries):
+                for patient, record in some:
+                    if len(records) < limit and self._says(record, terms):
+                        records.append(FoundRecord(patient=patient, record=record))
+        return records
+
+    async def born_since(self, day: date) -> list[bytes]:
+        """People born on a day or later, of those whose name may be read here; the first question
+        of all reads everybody's.
+        """
+        return await self._letters.born_since(day)
+
+    async def _prepare(self) -> None:
+        self._node.sessions.must_be_open()
+        await self._node.catch_up()
+        await self.table.refresh()
+        if not self.keys.held(IndexUse.SEARCH):
+            raise Denied(
+                "this device holds no key of a search index",
+                hint="`p2pmed find begin` makes one for its place, or a colleague admits it",
+            )
+        await self.index(INDEX_BY_THE_WAY)
+
+    async def _votes(self, asked: PersonQuery) -> dict[bytes, int]:
+        """Candidates by how much their tokens say; the words of a name only if it needs them."""
+        votes: dict[bytes, int] = {}
+        for terms in (asked.whole, asked.words):
+            if len(votes) >= ENOUGH:
+                break
+            for term in terms:
+                for patient, record in dict.fromkeys(self._named([term], Category.DEMOGRAPHICS)):
+                    if not record:
+                        votes[patient] = votes.get(patient, 0) + WEIGHT[term[0]]
+                await asyncio.sleep(0)
+        return votes
+
+    def _named(self, terms: Iterable[Term], category: Category) -> Iterator[tuple[bytes, bytes]]:
+        """What tokens of ``terms`` name, under every index key of ``category`` held here."""
+        wanted = list(terms)
+        for _, ring in self.keys.held(IndexUse.SEARCH):
+            for key in ring:
+                if key.category is category and key.epoch > ring.epoch - EPOCHS_ASKED:
+                    for field, term in wanted:
+                        for token in query_tokens(key, field, term):
+                            yield from self.table.named_by(token)
+
+    def _says(self, record: bytes, terms: Sequence[Term]) -> bool:
+        entry = self._node.find(record)
+        opened = self._node.patients.open(entry) if entry else None
+        said = record_terms(opened[1]) if opened else []
+        return any(term in said for term in terms)
+
+    # --- indexing -----------------------------------------------------------------------------
+
+    async def index(self, count_max: int = 2**31, *, again: bool = False) -> int:
+        """Index the readable records that are new or changed; returns how many.
+
+        ``again``: also people whom an older program indexed, which found less in a name. Needs the
+        newest keys of the place; what cannot be opened is left to others.
+        """
+        return await self.indexing.run(count_max, again=again)
+
+    async def follow(self) -> None:
+        """Index some of what waits, if this device holds index keys: others find a patient who was
+        corrected here by the new name as soon as they hear of it.
+        """
+        if self.keys.held(IndexUse.SEARCH):
+            await self.index(INDEX_BY_THE_WAY)
+
     def forget_keys(self) -> None:
-        """See ``Search.forget_keys``."""
-        super().forget_keys()
+        """Drop all decrypted search keys from memory, when the session ends."""
+        self.keys.forget()
+        self._letters.forget()
         self.learning.forget()
 
     @act(name="patient", example="王小明", words=told.people)

@@ -24,7 +24,7 @@ from p2pmed.medical.patient.summaries.summary import Summary, assemble
 from p2pmed.medical.patient.summaries.summary_code import code_of, described, parse_code, print_code
 from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
 from p2pmed.medical.patient.summaries.words import code, summary
-from p2pmed.medical.patient.timelines.timeline import TimelineItem
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import ALONE, came_with
 from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.category_keys import Category

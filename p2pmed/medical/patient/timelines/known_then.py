@@ -15,7 +15,7 @@ from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Clinic
 
 ENDING: Final = frozenset({"record.amend", "record.retract"})

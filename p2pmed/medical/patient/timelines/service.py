@@ -1,14 +1,25 @@
-"""A patient's records as people read them: a line each, or one in full. ``node.timelines``.
+"""``node.timelines``: a patient's records in causal order, as a list or one in full.
+
+Rule of this file: what is here is shown, opened where this device may, closed where it may not,
+and marked where a reader must know something first. Of a log whose author signed two stories the
+one that a block orders is shown as the others are, the other one marked. Implements
+``spec/records.md``, clauses 20.1 and 20.2.
 
 Answers hold what this device's keys open: they are for the requester, and for no log.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Annotated, Any, Final
+import asyncio
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
-from p2pmed.errors import Denied
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.ledger.state import Readable
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import Patient, PatientRecord, Until
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
@@ -17,19 +28,193 @@ from p2pmed.medical.finding import moment_text
 from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.timelines import words
 from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline
-from p2pmed.medical.patient.timelines.timeline import Timelines
+from p2pmed.medical.patient.timelines.apart import Apart
+from p2pmed.medical.patient.timelines.known_then import Then
 from p2pmed.medical.patient.timelines.wording import describe_items, read_together
+from p2pmed.medical.record.access.bodies import keys_of
 from p2pmed.medical.record.access.deaths import died
-from p2pmed.medical.record.timeline import Mark
-from p2pmed.values import Moment
+from p2pmed.medical.record.access.pieces import is_erased
+from p2pmed.medical.record.access.rewritten import first_writings
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.dispute_rows import disputes_of
+from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.lived import has_happened
+from p2pmed.medical.record.records import RecordAmend, record_row
+from p2pmed.medical.record.timeline import Mark, causal_order, is_ahead, is_late, rivals_of
+from p2pmed.medical.record.typed_reading import as_typed
+from p2pmed.mesh.competence import flag_of
+from p2pmed.values import Discreet, Moment
+
+if TYPE_CHECKING:
+    from p2pmed.medical.hooks import Result
+    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.record.typed import Clinical
+
+
+ENTRIES_A_SLICE: Final = 64
+"""Records opened before other tasks get their turn: some milliseconds."""
+APPLIED: Final = "applied"
+NO_REFUSAL: Final = frozenset({"", Rejection.AUTHOR_REVOKED, Rejection.CARRIED})
+"""Standings with a mark of their own: no rule says no to what was done."""
+AMENDED: Final = "record.amend"
+RECORDS: Final = frozenset({"patient.register", "record.add", AMENDED})
+
+
+class TimelineItem(Discreet, kw_only=True):
+    """One record of a patient, opened."""
+
+    id: bytes
+    patient: bytes
+    """The pseudonym it was written under: of linked ones, which."""
+    kind: str
+    """FHIR resource type; empty if this device may not read it."""
+    resource: bytes | None
+    """The FHIR JSON as it came in; ``None`` if this device may not read it."""
+    occurred_ms: int | None
+    recorded_ms: int
+    author: bytes
+    final: bool
+    retracted: bool
+    superseded: bool
+    supersedes: bytes = b""
+    """The record whose place it takes, or empty."""
+    marks: tuple[Mark, ...] = ()
+    """What a reader must know before trusting it, in a fixed order."""
+    rivals: tuple[bytes, ...] = ()
+    """Other amendments of the same record, made apart."""
+    disputes: tuple[bytes, ...] = ()
+    """Every objection of the patient, answered ones too: ``node.disputes`` opens them."""
+    refusal: str = ""
+    """Name of the ``Rejection``, or of what was lacking in who did it; usually empty."""
+
+    @property
+    def typed(self) -> Clinical | None:
+        """The ``Encounter``, ``Observation`` or other typed value that says exactly this; ``None``
+        where the resource says more, is closed, or is of a type that has none.
+        """
+        return as_typed(self.resource) if self.resource else None
+
 
 ROWS_MAX: Final = 100_000
 OWN: Final = frozenset({"encounter", "patient", "subject"})
 """References that say where a record belongs; all others may name what it is about."""
 
 
-class Reading(Timelines):
+class Reading:
     """``node.timelines``: a patient's records in order, with corrections marked."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+        self.apart = Apart(node)
+        self._kinds = (RECORDS | self.apart.kinds) - self.apart.nameless
+
+    async def of(
+        self,
+        patient: bytes,
+        *,
+        as_of_ms: int | None = None,
+        known_ms: int | None = None,
+        person: bool = False,
+        bundles: bool = False,
+        only: Container[bytes] | None = None,
+        purpose: Purpose | None = Purpose.TREATMENT,
+    ) -> list[TimelineItem]:
+        """The patient's records, causes first; ``as_of_ms``: those that were recorded up to then.
+
+        ``known_ms``: as this device had them then, by when they came; raises ``ConfigError`` for a
+        moment before it noted that.
+        With ``person``, those of all pseudonyms that links in force join to this one. What an
+        import notes beside the records (types with a slash) comes only with ``bundles``. ``only``
+        these records are opened, and announced; without a ``purpose`` the caller announced them.
+        May be cancelled at any time.
+        """
+        await self._node.catch_up()
+        names = person_of(self._node.state(), patient) if person else (patient,)
+        if known_ms is not None:
+            self._node.arrivals.must_know(known_ms)
+        story = _Story()
+        for name in names:
+            self._gather(name, story)
+        entries = [
+            entry
+            for entry in causal_order(story.entries)
+            if (as_of_ms is None or entry.envelope.hlc >> 16 <= as_of_ms)
+            and (known_ms is None or self._node.arrivals.came_ms(entry) <= known_ms)
+            and (only is None or entry.id in only)
+        ]
+        for name in names:
+            own = [e for e in entries if story.packs.get(e.id, e.envelope.subject) == name]
+            results = await self.apart.open(name, own)
+            story.returned.update((result.id, result) for result in results)
+        own_keys = (entry for entry in entries if entry.kind not in self.apart.kinds)
+        reads = self._node.reads
+        async with reads.announced(own_keys, purpose=purpose) if purpose else nullcontext():
+            items = await self._items(entries, names, story)
+        if known_ms is not None:
+            items = list(map(Then(self._node, names, known_ms).item, items))
+        told = {name for entry in entries for name in first_writings(self._node, entry)}
+        return [i for i in items if i.id not in told and (bundles or "/" not in i.kind)]
+
+    def entries(self, patient: bytes) -> Iterator[Entry]:
+        """What ``of`` opens by a patient's own keys, unless a log is forked: for callers that tell
+        of the records of many.
+        """
+        return (each for each in self._node.desk.logs.about(patient) if each.kind in self._kinds)
+
+    def names(self, patient: bytes) -> list[bytes]:
+        """The ids of all of a person's records, whether or not this device can read them."""
+        story = _Story()
+        for name in person_of(self._node.state(), patient):
+            self._gather(name, story)
+        return [entry.id for entry in story.entries]
+
+    async def _items(
+        self, entries: Sequence[Entry], names: Sequence[bytes], story: _Story
+    ) -> list[TimelineItem]:
+        state = self._node.state()
+        readers = {name: _Reader(self._node, state, name, story.returned) for name in names}
+        items = []
+        for start in range(0, len(entries), ENTRIES_A_SLICE):
+            if start:
+                await asyncio.sleep(0)  # a long life must not hold the loop
+            some = entries[start : start + ENTRIES_A_SLICE]
+            for reader in readers.values():
+                reader.renew(some)
+            for entry in some:
+                forked = entry.id in story.lost
+                owner = story.packs.get(entry.id, entry.envelope.subject)
+                items.append(readers[owner].item(entry, forked=forked))
+        return items
+
+    def _gather(self, patient: bytes, story: _Story) -> None:
+        """Add a patient's records; of a forked log, what a block orders and what none does."""
+        logs = self._node.desk.logs
+        forked = {
+            lane.key: self._node.desk.ordered_since(lane.key, lane.forked_at or 0)
+            for lane in logs
+            if lane.frozen
+        }
+        for entry in self.apart.entries(patient):
+            story.entries.append(entry)
+            story.packs[entry.id] = patient
+        known = set()
+        for entry in logs.about(patient):
+            if entry.kind not in self._kinds:
+                continue
+            known.add(entry.id)
+            story.entries.append(entry)
+            lane = logs.lane(entry.lane) if entry.lane in forked else None
+            if lane is not None and entry.seq >= (lane.forked_at or 0):
+                story.lost.update({entry.id} - forked[entry.lane].keys())
+        for branch in forked.values():
+            story.entries += [
+                entry
+                for entry in branch.values()
+                if entry.envelope.subject == patient
+                and entry.id not in known
+                and entry.kind in self._kinds
+            ]
 
     @act(name="timeline", example="3f2a", reads=True, words=words.timeline)
     async def by_date(
@@ -123,6 +308,132 @@ class Reading(Timelines):
             texts=tuple(long_texts(members)),
             resource=item.resource.decode("utf-8", "replace"),
         )
+
+
+@dataclass(slots=True, repr=False)
+class _Story:
+    """Entries to be told, and which of them are in a branch that no block orders."""
+
+    entries: list[Entry] = field(default_factory=list)
+    lost: set[bytes] = field(default_factory=set)
+    returned: dict[bytes, Result] = field(default_factory=dict)
+    """What this device may open by other keys than the record's, by the entry that has it."""
+    packs: dict[bytes, bytes] = field(default_factory=dict)
+    """The patient, by an entry about a medicine: its envelope names nobody."""
+
+
+class _Reader:
+    """One patient's entries made into items: keys, rows and disputes looked up once."""
+
+    def __init__(
+        self, node: Clinic, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
+    ) -> None:
+        self._returned = returned
+        self._now_ms = node.desk.now_ms()
+        self._node = node
+        self._state = state
+        self._patient = patient
+        self._former = node.people.former(patient)
+        self._disputes: dict[bytes, list[bytes]] = {}
+        self._open: set[bytes] = set()
+        for name, row in disputes_of(state, patient).items():
+            self._disputes.setdefault(row.record, []).append(name)
+            if not row.answer:
+                self._open.add(row.record)
+
+    def renew(self, entries: Iterable[Entry]) -> None:
+        """Ask again for keys, of ``entries``: leave may have ended while others had their turn."""
+        try:
+            self._ring = self._node.patients.ring(self._patient)
+        except Denied:
+            self._ring = KeyRing(self._patient)
+        own = (entry for entry in entries if entry.envelope.subject == self._patient)
+        self._keys = keys_of(self._node.opener, own, self._ring)
+
+    def item(self, entry: Entry, *, forked: bool) -> TimelineItem:
+        """What a record is in a timeline."""
+        body = self._node.body(entry) if entry.kind == AMENDED else None
+        kind, resource, occurred = self._opened(entry)
+        recorded = entry.envelope.hlc >> 16
+        row = None if forked else record_row(self._state, entry.id)
+        target = body.supersedes if isinstance(body, RecordAmend) else b""
+        final, refusal = self._standing(entry, row is not None, forked)
+        corrects = kind == "Patient" and self._node.people.is_about(entry)
+        # Corrections made apart do not contradict each other: ``medical/record/person.py``.
+        rivals = () if not row or not target or corrects else rivals_of(self._state, target)
+        superseded = entry.id in self._former or (
+            bool(row and row.superseded_by and rivals_of(self._state, entry.id)) and not corrects
+        )
+        flag = flag_of(self._state, entry.id)
+        marks = {
+            Mark.PROVISIONAL: not final and not forked,
+            Mark.LATE: is_late(occurred, recorded) and kind != "Patient",
+            Mark.AHEAD: resource is not None
+            and is_ahead(occurred, min(recorded, self._now_ms))
+            and has_happened(resource),
+            Mark.RETRACTED: row is not None and row.retracted,
+            Mark.SUPERSEDED: superseded,
+            Mark.CONFLICT: entry.id in rivals and len(rivals) > 1,
+            Mark.DISPUTED: entry.id in self._open,
+            Mark.CONTESTED: refusal == Rejection.AUTHOR_REVOKED
+            or self._node.desk.is_doubtful(entry),
+            Mark.ELSEWHERE: refusal == Rejection.CARRIED,
+            Mark.REFUSED: refusal not in NO_REFUSAL,
+            Mark.UNQUALIFIED: flag is not None,
+            Mark.FORKED: forked,
+            Mark.ERASED: is_erased(self._node.desk, entry),
+        }
+        return TimelineItem(
+            id=entry.id,
+            patient=self._patient,
+            kind=kind,
+            resource=resource,
+            occurred_ms=occurred,
+            recorded_ms=recorded,
+            author=entry.author,
+            final=final,
+            retracted=marks[Mark.RETRACTED],
+            superseded=superseded,
+            supersedes=target,
+            marks=_set(marks.items()),
+            rivals=tuple(name for name in rivals if name != entry.id) if len(rivals) > 1 else (),
+            disputes=tuple(self._disputes.get(entry.id, ())),
+            refusal=refusal or (flag.reason if flag is not None else ""),
+        )
+
+    def _standing(self, entry: Entry, applied: bool, forked: bool) -> tuple[bool, str]:
+        """Whether it is final, and why a rule says no to it, if one does; of what has a row in the
+        state nobody need ask for the verdict.
+        """
+        if applied:
+            return self._node.final_height(entry) is not None, ""
+        place = self._node.final_place(entry)
+        if place is not None:
+            return True, "" if place.verdict.applied else place.verdict.code
+        if forked:
+            return False, ""
+        code = self._node.desk.verdict_of(entry).code
+        return False, "" if code == APPLIED else code
+
+    def _opened(self, entry: Entry) -> tuple[str, bytes | None, int | None]:
+        if entry.kind in self._node.timelines.apart.kinds:
+            result = self._returned.get(entry.id)
+            return (
+                (result.kind, result.resource, result.occurred_ms) if result else ("", None, None)
+            )
+        try:
+            opened = self._node.opener.read(
+                entry, ring=self._ring, key=self._keys.get(entry.id, b"")
+            )
+        except (Denied, DecodeError, LocalProtocolError):
+            opened = None
+        if opened is None:
+            return "", None, None
+        return opened.type, opened.resource, opened.occurred_ms
+
+
+def _set(marks: Iterable[tuple[Mark, bool]]) -> tuple[Mark, ...]:
+    return tuple(mark for mark, is_set in marks if is_set)
 
 
 def _pointed(members: Mapping[str, Any]) -> Iterator[str]:

@@ -19,10 +19,10 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
 from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
 from p2pmed.medical.patient.summaries.summary import skeleton_head
-from p2pmed.medical.patient.timelines.timeline import TimelineItem
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Clinic
 
 
