@@ -51,6 +51,7 @@ from p2pmed.medical.patient.consent.requests import Asked, Requests
 from p2pmed.medical.patient.consent.resealing import Resealing
 from p2pmed.medical.patient.consent.turning import Turning
 from p2pmed.medical.patient.consent.words import policy, renewed
+from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
 from p2pmed.medical.record.consent import (
     EPOCH_PURPOSE,
