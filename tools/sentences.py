@@ -17,11 +17,11 @@ from p2pmed.cli.table import read_names
 from p2pmed.extras import Extra
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
-from p2pmed.medical.care.prescriptions.checks import ASK
 from p2pmed.medical.care.prescriptions.privacy import ASK_OTHERS, CONSIDERED
 from p2pmed.medical.columns import field_lines
 from p2pmed.medical.finding import several
 from p2pmed.medical.patient.cards.words import scanned
+from p2pmed.medical.supply.medicines.checks import ASK
 from p2pmed.node.functions import functions
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.wire.faults import PATTERNS, SAID
@@ -183,7 +183,7 @@ def warnings() -> Iterator[str]:
     yield from (had, f"{had}, which is related")
     yield from ("Allergic to {0}: ask, and compare", "{0}: it is in no table here")
     yield "{0}: no table of medicines is published here"
-    tree = ast.parse((PACKAGE / "medical/care/prescriptions/checks.py").read_text(encoding="utf-8"))
+    tree = ast.parse((PACKAGE / "medical/supply/medicines/checks.py").read_text(encoding="utf-8"))
     told = [each for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
     texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first."]
     texts += filter(None, map(_sentence, told))

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from importlib.resources import files
 from typing import Any
 
-from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.care.vaccines.table_file import who_schedule
 from p2pmed.medical.fhir.display.sections import SECTIONS
 from p2pmed.medical.oversight.discrepancies.deciding import SENTENCES
@@ -18,6 +17,7 @@ from p2pmed.medical.record.matching import BIRTH_REASONS
 from p2pmed.medical.supply.drugs.service import CLOSED, NAMELESS
 from p2pmed.medical.supply.drugs.tracing import STEPS
 from p2pmed.medical.supply.equipment.lives import Standing
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.waste.ways import Missing
 from p2pmed.node.core.home_ledger import OTHER_RULES
 

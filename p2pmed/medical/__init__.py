@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from p2pmed.kinds.tables import Table
     from p2pmed.medical.care.certificates.papers import Fitness
     from p2pmed.medical.care.consultations.rules import Attachment as ConsultAttachment
-    from p2pmed.medical.care.prescriptions.quantities import Unit as MedicineUnit
     from p2pmed.medical.care.referrals.rules import Urgency
     from p2pmed.medical.care.surgery.checklist import Phase, TeamRole
     from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
@@ -92,6 +91,7 @@ if TYPE_CHECKING:
     )
     from p2pmed.medical.supply.drugs.rows import Pack
     from p2pmed.medical.supply.equipment.bodies import Udi
+    from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
     from p2pmed.medical.supply.stockbook.reasons import Why as StockReason
     from p2pmed.medical.supply.supplies.bodies import Fact as GiftFact
     from p2pmed.medical.supply.supplies.bodies import Goods as GiftKind
@@ -292,7 +292,7 @@ _CHOICES: Final[Mapping[str, tuple[str, str]]] = {
     "ConsultAttachment": ("p2pmed.medical.care.consultations.rules", "Attachment"),
     "TemperatureUnit": ("p2pmed.medical.supply.coldchain.log_columns", "Unit"),
     "Udi": ("p2pmed.medical.supply.equipment.bodies", "Udi"),
-    "MedicineUnit": ("p2pmed.medical.care.prescriptions.quantities", "Unit"),
+    "MedicineUnit": ("p2pmed.medical.supply.medicines.quantities", "Unit"),
     "Audience": ("p2pmed.medical.record.policy", "Audience"),
     "Urgency": ("p2pmed.medical.care.referrals.rules", "Urgency"),
     "StockReason": ("p2pmed.medical.supply.stockbook.reasons", "Why"),

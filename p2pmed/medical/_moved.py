@@ -56,6 +56,10 @@ MOVED: Final = {
 }
 
 MERGED: Final = {
+    **{
+        f"care.prescriptions.{name}": f"supply.medicines.{name}"
+        for name in ("alike", "checks", "known", "quantities", "tables", "table_file")
+    },
     "record.access.referred": "care.referrals.service",
     "care.surgery.operations": "care.surgery.service",
     "patient.attachments.attachments": "patient.attachments.service",

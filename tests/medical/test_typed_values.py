@@ -10,8 +10,8 @@ from babel.dates import format_date
 from babel.numbers import format_decimal
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.prescriptions.quantities import exact
 from p2pmed.medical.record.calendars import Calendar, typed_date
+from p2pmed.medical.supply.medicines.quantities import exact
 from p2pmed.medical.supply.products import hundredths
 from p2pmed.medical.supply.stockbook.quantities import read_quantity
 from p2pmed.medical.supply.waste.weighing import kilograms, read_weight

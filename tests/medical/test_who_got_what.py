@@ -8,13 +8,13 @@ from typing import Any
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.kinds.registry import Registry
 from p2pmed.medical import Demographics, PatientName, kinds
-from p2pmed.medical.care.prescriptions.table_file import example
 from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.supply.coldchain import ColdOutside, Item
 from p2pmed.medical.supply.drugs.alerting import CopyFinding
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.equipment.service import find_device
+from p2pmed.medical.supply.medicines.table_file import example
 from p2pmed.medical.supply.stockbook.norms import read_norms
 from tests.medical.patient.search.test_search_raw_copy import every_row
 from tests.medical.record.test_who_can_link import standing_with, values

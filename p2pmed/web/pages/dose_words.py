@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from gettext import NullTranslations
 from typing import Final
 
-from p2pmed.medical.care.prescriptions.quantities import Unit
+from p2pmed.medical.supply.medicines.quantities import Unit
 
 UNITS: Final = {
     unit.value: (f"%(num)s {unit.value}", f"%(num)s {unit.value}s")

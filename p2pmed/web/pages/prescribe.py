@@ -17,11 +17,11 @@ from markupsafe import Markup
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
-from p2pmed.medical.care.prescriptions.checks import COMPARE
 from p2pmed.medical.care.prescriptions.precautions import Against, allergic_to
-from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.care.prescriptions.showing import OVER
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
+from p2pmed.medical.supply.medicines.checks import COMPARE
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.web.pages.site import Site

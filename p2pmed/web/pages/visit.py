@@ -12,7 +12,6 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction
-from p2pmed.medical.care.prescriptions.checks import COMPARE
 from p2pmed.medical.care.prescriptions.precautions import speaks_against
 from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
@@ -20,6 +19,7 @@ from p2pmed.medical.care.visits.danger import signs_for
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.finding import day_text
+from p2pmed.medical.supply.medicines.checks import COMPARE
 from p2pmed.values import replace
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site

@@ -9,7 +9,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.care.prescriptions.table_file import example
+from p2pmed.medical.supply.medicines.table_file import example
 
 
 async def shared(opened_at: Any, meet: Any) -> tuple[Any, Any, bytes]:

@@ -23,7 +23,7 @@ FUNCTION: Final = Function(
     attribute="prescriptions",
     places=MEDICINES,
     takes_node=True,
-    kinds=("p2pmed.medical.care.prescriptions.rules", "p2pmed.medical.care.prescriptions.tables"),
+    kinds=("p2pmed.medical.care.prescriptions.rules", "p2pmed.medical.supply.medicines.tables"),
     pages=(
         "p2pmed.web.pages.prescribe:add_prescribing",
         "p2pmed.web.pages.dispense:add_dispensing",

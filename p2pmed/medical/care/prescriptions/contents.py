@@ -15,11 +15,11 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import Countersignature
-from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.record import telling
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.sealed import Place, Sealed, open_body, seal_body
 from p2pmed.medical.record.telling import Use, key_of_one, names_for
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Text, Wire
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.finding import Found, written_at
-from p2pmed.medical.care.prescriptions.quantities import strength_of
 from p2pmed.medical.care.prescriptions.questions import is_same
 from p2pmed.medical.care.prescriptions.showing import handed_of
 from p2pmed.medical.supply.drugs.codes import PackCode
@@ -19,6 +18,7 @@ from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.medical.supply.drugs.queries import UnitStatus, left_in, shelf_of, unit_status
 from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack, read_code
 from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.medicines.quantities import strength_of
 from p2pmed.medical.supply.products import product_of
 
 if TYPE_CHECKING:

@@ -11,7 +11,16 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.identity.persons import Countersignature, Signer
-from p2pmed.medical.care.prescriptions.checks import (
+from p2pmed.medical.care.prescriptions.privacy import for_sheet, is_for_prescriber
+from p2pmed.medical.care.prescriptions.questions import Against
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.timelines.wording import describe_items
+from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import RECORDS
+from p2pmed.medical.record.timeline import Mark
+from p2pmed.medical.supply.medicines.checks import (
     ASK,
     Checked,
     Finding,
@@ -20,17 +29,8 @@ from p2pmed.medical.care.prescriptions.checks import (
     check,
     to_ask,
 )
-from p2pmed.medical.care.prescriptions.known import Known, known_of
-from p2pmed.medical.care.prescriptions.privacy import for_sheet, is_for_prescriber
-from p2pmed.medical.care.prescriptions.questions import Against
-from p2pmed.medical.care.prescriptions.tables import Level, substances
-from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.patient.timelines.wording import describe_items
-from p2pmed.medical.record.category_keys import Category
-from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import RECORDS
-from p2pmed.medical.record.timeline import Mark
+from p2pmed.medical.supply.medicines.known import Known, known_of
+from p2pmed.medical.supply.medicines.tables import Level, substances
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest

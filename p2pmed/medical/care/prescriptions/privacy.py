@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.care.prescriptions.checks import Checked, Finding
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.supply.medicines.checks import Checked, Finding
 
 CONSIDERED: Final = "Something else in the record was considered."
 ASK_OTHERS: Final = "Ask about other medicines and illnesses."

@@ -10,13 +10,13 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal
-from p2pmed.medical.care.prescriptions.checks import ASK, Finding, named_in
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found, place_of
 from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
-from p2pmed.medical.care.prescriptions.tables import Level, substances
 from p2pmed.medical.desk import Desk
+from p2pmed.medical.supply.medicines.checks import ASK, Finding, named_in
+from p2pmed.medical.supply.medicines.tables import Level, substances
 
 ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""

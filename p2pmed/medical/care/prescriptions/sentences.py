@@ -5,8 +5,8 @@ from __future__ import annotations
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal as No
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
-from p2pmed.medical.care.prescriptions.quantities import exact
 from p2pmed.medical.finding import day_text
+from p2pmed.medical.supply.medicines.quantities import exact
 
 
 def counted(prescribed: Prescribed | None, count: int) -> str:

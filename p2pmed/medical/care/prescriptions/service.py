@@ -37,7 +37,6 @@ from p2pmed.medical.care.prescriptions.bodies import (
     PrescriptionRelease,
     PrescriptionUndo,
 )
-from p2pmed.medical.care.prescriptions.checks import ASK, Finding, Order
 from p2pmed.medical.care.prescriptions.contents import (
     Handed,
     Prescribed,
@@ -58,7 +57,6 @@ from p2pmed.medical.care.prescriptions.in_records import patient_of, prescriptio
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.precautions import accepted, agreed, allergic_to, precautions
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
-from p2pmed.medical.care.prescriptions.quantities import Unit, spelled, strength_of, unit_for
 from p2pmed.medical.care.prescriptions.questions import (
     ask_about,
     ask_about_allergies,
@@ -71,8 +69,6 @@ from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_
 from p2pmed.medical.care.prescriptions.sheet import Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, unfinished
 from p2pmed.medical.care.prescriptions.substitutes import Substitute, substitute
-from p2pmed.medical.care.prescriptions.table_file import SHEET, example, read_table, undefined
-from p2pmed.medical.care.prescriptions.tables import substances
 from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.desk import Receipt
@@ -89,6 +85,10 @@ from p2pmed.medical.record.access.medicine_names import (
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.sheet_tables import from_sheet
+from p2pmed.medical.supply.medicines.checks import ASK, Finding, Order
+from p2pmed.medical.supply.medicines.quantities import Unit, spelled, strength_of, unit_for
+from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
+from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.mesh.membership import member
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire

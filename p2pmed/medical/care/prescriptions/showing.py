@@ -10,7 +10,6 @@ from p2pmed.medical.care.prescriptions.answers import Given, Line, Shown, Waitin
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed, open_handed, told_key
 from p2pmed.medical.care.prescriptions.finding import Found, opened, place_of
-from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.care.prescriptions.questions import refusal
 from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, GivenRow, State, facts_of
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
@@ -19,6 +18,7 @@ from p2pmed.medical.care.prescriptions.substitutes import count_in
 from p2pmed.medical.desk import Desk
 from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.sealed import Place
+from p2pmed.medical.supply.medicines.quantities import Unit
 
 OVER: Final = frozenset({State.FILLED, State.CLOSED, State.CANCELLED, State.EXPIRED})
 LISTED_MAX: Final = 200

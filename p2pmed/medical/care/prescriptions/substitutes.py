@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
-from p2pmed.medical.care.prescriptions.quantities import (
+from p2pmed.medical.supply.medicines.quantities import (
     NUMBER,
     PARTS,
     Unit,

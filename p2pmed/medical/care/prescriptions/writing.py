@@ -6,14 +6,14 @@ from fractions import Fraction
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.prescriptions.quantities import (
+from p2pmed.medical.care.prescriptions.rows import Terms
+from p2pmed.medical.supply.medicines.quantities import (
     Course,
     Unit,
     in_units,
     spelled,
     strength_of,
 )
-from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.values import Value
 
 VALID_DAYS: Final = 90

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.prescriptions.alike import share_a_word
-from p2pmed.medical.care.prescriptions.checks import Checked, Order, check
-from p2pmed.medical.care.prescriptions.known import known_of
-from p2pmed.medical.care.prescriptions.table_file import example, read_table
-from p2pmed.medical.care.prescriptions.tables import Level
+from p2pmed.medical.supply.medicines.alike import share_a_word
+from p2pmed.medical.supply.medicines.checks import Checked, Order, check
+from p2pmed.medical.supply.medicines.known import known_of
+from p2pmed.medical.supply.medicines.table_file import example, read_table
+from p2pmed.medical.supply.medicines.tables import Level
 
 TODAY = "2027-03-15"
 TABLES = {each.code: each for each in read_table(example()).substances}

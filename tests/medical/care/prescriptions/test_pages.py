@@ -10,7 +10,7 @@ import pytest
 from served_pages import faults, signed_in
 
 from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
-from p2pmed.medical.care.prescriptions.table_file import example
+from p2pmed.medical.supply.medicines.table_file import example
 
 
 async def _patient(clinic: Any, *, allergic: bool = True) -> str:

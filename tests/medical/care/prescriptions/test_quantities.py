@@ -12,7 +12,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.prescriptions.quantities import (
+from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, standing
+from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
+from p2pmed.medical.supply.medicines.quantities import (
     Course,
     Unit,
     exact,
@@ -20,8 +22,6 @@ from p2pmed.medical.care.prescriptions.quantities import (
     spelled,
     strength_of,
 )
-from p2pmed.medical.care.prescriptions.supplies import Gift, Supply, excess, standing
-from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 
 
 def day(text: str) -> int:

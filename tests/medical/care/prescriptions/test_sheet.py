@@ -10,7 +10,6 @@ from nacl import bindings
 
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction
 from p2pmed.medical.care.prescriptions.contents import Prescribed
-from p2pmed.medical.care.prescriptions.quantities import Unit
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.sheet import (
     PREFIX,
@@ -21,6 +20,7 @@ from p2pmed.medical.care.prescriptions.sheet import (
     print_sheet,
     typed_number,
 )
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.wire.hashing import hash_bytes
 
 NETWORK = hash_bytes(b"a network")

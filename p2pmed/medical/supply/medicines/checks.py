@@ -11,10 +11,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from typing import Final
 
-from p2pmed.medical.care.prescriptions.alike import plainly, share_a_word
-from p2pmed.medical.care.prescriptions.known import CHILD_MONTHS, Allergy, Known, Taken
-from p2pmed.medical.care.prescriptions.quantities import spelled
-from p2pmed.medical.care.prescriptions.tables import Dose, Level, Substance
+from p2pmed.medical.supply.medicines.alike import plainly, share_a_word
+from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, Taken
+from p2pmed.medical.supply.medicines.quantities import spelled
+from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
 from p2pmed.values import Discreet
 
 NEAR_WEEKS: Final = 4

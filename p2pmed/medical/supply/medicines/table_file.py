@@ -9,7 +9,10 @@ from importlib.resources import files
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.prescriptions.tables import (
+from p2pmed.medical.finding import built
+from p2pmed.medical.json_tables import Fields
+from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
+from p2pmed.medical.supply.medicines.tables import (
     Dose,
     Kidneys,
     Level,
@@ -19,9 +22,6 @@ from p2pmed.medical.care.prescriptions.tables import (
     Together,
     Unborn,
 )
-from p2pmed.medical.finding import built
-from p2pmed.medical.json_tables import Fields
-from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
 
 NEARLY: Final = 0.85
 """How alike two names are if one is a slip for the other."""
@@ -46,7 +46,7 @@ FIELDS: Final = {
 
 def example() -> dict[str, Any]:
     """A small table for practice and tests. A model made it, and nobody has confirmed it."""
-    text = files("p2pmed.medical.care.prescriptions").joinpath("example.json").read_text("utf-8")
+    text = files("p2pmed.medical.supply.medicines").joinpath("example.json").read_text("utf-8")
     table: dict[str, Any] = json.loads(text)
     return table
 

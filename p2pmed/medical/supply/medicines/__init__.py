@@ -1,0 +1,1 @@
+"""The list of medicines, and what speaks against giving one."""
