@@ -102,10 +102,7 @@ class Records(Writing, Protocol):
     patients: Reception
     people: People
 
-
-class Clinic(Records, Protocol):
-    """And calls the services with which a clinic works."""
-
+    # Only for a function that names them in its ``needs``:
     arrivals: Arrivals
     attachments: PatientFiles
     cards: CardDesk

@@ -21,7 +21,7 @@ from p2pmed.mesh.qualifications import qualifications
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 RELEASES_BY: Final = 2
 """People whose word it takes to give back the key of a patient who lost the card."""
@@ -39,7 +39,7 @@ class Safeguard(Value, kw_only=True):
     """The command that renews it."""
 
 
-def safeguards_of(node: Clinic, leaving: StaffFile) -> list[Safeguard]:
+def safeguards_of(node: Records, leaving: StaffFile) -> list[Safeguard]:
     """What hangs on the keys of ``leaving``, a staff member of this device; the worst first."""
     patients = Counter(row.grantee for _, row in GRANTS.scan(node.state()) if not row.revoked)
     found = [
@@ -52,7 +52,7 @@ def safeguards_of(node: Clinic, leaving: StaffFile) -> list[Safeguard]:
 
 
 def _emergency(
-    node: Clinic, leaving: StaffFile, patients: Mapping[bytes, int]
+    node: Records, leaving: StaffFile, patients: Mapping[bytes, int]
 ) -> Iterator[Safeguard]:
     try:
         published = node.emergency.published()

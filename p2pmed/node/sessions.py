@@ -36,7 +36,7 @@ from p2pmed.node.home.backup import backed_up
 from p2pmed.node.recovery import were_told
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
@@ -60,7 +60,7 @@ class Sessions:
 
     def __init__(
         self,
-        node: Clinic,
+        node: Records,
         *,
         home: Path | None = None,
         vault: Callable[[], Vault] | None = None,

@@ -20,7 +20,7 @@ from p2pmed.node.staff_roles import StaffRole, keep_roles, must_keep_one, requir
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 
 class Person(Value):
@@ -103,7 +103,7 @@ class Session:
 class Staff:
     """``node.service("staff")``: the people of ``node.sessions``."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(words=words.people)

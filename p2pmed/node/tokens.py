@@ -35,7 +35,7 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 FILE: Final = "tokens.json"
 EVENTS: Final = "events"
@@ -123,7 +123,7 @@ May: TypeAlias = Annotated[
 class Tokens:
     """``node.tokens``: access tokens for programs that use the node over HTTP."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._lent: dict[str, Token] = {}
         """Tokens that end with the session, by the digest of their secret."""

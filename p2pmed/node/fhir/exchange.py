@@ -25,7 +25,7 @@ from p2pmed.node.progress import Report, silent, tell
 from p2pmed.values import Value, asdict
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 PATHS_MAX: Final = 10_000
 PASSED_OVER_MAX: Final = 20
@@ -171,7 +171,7 @@ class Imports:
 class Exports:
     """``node.exports``: write patients' records to FHIR files."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(example="out/", words=words.exported, progress="report")

@@ -42,7 +42,7 @@ from p2pmed.node.fhir.files import open_folder, safe_name, write_contents
 
 if TYPE_CHECKING:
     from p2pmed.ledger.state import Readable
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 RECORDS_A_SLICE: Final = 32
 """Opened before other tasks get their turn: some milliseconds."""
@@ -66,7 +66,7 @@ class _Life:
 class Exporter:
     """Writes one node's readable records into a folder. Not for concurrent use."""
 
-    def __init__(self, node: Clinic, folder: Path, report: Report) -> None:
+    def __init__(self, node: Records, folder: Path, report: Report) -> None:
         self.files = 0
         self.resources = 0
         self.patients = 0

@@ -27,7 +27,7 @@ from p2pmed.node.resources.sealed_index import SealedIndex
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 log = logging.getLogger("p2pmed.node")
 
@@ -46,7 +46,7 @@ QUIET: Final = ("audit.", "index.", "match.", "record.part")
 class Index:
     """Resources by their values, for one node. ``node.resources``."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._changing = asyncio.Lock()
         self.begins: Final = lru_cache(4_096)(self._begins)

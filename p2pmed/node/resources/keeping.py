@@ -10,14 +10,14 @@ from p2pmed.errors import P2pmedError
 from p2pmed.node.tokens import FHIR_READ
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 LOOK_S: Final = 5.0
 
 log = logging.getLogger("p2pmed.node")
 
 
-async def keep_index(node: Clinic) -> None:
+async def keep_index(node: Records) -> None:
     """Have ``node.resources`` follow the ledger while somebody has the node unlocked and a program
     may search all records; runs until it is cancelled.
     """

@@ -18,13 +18,13 @@ from p2pmed.node.resources.record import Held
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 PLACE: Final = "urn:p2pmed:place"
 PERSON: Final = "urn:p2pmed:person"
 
 
-def known_to_ledger(node: Clinic) -> Iterator[Held]:
+def known_to_ledger(node: Records) -> Iterator[Held]:
     """One resource of each place, as an organization and as a location, and of each person."""
     state = node.state()
     since: dict[str, int] = {}

@@ -28,14 +28,14 @@ from p2pmed.node.resources.record import Held, directory_of, held, person
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.patient.timelines.service import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 ROWS_A_SLICE: Final = 64
 CHANGES: Final = frozenset({"record.add", "record.amend", "record.retract"})
 """Kinds that change one resource."""
 
 
-def changed_by(node: Clinic, entry: Entry) -> bytes | None:
+def changed_by(node: Records, entry: Entry) -> bytes | None:
     """The first version of the one resource that an entry changes; ``None`` if it may change more:
     who the patient is, who may read, what is disputed.
     """
@@ -47,7 +47,7 @@ def changed_by(node: Clinic, entry: Entry) -> bytes | None:
 
 
 async def read_record(
-    node: Clinic, table: IndexTable, patient: bytes, *, announced: bool = False
+    node: Records, table: IndexTable, patient: bytes, *, announced: bool = False
 ) -> None:
     """Take in everything of a patient that can be opened; ``announced``: the caller told of it."""
     table.drop(patient)
@@ -74,7 +74,7 @@ async def read_record(
 
 
 async def read_some(
-    node: Clinic, table: IndexTable, patient: bytes, changed: Iterable[bytes]
+    node: Records, table: IndexTable, patient: bytes, changed: Iterable[bytes]
 ) -> None:
     """Take in resources that were written since, by their first versions."""
     records = [record for first in changed for record in all_versions(node.state(), first)]
@@ -107,7 +107,7 @@ async def _add(
         table.add(patient, each, {**led, **{name: own for name in called if not name}})
 
 
-def _lacks(node: Clinic, patient: bytes) -> bool:
+def _lacks(node: Records, patient: bytes) -> bool:
     """Whether a category's key is missing here, whatever is in the records."""
     try:
         ring = node.patients.ring(patient)
@@ -116,14 +116,14 @@ def _lacks(node: Clinic, patient: bytes) -> bool:
     return not {key.category for key in ring if key.key}.issuperset(Category)
 
 
-def leave_ends_ms(node: Clinic, patient: bytes) -> int:
+def leave_ends_ms(node: Records, patient: bytes) -> int:
     """When the first permission to read a patient ends; 0: none does."""
     grants = node.opener.grants(patient)
     return min(filter(None, (grant.row.until for grant in grants)), default=0)
 
 
 def _named(
-    node: Clinic,
+    node: Records,
     table: IndexTable,
     patient: bytes,
     own: str,

@@ -21,7 +21,7 @@ from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 DELETED: Final = "deleted"
 """The reason of a retraction that a client asked for by DELETE."""
@@ -69,12 +69,12 @@ class Held(Discreet, kw_only=True):
     """What a reader must know of it."""
 
 
-def directory_of(node: Clinic) -> bytes | None:
+def directory_of(node: Records) -> bytes | None:
     """The subject under which this node keeps what is about no patient, if there is one."""
     return Journal(node.desk.disk, journal_key(node.keys.signing_seed)).directory()
 
 
-def chains(node: Clinic, items: Iterable[TimelineItem]) -> dict[bytes, list[TimelineItem]]:
+def chains(node: Records, items: Iterable[TimelineItem]) -> dict[bytes, list[TimelineItem]]:
     """The versions of each resource that can be read, the first transaction's id before them."""
     state = node.state()
     found: dict[bytes, list[TimelineItem]] = {}
@@ -84,7 +84,7 @@ def chains(node: Clinic, items: Iterable[TimelineItem]) -> dict[bytes, list[Time
     return found
 
 
-def retractions(node: Clinic, patient: bytes) -> dict[bytes, tuple[Entry, str]]:
+def retractions(node: Records, patient: bytes) -> dict[bytes, tuple[Entry, str]]:
     """By record: the entry that retracted it, and its reason."""
     found: dict[bytes, tuple[Entry, str]] = {}
     for entry in node.patients.entries(patient):
@@ -94,7 +94,7 @@ def retractions(node: Clinic, patient: bytes) -> dict[bytes, tuple[Entry, str]]:
     return found
 
 
-def held(node: Clinic, patient: bytes, items: Sequence[TimelineItem]) -> list[Held]:
+def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[Held]:
     """The resources of a record; of amendments made apart the last, which is marked."""
     taken = retractions(node, patient) if any(item.retracted for item in items) else {}
     found = []
@@ -131,7 +131,7 @@ def marks_of(item: TimelineItem, *, conflict: bool = False) -> tuple[str, ...]:
     return tuple(mark.value for mark in TOLD if mark in found)
 
 
-def person(node: Clinic, patient: bytes, raw: bytes) -> Held:
+def person(node: Records, patient: bytes, raw: bytes) -> Held:
     """The Patient resource of a record, with all corrections."""
     version = node.people.newest(patient)
     entry = node.find(version)

@@ -24,7 +24,7 @@ from p2pmed.node.resources.index_table import in_memory
 from p2pmed.storage.files import replace_file
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 try:
     from sqlcipher3 import dbapi2 as sealed_sqlite
@@ -48,7 +48,7 @@ SETTINGS: Final = f"""
 class SealedIndex:
     """For one node."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._key = b""
         """Of the index that is open."""

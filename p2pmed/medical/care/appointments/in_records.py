@@ -20,7 +20,7 @@ from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 
 BOOKED: Final = "slot.book"
@@ -40,7 +40,7 @@ def booked_entries(node: Records, patient: bytes) -> list[Entry]:
     return [entry for _, entry in _entries(node, patient)]
 
 
-async def booked_notes(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+async def booked_notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of ``entries``, told to the patient before it is read."""
     island = Islands(node, BOOKED)
     await island.announce(patient, entries, under=node.opener.leave(patient)[0])

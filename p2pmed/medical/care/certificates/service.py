@@ -47,13 +47,13 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Moment
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 class Certificates:
     """``node.certificates``: issue and verify signed sick notes and other certificates."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(example="3f2a 2027-03-31", words=words.issued)

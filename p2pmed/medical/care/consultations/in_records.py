@@ -18,10 +18,10 @@ from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.consultations.service import Answered
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
-async def _answers(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+async def _answers(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """Every specialist's answer about ``patient`` that this device may read."""
     found = []
     for consult in node.consultations.all(patient=patient):

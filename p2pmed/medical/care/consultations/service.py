@@ -73,7 +73,7 @@ from p2pmed.values import Discreet
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 class Consultation(Discreet, kw_only=True):
@@ -108,7 +108,7 @@ ConsultationId: TypeAlias = Annotated[
 class Consultations:
     """``node.consultations``: ask a specialist at another facility, and reply."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._island = Islands(node, CONSULT_PURPOSE)
 

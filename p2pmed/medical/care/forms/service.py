@@ -55,7 +55,7 @@ from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed_fields import reference
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 QUESTIONNAIRE: Final = "Questionnaire"
 CODES: Final = ("CodeSystem", "ValueSet", "ConceptMap")
@@ -82,7 +82,7 @@ def _own() -> dict[str, Questionnaire]:
 class Forms:
     """``node.forms``: load FHIR Questionnaires, and fill them in for patients."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     # --- which there are --------------------------------------------------------------------

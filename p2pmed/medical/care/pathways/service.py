@@ -48,7 +48,7 @@ from p2pmed.medical.record.typed_fields import reference
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 PLAN: Final = "PlanDefinition"
 
@@ -58,7 +58,7 @@ PathwayName: TypeAlias = Annotated[str, Says(help="the pathway: its address or t
 class Pathways:
     """``node.pathways``: load care pathways, and compare a patient's care with them."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     # --- which there are ----------------------------------------------------------------------

@@ -48,7 +48,7 @@ from p2pmed.values import Moment
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 DOMAIN: Final = "list on a phone"
 HOUR_MS: Final = 3_600_000
@@ -65,7 +65,7 @@ VisitId: TypeAlias = Annotated[str, Says(help="first digits of the visit", limit
 class Phones:
     """``node.phones``: lend a day's list to a phone, and save the visits it brings back."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.rows = PhoneRows(node)
         self._visits = PhoneVisits(node, self.rows)

@@ -27,7 +27,7 @@ from p2pmed.values import Moment, replace
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 ALIKE_MAX: Final = 3
 ENDED: Final = "The clinic ended this list before the phone came back: is the visit real?"
@@ -41,7 +41,7 @@ Saved: TypeAlias = tuple[bytes, str, Recorded, tuple[str, ...]]
 class PhoneVisits:
     """For ``node.phones``."""
 
-    def __init__(self, node: Clinic, rows: PhoneRows) -> None:
+    def __init__(self, node: Records, rows: PhoneRows) -> None:
         self._node = node
         self._rows = rows
         self._refused: dict[bytes, str] = {}

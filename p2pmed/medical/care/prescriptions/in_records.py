@@ -25,7 +25,7 @@ from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_ke
 from p2pmed.medical.record.patients import PATIENTS
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 PRESCRIBED: Final = "prescription.issue"
 GAVE: Final = "prescription.give"
@@ -49,7 +49,7 @@ def prescriptions_of(node: Records, patient: bytes) -> list[Found]:
     return found
 
 
-async def patient_of(node: Clinic, found: Found) -> bytes | None:
+async def patient_of(node: Records, found: Found) -> bytes | None:
     """Whose prescription it is, if that record opens here.
 
     Nothing in the ledger leads from one to the other: only the patient's key for medicines shows
@@ -64,7 +64,7 @@ async def patient_of(node: Clinic, found: Found) -> bytes | None:
     return None
 
 
-async def _candidates(node: Clinic, found: Found) -> AsyncIterator[bytes]:
+async def _candidates(node: Records, found: Found) -> AsyncIterator[bytes]:
     """People with the name on the sheet; then everybody, if it was prescribed at this place, which
     may have no search index or may have corrected the name since.
     """
@@ -99,7 +99,7 @@ def prescribed_entries(node: Records, patient: bytes) -> list[Entry]:
     return [entry for _, entry in _entries(node, patient) if entry.kind in (PRESCRIBED, GAVE)]
 
 
-async def prescribed_notes(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+async def prescribed_notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of ``entries``, told to the patient before it is read."""
     island = Islands(node, PRESCRIBED)
     await island.announce(patient, entries, under=node.opener.leave(patient)[0])

@@ -22,13 +22,13 @@ from p2pmed.medical.supply.medicines.quantities import strength_of
 from p2pmed.medical.supply.products import product_of
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Ledger
+    from p2pmed.medical.ports import Ledger, Records
 
 GTIN_DIGITS = 14
 
 
 async def hand_out(
-    node: Clinic, found: Found, scans: Sequence[str], quantity: int
+    node: Records, found: Found, scans: Sequence[str], quantity: int
 ) -> tuple[str, ...]:
     """Packs leave the shelf for a prescription: of the last one only what is wanted, if it is known
     how much is in it. ``quantity`` 0: whole packs. Raises ``ConfigError``.
@@ -78,7 +78,7 @@ def _check(node: Ledger, found: Found, code: PackCode) -> None:
 
 
 def _handed(
-    node: Clinic, found: Found, gtin: str, serial: str, since: int, until: int = 2**64
+    node: Records, found: Found, gtin: str, serial: str, since: int, until: int = 2**64
 ) -> list[bytes]:
     """By which transactions a pack, or parts of it, left for this prescription in that time."""
     state, key = node.state(), unit_key(gtin, serial)
@@ -125,7 +125,7 @@ def _shares(
         rest -= left
 
 
-async def take_back(node: Clinic, found: Found, given: bytes) -> None:
+async def take_back(node: Records, found: Found, given: bytes) -> None:
     """What never left the counter is on the shelf again: not what was given of the same pack
     before.
     """

@@ -36,7 +36,7 @@ from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 __all__ = [
     "Against",
@@ -53,7 +53,7 @@ ALLERGY: Final = "AllergyIntolerance"
 PURPOSE: Final = "prescription.accept"
 
 
-async def precautions(node: Clinic, patient: bytes, order: Order) -> tuple[Checked, Checked]:
+async def precautions(node: Records, patient: bytes, order: Order) -> tuple[Checked, Checked]:
     """What speaks against ``order``, as far as keys here open the record: for the prescriber, and
     for the sheet.
     """
@@ -64,7 +64,7 @@ async def precautions(node: Clinic, patient: bytes, order: Order) -> tuple[Check
 
 
 async def speaks_against(
-    node: Clinic, patient: bytes, medicine: str
+    node: Records, patient: bytes, medicine: str
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """What must be answered for before ``medicine`` is given: allergies that speak against it or
     cannot be compared with it. And what could not be checked, each with what to ask.
@@ -77,14 +77,14 @@ async def speaks_against(
     return tuple(each.text for each in found), uncompared
 
 
-async def allergic_to(node: Clinic, patient: bytes, medicine: str) -> tuple[Finding, ...]:
+async def allergic_to(node: Records, patient: bytes, medicine: str) -> tuple[Finding, ...]:
     """The allergies that speak against ``medicine``, or cannot be compared with it."""
     known = await _known_allergies(node, patient)
     found, uncompared = against_allergies(medicine, known, substances(node.state()))
     return (*found, *to_ask(uncompared))
 
 
-async def given_despite(node: Clinic, patient: bytes, medicines: Iterable[str]) -> tuple[str, ...]:
+async def given_despite(node: Records, patient: bytes, medicines: Iterable[str]) -> tuple[str, ...]:
     """Which of the ``medicines`` an allergy speaks against or cannot be compared with, and why."""
     (known, _), tables = await _known(node, patient), substances(node.state())
     told = []
@@ -94,7 +94,7 @@ async def given_despite(node: Clinic, patient: bytes, medicines: Iterable[str]) 
     return tuple(told)
 
 
-async def _known_allergies(node: Clinic, patient: bytes) -> Known:
+async def _known_allergies(node: Records, patient: bytes) -> Known:
     """As far as keys here open them. They are looked up as in a search, which names nobody to other
     members: beside a pack that is handed out, a reading would tell who got it.
     """
@@ -114,7 +114,7 @@ async def _known_allergies(node: Clinic, patient: bytes) -> Known:
     return known_of({}, [("", members) for members in found], today=day, closed=closed)
 
 
-async def _known(node: Clinic, patient: bytes) -> tuple[Known, Known]:
+async def _known(node: Records, patient: bytes) -> tuple[Known, Known]:
     """By all that opens here, and by those records alone that tell no secret."""
     day = today(node).isoformat()
     items = await node.timelines.of(patient, person=True, bundles=True)

@@ -94,7 +94,7 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 PACKS_MAX: Final = 20
@@ -113,7 +113,7 @@ LINES_MAX: Final = 8
 class Prescriptions:
     """``node.prescriptions``: write, check, print, fill and cancel prescriptions."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._desk = node.desk
         self._node = node
 

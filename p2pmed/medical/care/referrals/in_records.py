@@ -9,10 +9,10 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.hooks import Result, TimelineSource
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
-async def _results(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> Sequence[Result]:
+async def _results(node: Records, patient: bytes, entries: Sequence[Entry]) -> Sequence[Result]:
     return await node.referrals.results(patient)
 
 

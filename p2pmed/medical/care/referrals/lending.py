@@ -18,14 +18,14 @@ from p2pmed.medical.record.access.lent_records import record_keys
 from p2pmed.medical.record.case_keys import RecordKey
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 TITLES: Final = {section.name: section.title for section in SECTIONS}
 LINE_CHARS_MAX: Final = 400
 
 
 async def lend(
-    node: Clinic, patient: bytes, records: Iterable[bytes]
+    node: Records, patient: bytes, records: Iterable[bytes]
 ) -> tuple[tuple[RecordKey, ...], tuple[str, ...]]:
     """Keys of ``records`` (transaction ids), and a line for each that goes along in words.
 
@@ -48,7 +48,7 @@ async def lend(
     return record_keys(node, patient, (n for n in chosen if n not in in_words)), tuple(lines)
 
 
-def _is_apart(node: Clinic, patient: bytes, record: bytes) -> bool:
+def _is_apart(node: Records, patient: bytes, record: bytes) -> bool:
     """Whether no key of ``patient``'s own records opens it."""
     entry, apart = node.find(record), node.timelines.apart.kinds
     return entry is not None and (entry.kind in apart or entry.envelope.subject != patient)

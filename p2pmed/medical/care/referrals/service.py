@@ -90,7 +90,7 @@ from p2pmed.values import Discreet
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 LETTER_BYTES_MAX = 256 * 1024
@@ -129,7 +129,7 @@ Window: TypeAlias = Annotated[tuple[str, int], Says(find=_window)]
 class Referrals:
     """``node.referrals``: send patients to another facility, and get results back."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._island = Islands(node, REFERRAL_PURPOSE)
 

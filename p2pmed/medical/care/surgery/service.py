@@ -72,7 +72,7 @@ from p2pmed.values import Discreet
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 def _surgery(desk: Desk, text: str) -> bytes:
@@ -117,7 +117,7 @@ class Closing(Discreet, kw_only=True):
 class Surgery:
     """``node.surgery``: record an operation and its signed safety checklist."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._island = Islands(node, "surgery")
         self._writing = asyncio.Lock()

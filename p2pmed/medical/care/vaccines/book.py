@@ -33,7 +33,7 @@ from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.shredding import shreds
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 RECORDS: Final = frozenset({"record.add", "record.amend"})
 TELLING: Final = ("record.", "patient.", "access.", "facility.", "shred.", "emergency.")
@@ -51,7 +51,7 @@ AT_ONCE: Final = 8
 class VaccineBook:
     """For ``node.vaccines``."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._reading = asyncio.Lock()
         self.forget()

@@ -60,7 +60,7 @@ from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 LISTED: Final = 200
@@ -82,7 +82,7 @@ Because: TypeAlias = Annotated[
 class Vaccines:
     """``node.vaccines``: record doses, list who is due, and keep track of vials."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._desk = node.desk
         self._node = node
         self._store = VaccineStore(node.desk)

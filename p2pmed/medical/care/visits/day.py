@@ -32,7 +32,7 @@ from p2pmed.values import Moment, asdict
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.service import Referral
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 SHOWN: Final = 30
 SHOWN_MAX: Final = 500
@@ -47,7 +47,7 @@ Listing = Sequence[tuple[bytes, Row]]
 class DayLists:
     """The half of ``node.visits`` that reads."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.agenda = Agenda(node)
         self.unfinished = Unfinished(node)

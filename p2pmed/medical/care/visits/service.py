@@ -84,7 +84,7 @@ from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet, asdict, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 AHEAD_MS: Final = 5 * 60_000
 """Clocks of a village differ by minutes."""
@@ -181,7 +181,7 @@ class _Said(Discreet):
 class Visits:
     """``node.visits``: record visits, and list who waits, missed a visit or has a result."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._lists = DayLists(node)
         self.agenda = self._lists.agenda

@@ -25,7 +25,7 @@ from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 FIELD: Final = "resources"
 
@@ -33,7 +33,7 @@ FIELD: Final = "resources"
 class VisitRecords(Together):
     """The submission of a visit, which leaves out what no key here seals."""
 
-    def __init__(self, node: Clinic, patient: bytes) -> None:
+    def __init__(self, node: Records, patient: bytes) -> None:
         super().__init__(node, patient)
         self._unfinished = node.visits.unfinished
         self._closed: list[bytes] = []
@@ -75,7 +75,7 @@ class VisitRecords(Together):
 class WithheldEntries:
     """The part of ``node.visits`` that finishes such visits."""
 
-    def __init__(self, node: Clinic, unfinished: Unfinished) -> None:
+    def __init__(self, node: Records, unfinished: Unfinished) -> None:
         self._node = node
         self.unfinished = unfinished
 

@@ -41,7 +41,7 @@ from p2pmed.medical.record.access.following import references
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 __all__ = ["EVENTS_MAX", "FILE_BYTES_MAX", "Doubled", "Epcis"]
 
@@ -63,7 +63,7 @@ class Doubled(Fault):
 class Epcis:
     """``node.epcis``: capture and query supply chain events (GS1 EPCIS 2.0)."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._desk = node.desk
         self._capturing = asyncio.Lock()

@@ -55,7 +55,7 @@ from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 QUALIFYING: Final = ("qual.issue", "qual.suspend", "qual.revoke")
 ENTRIES_A_SLICE: Final = 256
@@ -73,7 +73,7 @@ def _reviewer(desk: Desk, text: str) -> bytes:
 class Cases:
     """``node.cases``: hand a patient's case to reviewers as one encrypted file."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     # --- opening ------------------------------------------------------------------------------
@@ -289,7 +289,7 @@ class Cases:
 class _Packing:
     """Entries with shared credentials, blocks and handovers: each once."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._prover = node.desk.prover()
         self._founding: Founding | None = None

@@ -79,7 +79,7 @@ from p2pmed.wire.fragments import check_coder
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 ROOM_STEP_BYTES: Final = 64 * 1024 * 1024
@@ -113,7 +113,7 @@ SPREAD_HELP = "no copies but M fragments, each for another node; any K give the 
 class PatientFiles:
     """``node.attachments``: store and read patients' images and documents."""
 
-    def __init__(self, node: Clinic, shelf: Shelf | None = None) -> None:
+    def __init__(self, node: Records, shelf: Shelf | None = None) -> None:
         self._node, self._shelf = node, node.desk.shelf if shelf is None else shelf
         self._grown = asyncio.Event()
 

@@ -43,7 +43,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, Moment
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 AT_ONCE: Final = 256
 """Announcements in one submission: one flush."""
@@ -81,7 +81,7 @@ class ReadEvent(Discreet, kw_only=True):
 class Reads:
     """``node.reads``: the audit trail of who has read which record."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._own_since = node.desk.logs.next_seq(node.desk.own_log)
 

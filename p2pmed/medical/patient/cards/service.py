@@ -81,7 +81,7 @@ from p2pmed.wire.typed_codes import read_digits
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 TRIES: Final = b"card.tries"
@@ -155,7 +155,7 @@ Short: TypeAlias = Annotated[str, Says(limit=64)]
 class CardDesk:
     """``node.cards``: issue, read, replace and revoke patients' cards."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.custodians = Custodians(node)
 

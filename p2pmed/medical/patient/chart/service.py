@@ -18,13 +18,13 @@ from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.timeline import Mark
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 class Charts:
     """``node.charts``: what is true of a patient today."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(example="3f2a", words=words.chart, reads=True)

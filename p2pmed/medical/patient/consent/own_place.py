@@ -32,7 +32,7 @@ from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
     from p2pmed.medical.record.access.patient_keys import Hand
 
 AT_ONCE: Final = 64
@@ -44,7 +44,7 @@ REGISTRATION: Final = "patient.register"
 class OwnPlace:
     """``node.consent.own_place``."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._upkeep = Upkeep(node, FACILITY_KEY, REGISTRATION)
         self._fresh: dict[bytes, None] | None = None

@@ -90,7 +90,7 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.values import Moment
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
     from p2pmed.medical.record.holding import PatientSecrets
 
 
@@ -126,7 +126,7 @@ Passphrase: TypeAlias = Annotated[
 class Sharing:
     """``node.consent``: grant and revoke access to a patient's record."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._readers = Readers(node.desk, node.opener.ring)
         self.facility = Facility(node)

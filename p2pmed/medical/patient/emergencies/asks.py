@@ -41,7 +41,7 @@ from p2pmed.wire import codec
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.patient.emergencies.event import EmergencyEvent
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 DEFAULT_MS: Final = 3_600_000
 PAD_BYTES: Final = 512
@@ -59,7 +59,7 @@ class Asked(Discreet, kw_only=True):
 class EmergencyAsks:
     """``node.emergency.asks``. Without key files it is whoever is unlocked who speaks."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     async def ask(

@@ -80,7 +80,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Moment
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 DEFAULT_MS: Final = 3_600_000
@@ -121,7 +121,7 @@ Signer: TypeAlias = Annotated[
 class Emergencies:
     """``node.emergency``: break-glass access to the record of a patient who cannot consent."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.asks = EmergencyAsks(node)
         """Where the second person is at another device."""

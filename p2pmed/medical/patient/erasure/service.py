@@ -47,7 +47,7 @@ from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 WRITTEN: Final = frozenset({"record.add", "record.amend"})
@@ -102,7 +102,7 @@ Two: TypeAlias = Annotated[People, Says(help="two who say it, where the patient 
 class Erasure:
     """``node.erasure``: erase records on every node by destroying their keys."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.at_erasure: list[Callable[[], None]] = []
         """What else is destroyed then: copies of what records say, however sealed."""

@@ -23,14 +23,14 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 AT_ONCE: Final = 128
 """Transactions of one submission, or one record more."""
 
 
 async def add_bundle(
-    node: Clinic,
+    node: Records,
     raw: bytes,
     patient: bytes,
     *,

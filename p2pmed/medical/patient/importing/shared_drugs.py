@@ -19,11 +19,11 @@ from p2pmed.medical.record.records import record_row
 
 if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 async def with_shared_drugs(
-    node: Clinic, records: Mapping[bytes, dict[str, Any]]
+    node: Records, records: Mapping[bytes, dict[str, Any]]
 ) -> dict[bytes, dict[str, Any]]:
     """The members of ``records``, each reference to a drug in this node's directory with its name
     beside it.
@@ -48,7 +48,7 @@ async def with_shared_drugs(
     return made
 
 
-def _newest(node: Clinic, thing: bytes) -> Entry | None:
+def _newest(node: Records, thing: bytes) -> Entry | None:
     """The version that stands; none if it was taken back."""
     row = record_row(node.state(), thing)
     while row is not None and row.superseded_by:

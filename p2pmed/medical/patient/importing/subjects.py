@@ -24,7 +24,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.fhir.resources import BundleEntry, Resource
-    from p2pmed.medical.ports import Clinic, Records
+    from p2pmed.medical.ports import Records
 
 HINT: Final = "compare it with the patient; if it is the same person, say so (--same-person)"
 DIGITS_MIN: Final = 4
@@ -52,7 +52,7 @@ def check_days(node: Records, resource: Resource, sure: Sure, path: str = "") ->
 
 
 async def check_record(
-    node: Clinic, patient: bytes, resource: Resource, sure: Sure, *, amends: bool = False
+    node: Records, patient: bytes, resource: Resource, sure: Sure, *, amends: bool = False
 ) -> None:
     """Refuse a resource that says it is about another than ``patient``, or of a day to come.
 
@@ -65,7 +65,7 @@ async def check_record(
 
 
 async def check_entries(
-    node: Clinic, patient: bytes, entries: Iterable[BundleEntry], sure: Sure
+    node: Records, patient: bytes, entries: Iterable[BundleEntry], sure: Sure
 ) -> None:
     """The same for a whole bundle: its Patients, and what refers to somebody who is not in it."""
     found: list[Subject] = []
@@ -82,7 +82,7 @@ async def check_entries(
     await _check(node, patient, found, sure)
 
 
-async def _check(node: Clinic, patient: bytes, subjects: Iterable[Subject], sure: Sure) -> None:
+async def _check(node: Records, patient: bytes, subjects: Iterable[Subject], sure: Sure) -> None:
     known: bytes | None = None
     for subject in subjects:
         if subject.type != "Patient":
@@ -113,7 +113,7 @@ def _somebody_else(path: str, other: bytes) -> InvalidTransaction:
     )
 
 
-async def _numbered(node: Clinic, patient: bytes, subject: Subject, known: bytes) -> bytes | None:
+async def _numbered(node: Records, patient: bytes, subject: Subject, known: bytes) -> bytes | None:
     """Another patient of this device who has a number of the subject, which ``patient`` has not."""
     numbers = numbers_of(subject.person)
     if not numbers or set(numbers) & set(numbers_of(parse(known, "Patient"))):
@@ -125,7 +125,7 @@ async def _numbered(node: Clinic, patient: bytes, subject: Subject, known: bytes
     )
 
 
-def _other(node: Clinic, patient: bytes, reference: str) -> bytes | None:
+def _other(node: Records, patient: bytes, reference: str) -> bytes | None:
     """Another patient of this device whom ``reference`` means: by pseudonym, or by an import."""
     if not reference:
         return None

@@ -41,7 +41,7 @@ from p2pmed.medical.record.terms import person_of_resource
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 SLICE = 16
 SUBMIT_AT_ONCE = 128
@@ -50,7 +50,7 @@ SUBMIT_AT_ONCE = 128
 class Linking:
     """``node.linking``: find and link people who are registered twice."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(name="candidates", words=proposed)

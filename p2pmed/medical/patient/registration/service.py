@@ -75,7 +75,7 @@ from p2pmed.medical.record.typed_fields import check_patient
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
     from p2pmed.medical.record.typed import Clinical
 
 
@@ -97,7 +97,7 @@ Settled: TypeAlias = Annotated[DisputeId, Says(help="first digits of the dispute
 class Reception:
     """``node.patients``: register patients, correct their details, add and read records."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     # --- writing ----------------------------------------------------------------------------

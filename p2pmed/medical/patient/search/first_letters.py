@@ -25,7 +25,7 @@ from p2pmed.medical.record.beginnings import asked_beginnings, begins
 from p2pmed.medical.record.terms import birth_as_written, names_as_written
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 log = logging.getLogger("p2pmed.node")
 
@@ -54,7 +54,7 @@ CHANGING: Final = ("patient.", "access.", "facility.", "refer", "record.r", "rec
 class FirstLetters:
     """For one node."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._file = IndexFile(node, "names", LAYOUT)
         self._changing = asyncio.Lock()

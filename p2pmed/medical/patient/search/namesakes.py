@@ -29,7 +29,7 @@ from p2pmed.values import Discreet
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 OPENED_MAX: Final = 24
 """People who share the most with the new one are opened, and held against that one."""
@@ -53,7 +53,7 @@ class FoundPatient(Discreet, kw_only=True):
     """What fits, as codes."""
 
 
-async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:
+async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
     """People here who may be the FHIR Patient ``raw``, the likeliest first."""
     node.sessions.must_be_open()
     await node.catch_up()
@@ -79,7 +79,7 @@ async def namesakes(node: Clinic, raw: bytes) -> list[FoundPatient]:
     return sorted(found, key=lambda one: (-one.score, one.patient))
 
 
-async def _by_tokens(node: Clinic, raw: bytes) -> list[bytes]:
+async def _by_tokens(node: Records, raw: bytes) -> list[bytes]:
     """The patients found by name and birth date, for use while many are still unread."""
     name, birth = describe_person(raw)["name"], birth_as_written(raw)
     try:
@@ -92,7 +92,7 @@ async def _by_tokens(node: Clinic, raw: bytes) -> list[bytes]:
 class Learning:
     """Reads new and corrected patients: ``node.search.learning``."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self._task: asyncio.Task[None] | None = None
 

@@ -29,7 +29,7 @@ from p2pmed.wire.text import composed
 from p2pmed.wire.typed_codes import read_digits, read_hex
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 HEX: Final = frozenset("0123456789abcdef")
 SHOWN_MAX: Final = 5
@@ -71,7 +71,7 @@ def telling_whom() -> Iterator[list[dict[str, str]]]:
         _FOUND.reset(token)
 
 
-async def named_patient(node: Clinic, text: str) -> bytes:
+async def named_patient(node: Records, text: str) -> bytes:
     """The pseudonym of the patient whom ``text`` names. Raises ``ConfigError``."""
     digits = read_hex(text)
     is_number = len(digits) > WORD_CHARS_MAX or any(map(str.isdecimal, text))
@@ -118,13 +118,13 @@ def _by_digits(desk: Desk, digits: str) -> list[bytes]:
     return [patient for patient in known if patient.hex().startswith(digits)]
 
 
-def _by_card(node: Clinic, text: str) -> list[bytes]:
+def _by_card(node: Records, text: str) -> list[bytes]:
     with contextlib.suppress(DecodeError):
         return [row.patient for _, row in node.cards.by_number(read_digits(text))]
     return []
 
 
-async def _by_name(node: Clinic, text: str) -> dict[bytes, _Named]:
+async def _by_name(node: Records, text: str) -> dict[bytes, _Named]:
     """Patients whose name has all these words, in any order."""
     known = node.patients.known()
     if len(known) > LOOKED_THROUGH_MAX:
@@ -141,7 +141,7 @@ async def _by_name(node: Clinic, text: str) -> dict[bytes, _Named]:
     return found
 
 
-async def _fitting(node: Clinic, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
+async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
     lives = node.people.lives(patients)
     found: dict[bytes, _Named] = {}
     async with node.reads.searched(entries_in(lives)):

@@ -45,7 +45,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
     from p2pmed.medical.record.typed import Demographics
 
 
@@ -104,7 +104,7 @@ Linkage: TypeAlias = Annotated[bool, Says(help="for finding duplicates")]
 class Finding:
     """``node.search``: search encrypted records for people, diagnoses and medicines."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.table = IndexTable(
             disk=node.desk.disk,

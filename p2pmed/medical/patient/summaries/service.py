@@ -33,7 +33,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 SHOWN: Final = (
     Mark.AHEAD,
@@ -61,7 +61,7 @@ class PrintedSummary(Discreet, kw_only=True):
 class Summaries:
     """``node.summaries``: patient summaries as FHIR, on paper and as a QR code."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(name="summary", example="3f2a --ips wang.json --pdf wang.pdf", reads=True, words=summary)

@@ -15,13 +15,13 @@ from p2pmed.medical.functions import functions
 from p2pmed.medical.hooks import Result, TimelineSource, load
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 class Apart:
     """The timeline sources of all of a node's functions, those of applications included."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._sources: list[tuple[TimelineSource, Any]] = [
             (load(each.timeline), node if each.takes_node else node.desk)
             for each in (*functions(), *node.functions)

@@ -16,7 +16,7 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 ENDING: Final = frozenset({"record.amend", "record.retract"})
 LATER: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.CONFLICT, Mark.DISPUTED})
@@ -26,7 +26,7 @@ LATER: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.CONFLICT, Mark.D
 class Then:
     """One person's record, under all ``names``, as it was known at ``known_ms``."""
 
-    def __init__(self, node: Clinic, names: Iterable[bytes], known_ms: int) -> None:
+    def __init__(self, node: Records, names: Iterable[bytes], known_ms: int) -> None:
         self._node = node
         self._known_ms = known_ms
         self._retracted: set[bytes] = set()

@@ -48,7 +48,7 @@ from p2pmed.values import Discreet, Moment
 
 if TYPE_CHECKING:
     from p2pmed.medical.hooks import Result
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
     from p2pmed.medical.record.typed import Clinical
 
 
@@ -104,7 +104,7 @@ OWN: Final = frozenset({"encounter", "patient", "subject"})
 class Reading:
     """``node.timelines``: a patient's records in order, with corrections marked."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
         self.apart = Apart(node)
         self._kinds = (RECORDS | self.apart.kinds) - self.apart.nameless
@@ -326,7 +326,7 @@ class _Reader:
     """One patient's entries made into items: keys, rows and disputes looked up once."""
 
     def __init__(
-        self, node: Clinic, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
+        self, node: Records, state: Readable, patient: bytes, returned: Mapping[bytes, Result]
     ) -> None:
         self._returned = returned
         self._now_ms = node.desk.now_ms()

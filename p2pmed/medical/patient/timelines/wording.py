@@ -23,7 +23,7 @@ from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 DESCRIBED_AT_ONCE: Final = 64
@@ -56,7 +56,7 @@ def came_with(items: Iterable[TimelineItem]) -> dict[bytes, Origin]:
 
 
 async def describe_items(
-    node: Clinic, items: Sequence[TimelineItem], today: str
+    node: Records, items: Sequence[TimelineItem], today: str
 ) -> dict[bytes, tuple[Described, dict[str, Any]]]:
     """By record: what it says on ``today``, and its members, for all that is open here."""
     references = await read_together(node, items)
@@ -69,7 +69,7 @@ async def describe_items(
     return found
 
 
-async def read_together(node: Clinic, items: Sequence[TimelineItem]) -> References[Filed]:
+async def read_together(node: Records, items: Sequence[TimelineItem]) -> References[Filed]:
     """All of ``items`` that is open here, each with what it refers to."""
     documents = came_with(items)
     read = {item.id: _members(item.resource or b"") for item in items if _is_read(item)}

@@ -27,7 +27,7 @@ from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 PARTIES_AT_A_PLACE_MAX = 4
 
@@ -76,7 +76,7 @@ def facility_parties(desk: Desk, place: str) -> list[bytes]:
 class Islands:
     """Opens and seals for one kind of case."""
 
-    def __init__(self, node: Clinic, purpose: str) -> None:
+    def __init__(self, node: Records, purpose: str) -> None:
         self._node = node
         self.purpose = purpose
         """What the wraps are bound to."""

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from p2pmed.medical.fhir.display.stored import describe_person
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
-async def died(node: Clinic, patient: bytes, *, unnamed: bool = False) -> str:
+async def died(node: Records, patient: bytes, *, unnamed: bool = False) -> str:
     """When the person of ``patient`` died, as far as this device may read it: a date, ``yes``, or
     nothing. ``unnamed``: the reading is told as a search is, which names nobody to members.
     """

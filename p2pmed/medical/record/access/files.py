@@ -20,7 +20,7 @@ from p2pmed.medical.record.attachments import attached_in
 from p2pmed.storage.new_file import NewFile
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 FHIR_TYPE: Final = "application/fhir+json"
 SHORT_BYTES_MAX: Final = 256 * 1024
@@ -39,7 +39,7 @@ Files: TypeAlias = Annotated[
 
 
 async def attached(
-    node: Clinic, patient: bytes, given: Iterable[Attachment | Path]
+    node: Records, patient: bytes, given: Iterable[Attachment | Path]
 ) -> tuple[Attachment, ...]:
     """``given`` with each file as it is sealed. Raises what ``node.attachments`` raises."""
     found = []
@@ -62,7 +62,7 @@ def _short(path: Path) -> bytes | None:
     return content if len(content) <= SHORT_BYTES_MAX else None
 
 
-async def write_attached(node: Clinic, folder: Path, files: Sequence[Attachment]) -> list[str]:
+async def write_attached(node: Records, folder: Path, files: Sequence[Attachment]) -> list[str]:
     """Write ``files`` into a folder, the longer ones too; the names of those that nobody here has.
 
     Raises ``ConfigError`` if the folder is not there, or a file of that name is.

@@ -17,12 +17,12 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
     from p2pmed.wire.codec import Wire
 
 
 async def references(
-    node: Clinic, body: Wire, patient: bytes, given: Iterable[bytes]
+    node: Records, body: Wire, patient: bytes, given: Iterable[bytes]
 ) -> tuple[bytes, ...]:
     """``given``, and what ``body`` follows in the state as this node sees it now, each once."""
     own = tuple(dict.fromkeys(given))

@@ -38,7 +38,7 @@ from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic, Ledger, Records
+    from p2pmed.medical.ports import Ledger, Records
 
 DISPENSED = "drug.dispense"
 HANDED = (DISPENSED, "drug.part")
@@ -141,7 +141,7 @@ def entries_of(node: Records, patient: bytes) -> list[Entry]:
     return [*apart, *(e for e in node.desk.logs.about(patient) if e.kind in HANDED)]
 
 
-async def notes_of(node: Clinic, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+async def notes_of(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     """What the record says of packs, told to the patient before it is read."""
     sealed = [entry for entry in entries if entry.envelope.subject != patient]
     island = Islands(node, DISPENSED)

@@ -26,7 +26,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 PACK = "09506000134352"
 
@@ -34,7 +34,7 @@ PACK = "09506000134352"
 class PackChecks:
     """What ``node.drugs`` says of one pack."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._desk = node.desk
         self._node = node
 

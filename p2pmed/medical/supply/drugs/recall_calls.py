@@ -27,7 +27,7 @@ from p2pmed.medical.supply.drugs.tracing import patient_of
 from p2pmed.wire.typed_codes import read_hex
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 __all__ = ["CalledOne", "RecallCalls"]
 
@@ -47,7 +47,7 @@ class CalledOne(Written, kw_only=True):
 class RecallCalls:
     """What ``node.drugs`` does for patients after a recall."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._desk = node.desk
         self._node = node
 

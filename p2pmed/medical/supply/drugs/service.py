@@ -65,7 +65,7 @@ from p2pmed.medical.supply.drugs.tracing import (
 from p2pmed.medical.supply.products import Product, product_of
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.ports import Records
 
 
 PACK: Final = "09506000134352"
@@ -92,7 +92,7 @@ Happened: TypeAlias = Annotated[
 class Drugs:
     """``node.drugs``: packs, their owners, and the patients who got them."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._desk = node.desk
         self._node = node
         self._makers = Makers(node.desk)
