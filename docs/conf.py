@@ -16,8 +16,8 @@ import command_line
 import python_names
 import transaction_types
 
+from p2pmed.functions import hooks
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical import hooks
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.cli.session import show
-from p2pmed.medical.columns import columns, lines_in
+from p2pmed.functions.columns import columns, lines_in
 from p2pmed.sentences import in_words, joined, say, say_code, say_count
 
 ANSWER = {"entries": 2, "name": "open {0} & shut", "state": "in_transit"}

@@ -26,12 +26,12 @@ PACKAGE = ROOT / "p2pmed"
 
 LAYERS = (
     ("cli", "web"),
-    ("testing", "bench", "functions"),
+    ("testing", "bench"),
     ("node",),
     ("services",),
     ("aio", "storage"),
     ("medical", "sync"),
-    ("mesh",),
+    ("mesh", "functions"),
     ("kinds",),
     ("transport", "discovery", "gossip", "consensus", "ledger"),
     ("quorum",),
@@ -39,7 +39,7 @@ LAYERS = (
     ("wire",),
     ("world",),
     ("engine",),
-    ("values", "extras"),
+    ("values", "extras", "exports"),
     ("limits", "errors"),
     ("sentences",),
 )
@@ -67,6 +67,7 @@ PURE = frozenset(
         *(
             "medical",
             "mesh",
+            "functions",
             "kinds",
             "sync",
             "transport",
@@ -178,13 +179,16 @@ def services() -> frozenset[str]:
 
 
 def is_page(path: Path) -> bool:
-    """A function's pages lie in its folder, and belong to ``web``."""
-    return package_of(path) == "medical" and path.name == "pages.py"
+    """A function's pages, and the servers in ``exchange``, belong to ``web``."""
+    is_served = path.name.endswith("pages.py") or path.parent.name.endswith("_server")
+    return package_of(path) == "medical" and is_served
 
 
 def layer_of(path: Path) -> str:
     if is_page(path):
         return "web"
+    if path.parent.name in ("fhir_files", "resources"):  # they keep files and a database
+        return "node"
     return "services" if module_of(path) in services() else package_of(path)
 
 
@@ -317,7 +321,7 @@ def test_services_take_a_port(path: Path) -> None:
     for node in ast.walk(tree_of(path)):
         if isinstance(node, ast.ImportFrom) and node.module == "p2pmed.node.node":
             assert "Node" not in {alias.name for alias in node.names}, "it imports Node"
-        elif isinstance(node, ast.Attribute) and package_of(path) == "medical":
+        elif isinstance(node, ast.Attribute) and layer_of(path) != "node":
             assert node.attr not in ("inner", "replica", "shell"), (
                 f"line {node.lineno}: {node.attr}"
             )
@@ -351,7 +355,7 @@ def test_functions_see_each_other_by_what_they_offer() -> None:
     seen = set()
     for path in modules():
         parts = path.relative_to(PACKAGE).parts
-        if parts[0] != "medical" or len(parts) < 3:
+        if layer_of(path) not in ("medical", "services") or len(parts) < 3:
             continue
         own = parts[2] if len(parts) > 3 else parts[1]
         for name in imports(path):

@@ -15,11 +15,11 @@ import time
 from pathlib import Path
 from urllib.parse import parse_qsl
 
+from p2pmed.medical.exchange.resources.index_table import IndexTable
+from p2pmed.medical.exchange.resources.sealed_index import _opened
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
-from p2pmed.node.resources.index_table import IndexTable
-from p2pmed.node.resources.sealed_index import _opened
 
 PATIENTS = 50_000
 DAY_MS = 86_400_000

@@ -16,6 +16,7 @@ from babel.messages.catalog import Catalog
 from babel.messages.extract import extract_from_dir
 from babel.messages.pofile import read_po, write_po
 
+from p2pmed.functions.calendars import Calendar
 from p2pmed.identity.roles import Role
 from p2pmed.medical.care.appointments import words as appointments
 from p2pmed.medical.care.certificates import words as certificates
@@ -27,7 +28,6 @@ from p2pmed.medical.fhir.display import standing
 from p2pmed.medical.fhir.display.codes import VISITS, concept_text
 from p2pmed.medical.fhir.display.elements import LABELS
 from p2pmed.medical.oversight.discrepancies import deciding
-from p2pmed.medical.record.calendars import Calendar
 from p2pmed.medical.supply.supplies import judging
 from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, FIELD, LOCALE, NAME

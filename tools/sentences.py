@@ -15,11 +15,11 @@ from typing import Any
 from p2pmed.cli import DESCRIPTION, OTHERS, START
 from p2pmed.cli.table import read_names
 from p2pmed.extras import Extra
+from p2pmed.functions.columns import field_lines
+from p2pmed.functions.finding import several
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
 from p2pmed.medical.care.prescriptions.privacy import ASK_OTHERS, CONSIDERED
-from p2pmed.medical.columns import field_lines
-from p2pmed.medical.finding import several
 from p2pmed.medical.patient.cards.words import scanned
 from p2pmed.medical.supply.medicines.checks import ASK
 from p2pmed.node.functions import functions
@@ -38,7 +38,7 @@ __all__ = [
 ]
 
 PACKAGE = Path(__file__).parent.parent / "p2pmed"
-SAID_IN = ("cli", "identity", "kinds", "medical", "mesh", "node", "web")
+SAID_IN = ("cli", "functions", "identity", "kinds", "medical", "mesh", "node", "web")
 """Packages whose errors a person may read; those of others are a program's or a peer's."""
 TELLING = (
     *("/doubts.py", "/supplies/judging.py", "/forms/filling.py", "/forms/support.py"),

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from importlib.resources import files
 from typing import Any
 
+from p2pmed.functions.calendars import CLOCK_HINT
 from p2pmed.medical.care.vaccines.table_file import who_schedule
 from p2pmed.medical.fhir.display.sections import SECTIONS
 from p2pmed.medical.oversight.discrepancies.deciding import SENTENCES
-from p2pmed.medical.record.calendars import CLOCK_HINT
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.matching import BIRTH_REASONS
 from p2pmed.medical.supply.drugs.service import CLOSED, NAMELESS

@@ -244,7 +244,7 @@ def _is_node_outdated(parsed: argparse.Namespace) -> bool:
 def _say_who(parsed: argparse.Namespace, patients: Sequence[bytes]) -> None:
     """Name those who may be meant, for the person who has to choose."""
     from p2pmed.cli.session import ask_node
-    from p2pmed.medical.columns import people_lines
+    from p2pmed.functions.columns import people_lines
 
     with suppress(P2pmedError, OSError):
         asked = {"patients": [patient.hex() for patient in patients]}

@@ -207,7 +207,7 @@ def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
         case "json" if "sheet" not in row or value.lstrip().startswith("{"):
             return _json(value)
         case "table" | "json":
-            from p2pmed.medical.saved_tables import TABLE_BYTES_MAX, json_or_sheet, table_text
+            from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet, table_text
 
             text = table_text(read_given(Path(value), TABLE_BYTES_MAX, "such file"), value)
             return json_or_sheet(text, value) if "sheet" in row else text
@@ -216,7 +216,7 @@ def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
 
 def _json(typed: str) -> Any:
     """A JSON object that was typed, or is in the file that was named."""
-    from p2pmed.medical.saved_tables import read_json
+    from p2pmed.functions.saved_tables import read_json
 
     if typed.lstrip().startswith("{"):
         return read_json(typed, "JSON")

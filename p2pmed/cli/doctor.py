@@ -38,7 +38,7 @@ from p2pmed.cli.session import (
     show,
 )
 from p2pmed.errors import P2pmedError, counted
-from p2pmed.medical.columns import size_text, utc_text
+from p2pmed.functions.columns import size_text, utc_text
 from p2pmed.node.mesh_words import waits_told
 
 ROOM_FAIL_BYTES: Final = 64 * 1024 * 1024

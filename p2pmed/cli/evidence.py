@@ -25,7 +25,7 @@ def add(commands: Any) -> None:
 
 def _verify(parsed: argparse.Namespace) -> int:
     """What a file of evidence proves; needs no home and no key."""
-    from p2pmed.medical.answers import plain
+    from p2pmed.functions.answers import plain
     from p2pmed.node.evidence import proof_in
     from p2pmed.node.words import guilt
 

@@ -18,7 +18,7 @@ from typing import Any, Final, TypeVar
 from p2pmed.cli.output import harmless
 from p2pmed.cli.parsing import machine_words
 from p2pmed.errors import ConfigError, InUse
-from p2pmed.medical.columns import answer_lines, field_lines, lines_in, verdict_lines
+from p2pmed.functions.columns import answer_lines, field_lines, lines_in, verdict_lines
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 

@@ -13,7 +13,7 @@ from p2pmed.cli.derived import ask_act, show_act
 from p2pmed.cli.parsing import machine_words
 from p2pmed.cli.session import add_file, add_flag
 from p2pmed.errors import ConfigError
-from p2pmed.medical.columns import lines_in
+from p2pmed.functions.columns import lines_in
 from p2pmed.sentences import say
 
 

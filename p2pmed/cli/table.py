@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from p2pmed.medical.function import Act, Function, Lines, Parameter
+    from p2pmed.functions.function import Act, Function, Lines, Parameter
 
 FILE: Final = Path(__file__).parent / "commands.json"
 NAMES: Final = Path(__file__).parent / "names.json"

@@ -13,7 +13,7 @@ from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.roots import add_retired, network_id
 from p2pmed.cli.session import add_file, add_home, ask_node, command, home_of, show
 from p2pmed.errors import counted
-from p2pmed.medical.columns import who
+from p2pmed.functions.columns import who
 
 COUNTS: Final = (
     ("entries", "entries"),

@@ -11,11 +11,10 @@ from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.exports import on_demand
 from p2pmed.medical import _moved  # noqa: F401
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from p2pmed.identity.persons import Signer
     from p2pmed.identity.revocation import RevocationReason
     from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -211,114 +210,7 @@ __all__ = [
     "stock",
     "verify_unit",
 ]
-
-_FAMILIES: Final[Mapping[str, tuple[str, ...]]] = {
-    "p2pmed.medical.insurance.claims.adjudication": (
-        "ClaimAdjudicate",
-        "ClaimCondition",
-        "ClaimLine",
-        "ClaimSubmit",
-        "LineResult",
-        "PolicyIssue",
-        "ProductApprove",
-        "ProductPublish",
-    ),
-    "p2pmed.medical.record.disputes": ("DisputeAnswer", "RecordDispute"),
-    "p2pmed.medical.record.consent": ("AccessGrant", "AccessRevoke", "AccessRotate", "Purpose"),
-    "p2pmed.mesh.discrepancies": ("DiscrepancyReport", "DiscrepancyResolve", "Ruling"),
-    "p2pmed.medical.supply.drugs.queries": (
-        "LotReach",
-        "UnitAnswer",
-        "UnitStatus",
-        "VerifyReason",
-        "holders_of_lot",
-        "pedigree",
-        "stock",
-        "verify_unit",
-    ),
-    "p2pmed.medical.supply.drugs.rows": ("Pack",),
-    "p2pmed.medical.supply.drugs.alerts": ("CallOutcome",),
-    "p2pmed.medical.supply.drugs.alerting": ("CopyFinding",),
-    "p2pmed.medical.supply.coldchain.service": ("SensorEnding",),
-    "p2pmed.medical.care.vaccines.doses": ("NotVaccinated", "VaccineSite"),
-    "p2pmed.medical.care.vaccines.events": ("SeriousReaction",),
-    "p2pmed.medical.supply.drugs.custody": ("PartialReceive", "Receive", "Ship"),
-    "p2pmed.medical.supply.drugs.packs": ("Commission", "Dispense", "Recall"),
-    "p2pmed.medical.record.keyring": ("Category",),
-    "p2pmed.medical.insurance.claims.late_claims": ("ClaimWithdraw", "DatedClaim"),
-    "p2pmed.mesh.machine": ("MedicalMachine",),
-    "p2pmed.mesh.membership": ("CredentialOpener", "LogOpen", "Revocation", "member"),
-    "p2pmed.medical.supply.drugs.codes": ("PackCode", "read_pack_code"),
-    "p2pmed.medical.record.patients": ("PatientRegister",),
-    "p2pmed.medical.record.person": ("Correction",),
-    "p2pmed.medical.record.emergency": ("Finding", "Reason"),
-    "p2pmed.medical.record.shredding": ("ShredReason",),
-    "p2pmed.mesh.qualifications": (
-        "QualificationIssue",
-        "QualificationRevoke",
-        "QualificationSuspend",
-    ),
-    "p2pmed.medical.record.records": ("RecordAdd", "RecordAmend", "RecordRetract"),
-    "p2pmed.kinds.registry": ("Act", "Kind", "Member", "Refusal", "Registry"),
-    "p2pmed.kinds.reasons": ("RefusalReason", "Rejection"),
-    "p2pmed.kinds.tables": ("Table",),
-    "p2pmed.medical.record.typed_reading": ("as_typed",),
-    "p2pmed.medical.record.typed": (
-        "Coding",
-        "Condition",
-        "Demographics",
-        "Encounter",
-        "Identifier",
-        "Immunization",
-        "MedicationRequest",
-        "Observation",
-        "PatientName",
-        "Procedure",
-        "Quantity",
-    ),
-    "p2pmed.medical.record.typed_documents": (
-        "AllergyIntolerance",
-        "CarePlan",
-        "DiagnosticReport",
-        "DocumentReference",
-        "MedicationStatement",
-    ),
-}
-_CHOICES: Final[Mapping[str, tuple[str, str]]] = {
-    "Signer": ("p2pmed.identity.persons", "Signer"),
-    "RevocationReason": ("p2pmed.identity.revocation", "RevocationReason"),
-    "Fitness": ("p2pmed.medical.care.certificates.papers", "Fitness"),
-    "DateOrder": ("p2pmed.medical.supply.coldchain.service", "Dates"),
-    "ConsultAttachment": ("p2pmed.medical.care.consultations.rules", "Attachment"),
-    "TemperatureUnit": ("p2pmed.medical.supply.coldchain.log_columns", "Unit"),
-    "Udi": ("p2pmed.medical.supply.equipment.bodies", "Udi"),
-    "MedicineUnit": ("p2pmed.medical.supply.medicines.quantities", "Unit"),
-    "Audience": ("p2pmed.medical.record.policy", "Audience"),
-    "Urgency": ("p2pmed.medical.care.referrals.rules", "Urgency"),
-    "StockReason": ("p2pmed.medical.supply.stockbook.reasons", "Why"),
-    "GiftFact": ("p2pmed.medical.supply.supplies.bodies", "Fact"),
-    "GiftKind": ("p2pmed.medical.supply.supplies.bodies", "Goods"),
-    "Phase": ("p2pmed.medical.care.surgery.checklist", "Phase"),
-    "TeamRole": ("p2pmed.medical.care.surgery.checklist", "TeamRole"),
-    "AfterResult": ("p2pmed.medical.care.visits.asked", "Then"),
-    "CallResult": ("p2pmed.medical.care.visits.asked", "CallResult"),
-    "DangerHandled": ("p2pmed.medical.care.visits.asked", "Ended"),
-    "Judgement": ("p2pmed.mesh.evidence", "Judgement"),
-}
-"""What calls ask for, under a name that says of what it is: where it is, and its name there."""
-_HOME: Final = {
-    **{name: (family, name) for family, names in _FAMILIES.items() for name in names},
-    **_CHOICES,
-}
-
-
-def __getattr__(name: str) -> Any:
-    if name not in _HOME:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    family, own = _HOME[name]
-    value = getattr(import_module(family), own)
-    globals()[name] = value
-    return value
+__getattr__ = on_demand(globals())
 
 
 _KINDS_IN: Final = (

@@ -10,49 +10,70 @@ from types import ModuleType
 from typing import Any, Final
 
 MOVED: Final = {
-    "wording": "fhir.display",
-    "fhir_rest": "fhir.rest",
-    "access": "record.access",
-    "vault": "record.vault",
-    "patients": "patient.registration",
-    "timelines": "patient.timelines",
-    "search": "patient.search",
-    "linking": "patient.linking",
-    "patient_files": "patient.attachments",
-    "importing": "patient.importing",
-    "summaries": "patient.summaries",
-    "consent": "patient.consent",
-    "cards": "patient.cards",
-    "emergencies": "patient.emergencies",
-    "erasure": "patient.erasure",
-    "audit": "patient.audit",
-    "disputes": "patient.disputes",
-    "products": "supply.products",
-    "coldchain": "supply.coldchain",
-    "drugs": "supply.drugs",
-    "prices": "supply.prices",
-    "stockbook": "supply.stockbook",
-    "supplies": "supply.supplies",
-    "equipment": "supply.equipment",
-    "waste": "supply.waste",
-    "terminology": "care.terminology",
-    "forms": "care.forms",
-    "visits": "care.visits",
-    "prescriptions": "care.prescriptions",
-    "vaccines": "care.vaccines",
-    "referrals": "care.referrals",
-    "appointments": "care.appointments",
-    "consultations": "care.consultations",
-    "surgery": "care.surgery",
-    "pathways": "care.pathways",
-    "certificates": "care.certificates",
-    "phones": "care.phones",
-    "claims": "insurance.claims",
-    "qualifying": "oversight.qualifications",
-    "cases": "oversight.cases",
-    "contradictions": "oversight.discrepancies",
-    "epcis": "exchange.epcis",
-    "foreign": "exchange.health_cards",
+    "medical.wording": "medical.fhir.display",
+    "medical.fhir_rest": "medical.fhir.rest",
+    "medical.access": "medical.record.access",
+    "medical.vault": "medical.record.vault",
+    "medical.patients": "medical.patient.registration",
+    "medical.timelines": "medical.patient.timelines",
+    "medical.search": "medical.patient.search",
+    "medical.linking": "medical.patient.linking",
+    "medical.patient_files": "medical.patient.attachments",
+    "medical.importing": "medical.patient.importing",
+    "medical.summaries": "medical.patient.summaries",
+    "medical.consent": "medical.patient.consent",
+    "medical.cards": "medical.patient.cards",
+    "medical.emergencies": "medical.patient.emergencies",
+    "medical.erasure": "medical.patient.erasure",
+    "medical.audit": "medical.patient.audit",
+    "medical.disputes": "medical.patient.disputes",
+    "medical.products": "medical.supply.products",
+    "medical.coldchain": "medical.supply.coldchain",
+    "medical.drugs": "medical.supply.drugs",
+    "medical.prices": "medical.supply.prices",
+    "medical.stockbook": "medical.supply.stockbook",
+    "medical.supplies": "medical.supply.supplies",
+    "medical.equipment": "medical.supply.equipment",
+    "medical.waste": "medical.supply.waste",
+    "medical.terminology": "medical.care.terminology",
+    "medical.forms": "medical.care.forms",
+    "medical.visits": "medical.care.visits",
+    "medical.prescriptions": "medical.care.prescriptions",
+    "medical.vaccines": "medical.care.vaccines",
+    "medical.referrals": "medical.care.referrals",
+    "medical.appointments": "medical.care.appointments",
+    "medical.consultations": "medical.care.consultations",
+    "medical.surgery": "medical.care.surgery",
+    "medical.pathways": "medical.care.pathways",
+    "medical.certificates": "medical.care.certificates",
+    "medical.phones": "medical.care.phones",
+    "medical.claims": "medical.insurance.claims",
+    "medical.qualifying": "medical.oversight.qualifications",
+    "medical.cases": "medical.oversight.cases",
+    "medical.contradictions": "medical.oversight.discrepancies",
+    "medical.epcis": "medical.exchange.epcis",
+    "medical.foreign": "medical.exchange.health_cards",
+    "medical.function": "functions.function",
+    "medical.desk": "functions.desk",
+    "medical.parameters": "functions.parameters",
+    "medical.arguments": "functions.arguments",
+    "medical.answers": "functions.answers",
+    "medical.columns": "functions.columns",
+    "medical.hooks": "functions.hooks",
+    "medical.finding": "functions.finding",
+    "medical.table_files": "functions.table_files",
+    "medical.saved_tables": "functions.saved_tables",
+    "medical.sheet_tables": "functions.sheet_tables",
+    "medical.json_tables": "functions.json_tables",
+    "medical.typed_dates": "functions.typed_dates",
+    "medical.typed_numbers": "functions.typed_numbers",
+    "medical.record.calendars": "functions.calendars",
+    "medical.pack_codes": "medical.supply.drugs.codes",
+    "medical.privacy": "medical.record",
+    "node.fhir": "medical.exchange.fhir_files",
+    "node.resources": "medical.exchange.resources",
+    "web.fhir": "medical.exchange.fhir_server",
+    "web.epcis": "medical.exchange.epcis_server",
 }
 
 MERGED: Final = {
@@ -84,11 +105,13 @@ MERGED: Final = {
 
 def new_name(name: str) -> str:
     """Where a module is now; empty if it has not moved."""
-    parts = name.split(".")
-    if parts[:2] != ["p2pmed", "medical"] or len(parts) < 3 or parts[2] not in MOVED:
-        return ""
-    inside = ".".join([MOVED[parts[2]], *parts[3:]])
-    return f"p2pmed.medical.{MERGED.get(inside, inside)}"
+    top, *parts = name.split(".")
+    for length in (2, 3) if top == "p2pmed" else ():
+        if now := MOVED.get(".".join(parts[:length])):
+            inside = ".".join([now, *parts[length:]])
+            merged = MERGED.get(inside.removeprefix("medical."))
+            return f"p2pmed.medical.{merged}" if merged else f"p2pmed.{inside}"
+    return ""
 
 
 class Finder:

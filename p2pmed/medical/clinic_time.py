@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
 from typing import TYPE_CHECKING
 
+from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.record.calendars import EPOCH, Calendar
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -32,7 +32,7 @@ def doubts_of_today(node: Records) -> Iterator[str]:
 
 
 class ClinicDays:
-    """``medical/desk.py``, ``Days``, by the machine's clock and zone."""
+    """``functions/desk.py``, ``Days``, by the machine's clock and zone."""
 
     def __init__(self, node: Records) -> None:
         self._node = node

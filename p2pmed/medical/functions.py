@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from importlib import import_module
 from typing import Final
 
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
 
 FOLDERS: Final = (
     "care.visits",

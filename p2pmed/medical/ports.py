@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import FinalPlace, Receipt
+    from p2pmed.functions.function import Function
     from p2pmed.identity.keys import DeviceKeys
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.ledger.state import Readable
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.terminology.service import Codes
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
-    from p2pmed.medical.function import Function
+    from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.patient.attachments.service import PatientFiles
     from p2pmed.medical.patient.audit.service import Reads
     from p2pmed.medical.patient.cards.service import CardDesk
@@ -44,7 +45,6 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.node.arrivals import Arrivals
     from p2pmed.node.desk import NodeDesk
-    from p2pmed.node.resources.index import Index
     from p2pmed.node.sessions import Sessions
     from p2pmed.node.tokens import Tokens
     from p2pmed.sync.attachments.events import AttachmentEvent

@@ -18,8 +18,8 @@ import asyncio
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import moment_text
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.medical.finding import moment_text
 from p2pmed.world import Space
 
 if TYPE_CHECKING:

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy, system_rng
 from p2pmed.errors import RottenRow, StorageError
+from p2pmed.functions.function import Function
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical import kinds as medical_kinds
-from p2pmed.medical.function import Function
 from p2pmed.node.core.attaching import is_told
 from p2pmed.node.core.own_log import shows
 from p2pmed.node.core.replica import MUTED, Identity, Replica

@@ -1,4 +1,4 @@
-"""A node as medical functions see it: ``medical/desk.py``, carried out.
+"""A node as medical functions see it: ``functions/desk.py``, carried out.
 
 They reach the replica and its shell only by this: a replica that started again is another object.
 """
@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.desk import Device
+from p2pmed.functions.finding import find_one
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
 from p2pmed.kinds.registry import Kind
@@ -21,8 +23,6 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.clinic_time import ClinicDays
-from p2pmed.medical.desk import Device
-from p2pmed.medical.finding import find_one
 from p2pmed.medical.patient.search.naming import named_patient
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.mesh.machine import kind_under
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 
 class NodeDesk:
-    """Each method says in ``medical/desk.py`` what it is for."""
+    """Each method says in ``functions/desk.py`` what it is for."""
 
     def __init__(self, node: Node) -> None:
         self._node = node

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from p2pmed.errors import ConfigError, StorageError
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
+from p2pmed.functions.hooks import Erased, load
 from p2pmed.medical.functions import functions as medical_functions
-from p2pmed.medical.hooks import Erased, load
 from p2pmed.node.home.kinds import installed
 
 log = logging.getLogger(__name__)
@@ -45,7 +45,7 @@ OWN: Final = (
     Function(
         name="import",
         help="take in files",
-        service="p2pmed.node.fhir.exchange:Imports",
+        service="p2pmed.medical.exchange.fhir_files.exchange:Imports",
         attribute="imports",
         takes_node=True,
         erase="p2pmed.medical.patient.importing.journal:erase",
@@ -53,7 +53,7 @@ OWN: Final = (
     Function(
         name="export",
         help="write files",
-        service="p2pmed.node.fhir.exchange:Exports",
+        service="p2pmed.medical.exchange.fhir_files.exchange:Exports",
         attribute="exports",
         takes_node=True,
     ),

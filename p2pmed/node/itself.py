@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.answers import Written, outcome
+from p2pmed.functions.asked import DeviceKey
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.medical.answers import Written, outcome
-from p2pmed.medical.asked import DeviceKey
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.oversight.discrepancies.service import things_named
 from p2pmed.node.core.pruning import keepers
 from p2pmed.node.lookup import find_entry_id

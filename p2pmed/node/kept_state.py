@@ -47,7 +47,7 @@ SLICE: Final = 2_048
 """Entries worked out before other tasks get their turn."""
 ROWS: Final = 50_000
 """Rows in one commit: some megabytes."""
-JUDGING: Final = ("identity", "ledger", "medical", "wire")
+JUDGING: Final = ("functions", "identity", "kinds", "ledger", "medical", "mesh", "wire")
 """Packages whose code decides what a log says."""
 
 

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import DIGITS_MIN, find_one
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.keystore import KEYSTORE_BYTES_MAX, open_keystore
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import DIGITS_MIN, find_one
 from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.storage.given import read_given

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any
 
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
 from p2pmed.values import Value
 
 __all__ = [

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from p2pmed.medical.columns import when
+from p2pmed.functions.columns import when
 from p2pmed.sentences import joined, say, say_count
 
 

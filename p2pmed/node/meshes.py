@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Protocol, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.asked import DeviceKey
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
-from p2pmed.medical.asked import DeviceKey
-from p2pmed.medical.function import Says, act
 from p2pmed.mesh.elections import SEATS_DEFAULT, MeshBallot, MeshElect
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.motions import motions, voices_missing

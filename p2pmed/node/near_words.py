@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.medical.columns import columns, size_text
+from p2pmed.functions.columns import columns, size_text
 from p2pmed.sentences import joined, say
 
 TRYING_MAX: Final = 8

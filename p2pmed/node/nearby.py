@@ -9,8 +9,8 @@ from p2pmed.discovery.doubles import DOUBLE_MS
 from p2pmed.discovery.invitation import is_invitation, read_invitation, write_invitation
 from p2pmed.discovery.records import format_address, network_tag, parse_address
 from p2pmed.errors import ConfigError
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
-from p2pmed.medical.function import Says, act
 from p2pmed.node import near_words as words
 from p2pmed.node.home.config import DEFAULT_PORT
 from p2pmed.node.progress import progress_text

@@ -35,6 +35,7 @@ from p2pmed.errors import (
     P2pmedError,
     RottenRow,
 )
+from p2pmed.functions.function import Function
 from p2pmed.identity.keys import DeviceKeys, short_id
 from p2pmed.kinds.fields import check_fields, check_types
 from p2pmed.kinds.registry import Kind
@@ -42,7 +43,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.function import Function
+from p2pmed.medical.exchange.resources.keeping import keep_index
 from p2pmed.medical.record.access.following import references
 from p2pmed.medical.record.access.opening import Opener
 from p2pmed.medical.record.access.people import People
@@ -71,7 +72,6 @@ from p2pmed.node.known_roots import keep_retirements
 from p2pmed.node.neighbours import Neighbours
 from p2pmed.node.news import Happening
 from p2pmed.node.progress import progress_text
-from p2pmed.node.resources.keeping import keep_index
 from p2pmed.node.sessions import Sessions
 from p2pmed.node.vault.child import spawn
 from p2pmed.storage.home import open_home
@@ -95,6 +95,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.epcis.service import Epcis
+    from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
+    from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.insurance.claims.service import Claims
     from p2pmed.medical.oversight.cases.service import Cases
     from p2pmed.medical.oversight.discrepancies.service import Contradictions
@@ -121,11 +123,9 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.supplies.service import Supplies
     from p2pmed.medical.supply.waste.service import Waste
     from p2pmed.node.core.replica import Replica
-    from p2pmed.node.fhir.exchange import Exports, Imports
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.meshes import Meshes
     from p2pmed.node.pages import Pages
-    from p2pmed.node.resources.index import Index
     from p2pmed.node.shell import Shell
     from p2pmed.node.tokens import Tokens
     from p2pmed.storage.shelf import Shelf
@@ -430,7 +430,7 @@ class Node:
     @cached_property
     def resources(self) -> Index:
         """An index over all records that may be read here; made when first asked for."""
-        from p2pmed.node.resources.index import Index
+        from p2pmed.medical.exchange.resources.index import Index
 
         return Index(self)
 

@@ -2,7 +2,7 @@
 
 The command line and the local HTTP face both call these, so that a command does the same whether
 the node is running (asked over its control socket) or not (opened for the one question). Each is
-an act of a function (``medical/function.py``), named ``function.act``.
+an act of a function (``functions/function.py``), named ``function.act``.
 
 An operation takes the node, its arguments (plain JSON values; ids and keys in hex) and ``report``
 (progress, plain JSON values), and returns a plain JSON object. It raises ``P2pmedError`` with one
@@ -17,9 +17,9 @@ from functools import cache, partial
 from typing import Any, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.answers import Written, plain
-from p2pmed.medical.arguments import Arguments
-from p2pmed.medical.function import Act, Function
+from p2pmed.functions.answers import Written, plain
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.function import Act, Function
 from p2pmed.medical.patient.search.naming import telling_whom
 from p2pmed.node.functions import all_functions
 from p2pmed.node.node import Node

@@ -17,8 +17,8 @@ import msgspec
 from p2pmed.aio.interfaces import reachable
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.extras import Extra
+from p2pmed.functions.function import Says, act
 from p2pmed.identity import sealing
-from p2pmed.medical.function import Says, act
 from p2pmed.node.tls import Authority, is_private, make_authority
 from p2pmed.sentences import joined, say
 from p2pmed.values import Value, replace

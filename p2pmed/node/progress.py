@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Annotated, Any, TypeAlias
 
+from p2pmed.functions.function import Says
 from p2pmed.gossip.progress import CatchingUp
-from p2pmed.medical.function import Says
 
 Report: TypeAlias = Annotated[Callable[..., None], Says(hidden=True)]
 """Takes what is done, of how many, and further figures by name."""

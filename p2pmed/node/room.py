@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.function import Says, act
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.files import local_path
 from p2pmed.node import words
 from p2pmed.node.home.backup import copy_home, place_of

@@ -6,6 +6,10 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one, moment_ms
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.roots import (
     KEPT_MAX,
     Retirement,
@@ -13,10 +17,6 @@ from p2pmed.identity.roots import (
     check_retirement,
     votes_needed,
 )
-from p2pmed.medical.answers import Written
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one, moment_ms
-from p2pmed.medical.function import Says, act
 from p2pmed.mesh.membership import incarnations, member
 from p2pmed.mesh.retirements import RootsRetire, roots_now
 from p2pmed.mesh.root_tables import RETIRED, TOPS, VotersRow

@@ -13,9 +13,9 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError, counted
+from p2pmed.functions.desk import Desk
 from p2pmed.identity.sealing import box_id
 from p2pmed.identity.staff import StaffFile
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.patients import GRANTS
 from p2pmed.mesh.qualifications import qualifications
 from p2pmed.values import Value

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.stretching import CHARS_MAX
-from p2pmed.medical.function import Says, act
 from p2pmed.node import staff_words as words
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.envelope import change_start, make_envelope

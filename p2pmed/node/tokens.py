@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.stretching import CHARS_MAX
-from p2pmed.medical.function import Says, act
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.node.staff_roles import roles_at

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.columns import columns, same_disk_lines, size_text, verdict_lines
+from p2pmed.functions.columns import columns, same_disk_lines, size_text, verdict_lines
 from p2pmed.sentences import joined, say, say_code, say_count
 
 NAMED_MAX: Final = 5

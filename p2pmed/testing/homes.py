@@ -26,9 +26,9 @@ from typing import Any, Final, Literal
 
 from p2pmed.aio.loop import run
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.function import Function
 from p2pmed.kinds.registry import Kind
 from p2pmed.limits import VALIDATORS_MAX
-from p2pmed.medical.function import Function
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node

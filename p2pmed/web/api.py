@@ -21,8 +21,8 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError, from_system
-from p2pmed.medical.arguments import read_values
-from p2pmed.medical.function import Act, Function
+from p2pmed.functions.arguments import read_values
+from p2pmed.functions.function import Act, Function
 from p2pmed.node.functions import functions
 from p2pmed.node.node import Happening, Node
 from p2pmed.node.operations import Arguments, carry_out

@@ -28,7 +28,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_system
-from p2pmed.medical.arguments import read_values
+from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.storage.files import replace_file

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar
 import msgspec
 
 from p2pmed.errors import DecodeError, Denied
+from p2pmed.functions.desk import Rows
 from p2pmed.identity.sealing import derive, open_sealed, seal
-from p2pmed.medical.desk import Rows
 from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from p2pmed import __version__
-from p2pmed.medical.function import Act, Function
+from p2pmed.functions.function import Act, Function
 
 _PROBLEM: Final = {
     "type": "object",

@@ -17,15 +17,15 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
+from p2pmed.medical.exchange.epcis_server.routes import add_epcis
+from p2pmed.medical.exchange.fhir_server.routes import add_fhir
 from p2pmed.node.node import Node
 from p2pmed.web.api import add_api
-from p2pmed.web.epcis.routes import add_epcis
-from p2pmed.web.fhir.routes import add_fhir
 from p2pmed.web.guard import HOST, host_fault
 from p2pmed.web.lan import Lan, serve_lan
-from p2pmed.web.phone.trust import trust_app
 from p2pmed.web.problems import problem
 from p2pmed.web.silent import KEEP_ALIVE_S, Silent
+from p2pmed.web.trust import trust_app
 
 PORTS_TRIED: Final = 20
 """From the one in the settings on: several homes of one machine each take the next."""

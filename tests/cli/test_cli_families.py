@@ -16,7 +16,7 @@ import pytest
 
 from p2pmed.cli import FAMILIES, build_parser, main, progress
 from p2pmed.errors import counted
-from p2pmed.medical.columns import columns, day, moment, money, oddities, when, who
+from p2pmed.functions.columns import columns, day, moment, money, oddities, when, who
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.node.functions import functions
 from p2pmed.node.home.setup import create_network, init_home, self_enrol

@@ -14,7 +14,7 @@ import pytest
 from p2pmed.cli import build_parser
 from p2pmed.cli.output import take_every_character
 from p2pmed.cli.session import show
-from p2pmed.medical.columns import columns
+from p2pmed.functions.columns import columns
 
 NAME = "Étienne 王小明 🩷"
 

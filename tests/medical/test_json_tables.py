@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.saved_tables import read_json
 from p2pmed.medical.care.vaccines.table_file import read_schedule
-from p2pmed.medical.saved_tables import read_json
 from p2pmed.medical.supply.coldchain.limits import read_limits
 from p2pmed.medical.supply.medicines.table_file import read_table, undefined
 

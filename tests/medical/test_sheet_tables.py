@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.sheet_tables import from_sheet
 from p2pmed.medical.care.prescriptions import table_file as medicines
 from p2pmed.medical.care.vaccines import table_file as vaccines
-from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.medical.supply.coldchain import limits
 
 PAGE = (Path(__file__).parents[2] / "docs/care/tables.md").read_text(encoding="utf-8")

@@ -8,9 +8,9 @@ from zipfile import ZipFile
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.saved_tables import table_text
+from p2pmed.functions.saved_tables import table_text
+from p2pmed.functions.table_files import LeftOut, find_table, read_table
 from p2pmed.medical.supply.products.table_file import gtin_in
-from p2pmed.medical.table_files import LeftOut, find_table, read_table
 
 COLUMNS = ("gtin", "amount", "currency", "place")
 NEEDED = COLUMNS[:3]

@@ -10,12 +10,12 @@ from babel.dates import format_date
 from babel.numbers import format_decimal
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.record.calendars import Calendar, typed_date
+from p2pmed.functions.calendars import Calendar, typed_date
+from p2pmed.functions.typed_numbers import decimal_mark, number_meanings, typed_number
 from p2pmed.medical.supply.medicines.quantities import exact
 from p2pmed.medical.supply.products import hundredths
 from p2pmed.medical.supply.stockbook.quantities import read_quantity
 from p2pmed.medical.supply.waste.weighing import kilograms, read_weight
-from p2pmed.medical.typed_numbers import decimal_mark, number_meanings, typed_number
 
 LANGUAGES = ("en", "fr", "es", "zh", "ar")
 TODAY = date(2026, 12, 23)

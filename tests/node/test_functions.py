@@ -15,12 +15,12 @@ from p2pmed.aio.clock import SystemEntropy
 from p2pmed.cli.derived import add_function
 from p2pmed.cli.table import row_of
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import Written, plain
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import Function, Says, act
 from p2pmed.identity.keystore import seal_keystore
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Kind
-from p2pmed.medical.answers import Written, plain
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.function import Function, Says, act
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
 from p2pmed.node.operations import Arguments, operation_of

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, LocalProtocolError
-from p2pmed.medical.arguments import read_values
+from p2pmed.functions.arguments import read_values
 from p2pmed.node import operations as node_operations
 from p2pmed.testing.homes import local_network
 from p2pmed.web import asking, control, program

@@ -40,7 +40,7 @@ from p2pmed.cli.demo.waiting import (
     until,
 )
 from p2pmed.errors import ConfigError, P2pmedError, counted
-from p2pmed.medical.columns import money
+from p2pmed.functions.columns import money
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.sync.founding import MeshPolicy

@@ -12,14 +12,13 @@ node, is read by ``reread_resource``, which asks only for what sealing and findi
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.calendars import occurred_ms as occurred_ms
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.category import Category
@@ -51,11 +50,6 @@ SKELETON_TYPE: Final = "p2pmed/bundle"
 """Type of the record that keeps a bundle's skeleton; a slash is in no FHIR type."""
 SKELETON_VERSION: Final = 1
 
-_DATE: Final = re.compile(
-    r"(\d{4})(?:-(\d\d)(?:-(\d\d)(?:T(\d\d):(\d\d):(\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d))?)?)?",
-    re.ASCII,
-)
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _UNSET: Final = msgspec.UNSET
 
 
@@ -217,40 +211,6 @@ def join_bundle(skeleton: bytes, resources: Sequence[bytes]) -> bytes:
     for resource, piece in zip(resources, pieces[1:], strict=True):
         joined += (resource, piece.encode())
     return b"".join(joined)
-
-
-def occurred_ms(text: str, path: str) -> int:
-    """A FHIR date, dateTime or instant in milliseconds since 1970 (UTC).
-
-    A part that is left out counts from its beginning. Raises ``InvalidTransaction``.
-    """
-    match = _DATE.fullmatch(text)
-    if match is not None:
-        year, month, day, hour, minute, second, fraction, zone = match.groups()
-        try:
-            moment = datetime(
-                int(year),
-                int(month or 1),
-                int(day or 1),
-                int(hour or 0),
-                int(minute or 0),
-                min(int(second or 0), 59),  # a leap second shares its predecessor's
-                tzinfo=UTC,
-            )
-        except ValueError:
-            moment = None
-        if moment is not None and int(second or 0) <= 60:
-            millis = int(((fraction or "") + "000")[:3])
-            since = (moment - _EPOCH) // timedelta(milliseconds=1)
-            return since + millis - _offset_ms(zone)
-    raise InvalidTransaction(f"{path}: not a FHIR date")
-
-
-def _offset_ms(zone: str | None) -> int:
-    if zone is None or zone == "Z":
-        return 0
-    minutes = int(zone[1:3]) * 60 + int(zone[4:6])
-    return (-minutes if zone[0] == "-" else minutes) * 60_000
 
 
 def occurred_day(members: Mapping[str, Any]) -> str:

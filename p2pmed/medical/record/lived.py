@@ -12,9 +12,9 @@ from datetime import date
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.calendars import CLOCK_HINT, asked_about
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_ms
-from p2pmed.medical.record.calendars import CLOCK_HINT, asked_about
 
 _EFFECTIVE: Final = ("effectiveDateTime", "effectiveInstant", "effectivePeriod.start", "issued")
 HAPPENED: Final = {

@@ -40,6 +40,7 @@ from collections.abc import Callable
 from typing import Any, ClassVar
 
 from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest
+from p2pmed.functions.hooks import Erased
 from p2pmed.gossip import events as gossip
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.kinds.registry import Registry
@@ -50,7 +51,6 @@ from p2pmed.ledger.overlay import Overlay
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import PEERS_MAX
-from p2pmed.medical.hooks import Erased
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.node.core import events
 from p2pmed.node.core.admission import Admission

@@ -27,13 +27,13 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.hooks import Erased
 from p2pmed.kinds.erasable import has_erasable
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.name_shredding import NAMES, NameShred
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import (

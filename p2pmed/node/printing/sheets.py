@@ -23,7 +23,7 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
-from p2pmed.medical.columns import death
+from p2pmed.functions.columns import death
 from p2pmed.medical.fhir.instants import day_of
 from p2pmed.medical.record.romanise import han_words, is_han, latin
 from p2pmed.node.printing.bidi import drawn

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.errors import counted
-from p2pmed.medical.columns import same_disk_lines, size_text, utc_text
+from p2pmed.functions.columns import same_disk_lines, size_text, utc_text
 
 
 def exported(answer: Mapping[str, Any]) -> list[str]:

@@ -13,8 +13,8 @@ from typing import Any, TypeAlias
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
-from p2pmed.medical.function import Act, Function, Parameter
-from p2pmed.medical.saved_tables import json_or_sheet, read_json, table_text
+from p2pmed.functions.function import Act, Function, Parameter
+from p2pmed.functions.saved_tables import json_or_sheet, read_json, table_text
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions
 from p2pmed.node.operations import Arguments, carry_out

@@ -8,10 +8,10 @@ from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical import AllergyIntolerance, Coding
+from p2pmed.medical.care.prescriptions.pages import open_despite
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.no_allergy import NONE_KNOWN, says_none
 from p2pmed.medical.record.typed_fields import SNOMED_CT
-from p2pmed.web.pages.prescribe import open_despite
 from p2pmed.web.pages.site import Site
 
 NONE: Final = Coding(NONE_KNOWN, SNOMED_CT, "No known allergy")

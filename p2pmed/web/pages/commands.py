@@ -9,7 +9,7 @@ from typing import Final
 
 from markupsafe import Markup, escape
 
-from p2pmed.medical.function import Act
+from p2pmed.functions.function import Act
 from p2pmed.node.functions import functions
 
 COMMAND: Final = re.compile(r"`(?:p2pmed )?([^`]+)`")

@@ -12,8 +12,8 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.columns import money
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.columns import money
 from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import AllClaims, Claim
 from p2pmed.medical.insurance.claims.spelled_rules import spelled_rule

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from p2pmed.medical.function import Act, Parameter
+from p2pmed.functions.function import Act, Parameter
 
 HERE: Final = {
     "attach.add.type": "file type",

@@ -13,11 +13,11 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.errors import DecodeError, Denied
+from p2pmed.medical.patient.registration.pages import blank
 from p2pmed.medical.patient.search.naming import begins_so, has_words
 from p2pmed.node.node import Node
 from p2pmed.web.pages.people import rows_of, search
 from p2pmed.web.pages.photos import posted
-from p2pmed.web.pages.register import blank
 from p2pmed.web.pages.site import Site
 from p2pmed.wire.typed_codes import read_digits
 

@@ -16,8 +16,8 @@ from babel.dates import format_date, format_time
 from babel.numbers import format_decimal
 from markupsafe import Markup, escape
 
+from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.record.calendars import Calendar, calendar_day
 from p2pmed.sentences import Sentence, in_words
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked

@@ -17,8 +17,8 @@ from typing import Any, Final
 
 from aiohttp import web
 
+from p2pmed.medical.exchange.resources.index import QUIET
 from p2pmed.node.node import Node
-from p2pmed.node.resources.index import QUIET
 
 FIELD: Final = "once"
 KEPT_MAX: Final = 10_000

@@ -17,9 +17,10 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, DecodeError, P2pmedError
+from p2pmed.functions.columns import money
 from p2pmed.identity.sealing import box_id
+from p2pmed.medical.care.referrals.pages import places_of
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.columns import money
 from p2pmed.medical.patient.audit.service import ReadEvent
 from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.patient_keys import Hand
@@ -35,7 +36,6 @@ from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import GONE, person_of
 from p2pmed.web.pages.photos import posted
-from p2pmed.web.pages.refer import places_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import is_aside, story, told
 

@@ -7,18 +7,18 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.medical.care.certificates.pages import drawn
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import read_together
-from p2pmed.web.pages.certificate import drawn
 from p2pmed.web.pages.charts import begins, charts
 from p2pmed.web.pages.curves import curves
-from p2pmed.web.pages.files import send_file, xrays_of
 from p2pmed.web.pages.mending import (
     REASONS,
     answer_objections,

@@ -11,7 +11,7 @@ from contextlib import nullcontext
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 from urllib.parse import quote, urlsplit
 
 from aiohttp import web
@@ -19,9 +19,9 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
+from p2pmed.functions.calendars import Calendar
+from p2pmed.functions.function import Function
 from p2pmed.medical.fhir.display.elements import spaced
-from p2pmed.medical.function import Function
-from p2pmed.medical.record.calendars import Calendar
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import require
@@ -45,6 +45,7 @@ PROGRAMS: Final = "/smart/"
 """Below it, an address has a question of a program's."""
 NAMELESS: Final = frozenset({"appointment", "drugs", "prescription"})
 """Functions whose entries name no patient; nor do the readings of their pages."""
+T = TypeVar("T")
 LANGUAGE: Final = "language"
 """The cookie that keeps which language somebody chose; it says nothing else."""
 
@@ -92,12 +93,20 @@ class Site:
         self.functions = (*functions(), *node.functions)
         self._folders = template_folders(self.functions)
         self._once = Once(node)
-        self._app = app
+        self.app = app
+        self._shared: dict[Callable[[Site], Any], Any] = {}
         app.router.add_get("/static/{name}", self.file)
         app.router.add_get("/signin", self._signin)
         app.router.add_post("/signin", self._sign_in)
         app.router.add_post("/lock", self._lock)
         app.router.add_post("/language", self._language)
+
+    def shared(self, make: Callable[[Site], T]) -> T:
+        """The one ``make(site)`` of this site, for state that several pages use."""
+        if make not in self._shared:
+            self._shared[make] = make(self)
+        found: T = self._shared[make]
+        return found
 
     def add(
         self,
@@ -114,9 +123,9 @@ class Site:
         """
         if late is not None:
             page = self._noted(page)
-        self._app.router.add_get(path, self._for_staff(page, of=of))
+        self.app.router.add_get(path, self._for_staff(page, of=of))
         if changes is not None:
-            self._app.router.add_post(path, self._for_staff(changes, late, of=of, act=act_of(path)))
+            self.app.router.add_post(path, self._for_staff(changes, late, of=of, act=act_of(path)))
 
     def add_for_patients(self, path: str, page: Page, *, changes: Page) -> None:
         """Hang a page at ``path`` for the browser that was handed to patients."""
@@ -140,8 +149,8 @@ class Site:
 
             return answered
 
-        self._app.router.add_get(path, served(page))
-        self._app.router.add_post(path, served(changes))
+        self.app.router.add_get(path, served(page))
+        self.app.router.add_post(path, served(changes))
 
     def lead(self, path: str, to: str) -> None:
         """Let ``path`` lead to another page."""

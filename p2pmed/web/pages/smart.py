@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
-from p2pmed.web.fhir.smart import AUTHORIZE, EXCHANGE, Smart, read_launch
+from p2pmed.medical.exchange.fhir_server.smart import AUTHORIZE, EXCHANGE, Smart, read_launch
 from p2pmed.web.pages.people import rows_of, search
 from p2pmed.web.pages.site import Site
 

@@ -9,9 +9,9 @@ from typing import Any, TypeAlias
 from aiohttp import web
 
 from p2pmed.errors import P2pmedError
+from p2pmed.functions.answers import Written, plain
+from p2pmed.functions.columns import verdict_lines
 from p2pmed.identity.persons import Signer
-from p2pmed.medical.answers import Written, plain
-from p2pmed.medical.columns import verdict_lines
 from p2pmed.medical.supply.stockbook import UnfitLot
 from p2pmed.sentences import say
 from p2pmed.values import Discreet

@@ -14,6 +14,8 @@ from typing import Final, TypeVar
 from aiohttp import web
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_text
 from p2pmed.medical import Correction
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
 from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
@@ -21,8 +23,6 @@ from p2pmed.medical.care.visits.day import SHOWN, SHOWN_MAX
 from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.lists import ANSWER
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import require

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.record.calendars import (
+from p2pmed.functions.calendars import (
     Calendar,
     age_date,
     calendar_day,
@@ -125,7 +125,7 @@ def test_a_policy_may_end_in_years_to_come() -> None:
 @given(st.sampled_from(list(Calendar)), st.integers(1, 39_000))
 def test_the_days_of_a_calendar_follow_each_other(calendar: Calendar, day: int) -> None:
     """Each day of ours has one name in each calendar, and none is left out."""
-    from p2pmed.medical.record.calendars import _day
+    from p2pmed.functions.calendars import _day
 
     wanted = TODAY - timedelta(days=day)
     shift = {"buddhist": 543, "ethiopian": -7, "nepali": 57, "persian": -621}.get(calendar, 0)

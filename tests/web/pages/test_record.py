@@ -23,9 +23,9 @@ from p2pmed.medical import (
     PatientName,
 )
 from p2pmed.medical import Quantity as Measured
+from p2pmed.medical.exchange.fhir_files.importing import Importer
+from p2pmed.medical.exchange.fhir_files.sources import find_files
 from p2pmed.medical.patient.importing.persons import Answers
-from p2pmed.node.fhir.importing import Importer
-from p2pmed.node.fhir.sources import find_files
 
 DATA = Path(
     os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[4] / "shared" / "data"

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, Denied, Locked
+from p2pmed.medical.exchange.fhir_server import routes
 from p2pmed.node import staff_roles
 from p2pmed.node.functions import all_functions
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.staff_roles import StaffRole, allowed
-from p2pmed.web.fhir import routes
 from p2pmed.web.pages import duties
 
 WORDS = "seven other words"

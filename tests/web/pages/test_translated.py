@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.record.calendars import Calendar
 from p2pmed.node.functions import functions
 from p2pmed.web.catalogues import LANGUAGES
 from p2pmed.web.pages import site

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import CLINICS, Function
+from p2pmed.functions.function import CLINICS, Function
 
 __all__ = ["FUNCTION"]
 
@@ -24,6 +24,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     takes_node=True,
     kinds=("p2pmed.medical.care.appointments.rules",),
-    pages=("p2pmed.web.pages.appointments:add_appointments",),
+    pages=("p2pmed.medical.care.appointments.pages:add_appointments",),
     timeline="p2pmed.medical.care.appointments.in_records:TIMELINE",
 )

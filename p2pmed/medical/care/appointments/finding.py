@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.appointments.answers import Time, Visit
 from p2pmed.medical.care.appointments.contents import Visitor, open_visitor, told_key
@@ -20,8 +22,6 @@ from p2pmed.medical.care.appointments.rows import (
 from p2pmed.medical.care.appointments.rules import SlotBook
 from p2pmed.medical.care.appointments.slip import PREFIX, Slip, parse_slip
 from p2pmed.medical.care.appointments.words import SENTENCES
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one
 from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment

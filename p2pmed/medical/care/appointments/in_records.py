@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.appointments.contents import Visitor, key_of, names_of
 from p2pmed.medical.care.appointments.finding import is_cancelled, visitor_of
@@ -13,7 +14,6 @@ from p2pmed.medical.care.appointments.rules import SlotBook
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
 from p2pmed.medical.record.category_keys import Category

@@ -17,8 +17,11 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built, find_row
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.asked import Day, DeviceKey, Patient, ReasonCode
 from p2pmed.medical.care.appointments import words
 from p2pmed.medical.care.appointments.answers import (
     Booked,
@@ -59,11 +62,8 @@ from p2pmed.medical.care.appointments.rows import (
 from p2pmed.medical.care.appointments.rules import SLOTS_MAX, SlotBook, SlotNote, SlotOffer, refused
 from p2pmed.medical.care.appointments.slip import PREFIX, Slip, print_slip
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.finding import built, find_row
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.sealed import Place

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
 
 __all__ = ["FUNCTION"]
 
@@ -18,5 +18,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.certificates.service:Certificates",
     attribute="certificates",
     takes_node=True,
-    pages=("p2pmed.web.pages.certificate:add_certificates",),
+    pages=("p2pmed.medical.care.certificates.pages:add_certificates",),
 )

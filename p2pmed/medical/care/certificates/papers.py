@@ -17,9 +17,9 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import one_line, plain
-from p2pmed.medical.finding import day_text
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire

@@ -12,7 +12,10 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied
-from p2pmed.medical.asked import Day, Patient, Record
+from p2pmed.functions.asked import Day, Patient, Record
+from p2pmed.functions.calendars import EPOCH, asked_about
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.certificates import words
 from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
 from p2pmed.medical.care.certificates.papers import (
@@ -35,9 +38,6 @@ from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
-from p2pmed.medical.record.calendars import EPOCH, asked_about
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.records import record_row

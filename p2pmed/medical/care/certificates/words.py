@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from p2pmed.functions.columns import day, who
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.certificates.papers import Certificate, Paper
-from p2pmed.medical.columns import day, who
-from p2pmed.medical.finding import day_text
 
 TITLES: Final = {
     Paper.SICK_NOTE.value: "Sick note",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import CLINICS, Function
+from p2pmed.functions.function import CLINICS, Function
 
 __all__ = ["FUNCTION"]
 
@@ -16,6 +16,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     takes_node=True,
     kinds=("p2pmed.medical.care.consultations.rules",),
-    pages=("p2pmed.web.pages.consult:add_consulting",),
+    pages=("p2pmed.medical.care.consultations.pages:add_consulting",),
     timeline="p2pmed.medical.care.consultations.in_records:TIMELINE",
 )

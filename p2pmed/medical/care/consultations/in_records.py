@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.consultations.rules import Reply
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.instants import instant_of
-from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.typed_fields import LOINC, fhir_json, reference
 from p2pmed.mesh.membership import member
 

@@ -15,12 +15,15 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one, moment_text
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import RECORD_BYTES_MAX
-from p2pmed.medical.asked import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.medical.care.consultations.answers import (
     AllConsultations,
     AttachedFile,
@@ -49,9 +52,6 @@ from p2pmed.medical.care.consultations.rules import (
 )
 from p2pmed.medical.care.consultations.teaching import without_identifiers
 from p2pmed.medical.care.consultations.words import listed
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one, moment_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.care.consultations.deidentify import SHIFT_DAYS_MAX, deidentified
 from p2pmed.medical.care.consultations.rules import Question
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.access.files import FHIR_TYPE
 
 if TYPE_CHECKING:

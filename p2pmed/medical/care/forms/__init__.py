@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import CLINICS, Function
+from p2pmed.functions.function import CLINICS, Function
 
 __all__ = ["FUNCTION"]
 
@@ -22,5 +22,5 @@ FUNCTION: Final = Function(
     attribute="forms",
     places=CLINICS,
     takes_node=True,
-    pages=("p2pmed.web.pages.forms:add_forms",),
+    pages=("p2pmed.medical.care.forms.pages:add_forms",),
 )

@@ -17,6 +17,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms.conditions import is_met
 from p2pmed.medical.care.forms.expressions import (
     NEEDS_UNKNOWN,
@@ -38,7 +39,6 @@ from p2pmed.medical.care.forms.reading import (
     shown,
 )
 from p2pmed.medical.fhir.json import spelled
-from p2pmed.medical.record.calendars import Calendar
 from p2pmed.values import Mutable, Value, field, replace
 
 Path = tuple[str | int, ...]

@@ -15,10 +15,10 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import Calendar, typed_date
 from p2pmed.medical.care.forms.questionnaire import Answer, Item, Quantity, Scored
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import Number
-from p2pmed.medical.record.calendars import Calendar, typed_date
 from p2pmed.values import Value, replace
 
 TEXT_MAX: Final = 20_000

@@ -19,7 +19,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.asked import Patient
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.desk import Rows
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.forms import words
 from p2pmed.medical.care.forms.answers import (
     AllForms,
@@ -47,11 +50,8 @@ from p2pmed.medical.care.terminology import (
     remove,
     works,
 )
-from p2pmed.medical.desk import Rows
 from p2pmed.medical.fhir.json import spelled, typed
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.writing import Together
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed_fields import reference
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.medical.columns import columns, verdict_lines
+from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.sentences import joined, say
 
 

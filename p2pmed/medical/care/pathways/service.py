@@ -11,8 +11,12 @@ from datetime import date, timedelta
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.answers import Written
-from p2pmed.medical.asked import Day, Patient
+from p2pmed.functions.answers import Written
+from p2pmed.functions.asked import Day, Patient
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.desk import Rows
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.pathways import words
 from p2pmed.medical.care.pathways.answers import (
     AllPathways,
@@ -35,14 +39,10 @@ from p2pmed.medical.care.terminology import (
     remove,
     works,
 )
-from p2pmed.medical.desk import Rows
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.questions import Question
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.typed_fields import reference
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import CLINICS, Function
-from p2pmed.medical.hooks import Link
+from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.hooks import Link
 
 __all__ = ["FUNCTION"]
 
@@ -21,5 +21,8 @@ FUNCTION: Final = Function(
     places=CLINICS,
     takes_node=True,
     menu=(Link("/phones", "Phones"),),
+    pages=(
+        "p2pmed.medical.care.phones.pages:add_phones",
+        "p2pmed.medical.care.phones.day_pages:add_day",
+    ),
 )
-"""Its pages are ``web/phone``."""

@@ -2,7 +2,7 @@
 
 The list is sealed under a PIN and a code on a paper slip: who finds the phone alone can open
 nothing, and 50 random bits are too many to try. Each visit is sealed to a key of its list, whose
-secret half never leaves the clinic. ``web/phone/static/seal.js`` does the same on the phone; both
+secret half never leaves the clinic. ``phones/static/seal.js`` does the same on the phone; both
 use only what every browser has had for years (PBKDF2, HKDF, AES-GCM, P-256).
 """
 

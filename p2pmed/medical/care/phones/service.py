@@ -12,8 +12,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.sealing import wrap
-from p2pmed.medical.asked import Patient
 from p2pmed.medical.care.phones import words
 from p2pmed.medical.care.phones.answers import (
     CameBack,
@@ -42,8 +44,6 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.values import Moment
 from p2pmed.wire import codec
 

@@ -10,6 +10,7 @@ from datetime import UTC, date, datetime
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError, Locked, P2pmedError
+from p2pmed.functions.calendars import EPOCH, age_date
 from p2pmed.medical.care.phones.answers import Alike, WaitingVisit
 from p2pmed.medical.care.phones.carried import CarriedVisit, NewPerson, open_visit, read_visit
 from p2pmed.medical.care.phones.lists import Carried, PhoneRows, Secrets, State, Step
@@ -20,7 +21,6 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.search.namesakes import namesakes
-from p2pmed.medical.record.calendars import EPOCH, age_date
 from p2pmed.medical.record.typed import Demographics, Immunization, PatientName
 from p2pmed.sentences import joined, say
 from p2pmed.values import Moment, replace

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import MEDICINES, Function
+from p2pmed.functions.function import MEDICINES, Function
 
 __all__ = ["FUNCTION"]
 
@@ -25,8 +25,8 @@ FUNCTION: Final = Function(
     takes_node=True,
     kinds=("p2pmed.medical.care.prescriptions.rules", "p2pmed.medical.supply.medicines.tables"),
     pages=(
-        "p2pmed.web.pages.prescribe:add_prescribing",
-        "p2pmed.web.pages.dispense:add_dispensing",
+        "p2pmed.medical.care.prescriptions.pages:add_prescribing",
+        "p2pmed.medical.care.prescriptions.dispense_pages:add_dispensing",
     ),
     timeline="p2pmed.medical.care.prescriptions.in_records:TIMELINE",
 )

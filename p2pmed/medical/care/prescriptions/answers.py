@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
+from p2pmed.functions.table_files import LeftOut
 from p2pmed.medical.care.prescriptions.rows import State
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.table_files import LeftOut
 from p2pmed.values import Discreet, Value
 
 __all__ = [

@@ -10,6 +10,7 @@ from fractions import Fraction
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.care.prescriptions.privacy import secret_in
@@ -18,7 +19,6 @@ from p2pmed.medical.care.prescriptions.sentences import how_taken
 from p2pmed.medical.care.prescriptions.substitutes import count_in, substitute
 from p2pmed.medical.fhir.instants import instant_of
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.supply.medicines.quantities import Unit, exact
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
 from p2pmed.kinds.roles import Role, roles
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionIssue
 from p2pmed.medical.care.prescriptions.contents import Prescribed, open_prescribed, told_key
 from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, Facts, Terms, TermsRow, facts_of
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, parse_sheet, typed_number
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one
 from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, replace

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.contents import key_of, names_of
 from p2pmed.medical.care.prescriptions.fhir import DISPENSE, REQUEST, dispense_json, request_json
@@ -19,7 +20,6 @@ from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.care.prescriptions.showing import handed_of
-from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named
 from p2pmed.medical.record.patients import PATIENTS

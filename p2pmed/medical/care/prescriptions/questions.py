@@ -9,12 +9,12 @@ from collections.abc import Sequence
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found, place_of
 from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.supply.medicines.checks import ASK, Finding, named_in
 from p2pmed.medical.supply.medicines.tables import Level, substances
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal as No
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.medicines.quantities import exact
 
 

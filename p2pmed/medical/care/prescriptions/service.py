@@ -13,10 +13,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.asked import Card, Facility, Patient, ReasonCode
+from p2pmed.functions.desk import Receipt
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.sheet_tables import from_sheet
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.asked import Card, Facility, Patient, ReasonCode
 from p2pmed.medical.care.prescriptions import words
 from p2pmed.medical.care.prescriptions.answers import (
     Ended,
@@ -71,11 +75,8 @@ from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, un
 from p2pmed.medical.care.prescriptions.substitutes import Substitute, substitute
 from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.desk import Receipt
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.medicine_names import (
     free_name,
     medicine_keys,
@@ -84,7 +85,6 @@ from p2pmed.medical.record.access.medicine_names import (
 )
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Place
-from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.medical.supply.medicines.checks import ASK, Finding, Order
 from p2pmed.medical.supply.medicines.quantities import Unit, spelled, strength_of, unit_for
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined

@@ -6,6 +6,8 @@ from contextlib import suppress
 from typing import Final
 
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.prescriptions.answers import Given, Line, Shown, Waiting
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionGive, PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import Handed, Prescribed, open_handed, told_key
@@ -15,8 +17,6 @@ from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, GivenRow, Stat
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
 from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.substitutes import count_in
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.supply.medicines.quantities import Unit
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from p2pmed.medical.columns import columns, verdict_lines
+from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.table_files import left_out_lines
 from p2pmed.sentences import joined, say
 
 

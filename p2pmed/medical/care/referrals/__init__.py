@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from p2pmed.functions.function import CLINICS, Function
 from p2pmed.identity.roles import Role
-from p2pmed.medical.function import CLINICS, Function
 
 __all__ = ["FUNCTION"]
 
@@ -17,6 +17,6 @@ FUNCTION: Final = Function(
     places=(*CLINICS, Role.COUNTY),
     takes_node=True,
     kinds=("p2pmed.medical.care.referrals.rules", "p2pmed.medical.care.referrals.exam_windows"),
-    pages=("p2pmed.web.pages.refer:add_referrals",),
+    pages=("p2pmed.medical.care.referrals.pages:add_referrals",),
     timeline="p2pmed.medical.care.referrals.in_records:TIMELINE",
 )

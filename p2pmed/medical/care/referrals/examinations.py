@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.care.referrals.exam_windows import windows_at
 from p2pmed.medical.care.referrals.exams import Examined, Warned, newest_results, undated_codes
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.mesh.membership import member

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.hooks import Result, TimelineSource
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records

@@ -14,6 +14,10 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.hooks import Result
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -56,12 +60,8 @@ from p2pmed.medical.care.referrals.rules import (
 )
 from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
-from p2pmed.medical.hooks import Result
 from p2pmed.medical.patient.importing.subjects import Sure, check_record
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.case_texts import (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import CLINICS, Function
+from p2pmed.functions.function import CLINICS, Function
 
 __all__ = ["FUNCTION"]
 
@@ -16,6 +16,6 @@ FUNCTION: Final = Function(
     places=CLINICS,
     takes_node=True,
     kinds=("p2pmed.medical.care.surgery.rules",),
-    pages=("p2pmed.web.pages.theatre:add_theatre",),
+    pages=("p2pmed.medical.care.surgery.pages:add_theatre",),
     timeline="p2pmed.medical.care.surgery.in_records:TIMELINE",
 )

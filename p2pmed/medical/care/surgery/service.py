@@ -26,11 +26,15 @@ from p2pmed.errors import (
     LocalProtocolError,
     counted,
 )
+from p2pmed.functions.asked import Hidden, Patient, Resource, When
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_row, moment_text
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.hooks import Result
 from p2pmed.identity.persons import Signer
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.state import APPLIED
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.asked import Hidden, Patient, Resource, When
 from p2pmed.medical.care.surgery.answers import (
     AllOperations,
     LateEntry,
@@ -59,12 +63,8 @@ from p2pmed.medical.care.surgery.rules import (
 from p2pmed.medical.care.surgery.signers import Signers, refuse_slips, unfit
 from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, Told, Written, assess, number_of
 from p2pmed.medical.care.surgery.words import listed, shown
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.stored import describe_resource
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
-from p2pmed.medical.finding import find_row, moment_text
-from p2pmed.medical.function import Says, act
-from p2pmed.medical.hooks import Result
 from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, commitment, open_body, seal_body

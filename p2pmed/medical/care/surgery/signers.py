@@ -6,11 +6,11 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import Says
 from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.surgery.answers import UnfitSigner
 from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE, TeamRole
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.function import Says
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from p2pmed.functions.columns import moment
 from p2pmed.medical.care.surgery.checklist import QUESTIONS
-from p2pmed.medical.columns import moment
 from p2pmed.sentences import joined, say, say_code, say_count
 
 

@@ -13,12 +13,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from p2pmed.functions.function import Function
 from p2pmed.medical.care.terminology.loading import put, remove, works
 from p2pmed.medical.care.terminology.packages import FILE_BYTES_MAX, Package, open_package
 from p2pmed.medical.care.terminology.resources import Coding, Resource
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work
-from p2pmed.medical.function import Function
 
 __all__ = [
     "FILE_BYTES_MAX",
@@ -39,5 +39,5 @@ FUNCTION: Final = Function(
     help="code systems: find, look up, translate",
     service="p2pmed.medical.care.terminology.service:Codes",
     attribute="codes",
-    pages=("p2pmed.web.pages.codes:add_codes",),
+    pages=("p2pmed.medical.care.terminology.pages:add_codes",),
 )

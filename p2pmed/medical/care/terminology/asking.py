@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.answers import (
     Code,
     Expanded,
@@ -28,7 +29,6 @@ from p2pmed.medical.care.terminology.resources import CodeSystem, Coding, Concep
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import Query, find_work, members, system_of
 from p2pmed.medical.care.terminology.spelling import searchable
-from p2pmed.medical.desk import Rows
 
 PAGE_MAX: Final = 1_000
 """Codes in one answer."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
+from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.answers import Found, FoundCodes
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import Query, members
@@ -21,7 +22,6 @@ from p2pmed.medical.care.terminology.spelling import (
     searchable,
     typed_words,
 )
-from p2pmed.medical.desk import Rows
 
 WORDS_MAX: Final = 8
 LIKE_MAX: Final = 8

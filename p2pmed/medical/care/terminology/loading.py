@@ -12,6 +12,7 @@ from hashlib import sha256
 from typing import Any, Final, Literal, TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.resources import (
     CodeSystem,
     Concept,
@@ -23,7 +24,6 @@ from p2pmed.medical.care.terminology.resources import (
 )
 from p2pmed.medical.care.terminology.rows import WORK, Work, name_id
 from p2pmed.medical.care.terminology.spelling import keys, searchable
-from p2pmed.medical.desk import Rows
 from p2pmed.values import replace
 
 Outcome: TypeAlias = Literal["loaded", "replaced", "there already"]

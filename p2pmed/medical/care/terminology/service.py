@@ -9,6 +9,8 @@ from typing import Annotated, Any, Final, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.desk import Desk, Rows
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.terminology import words
 from p2pmed.medical.care.terminology.answers import (
     Expanded,
@@ -30,8 +32,6 @@ from p2pmed.medical.care.terminology.resources import KINDS, Coding, Resource, r
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work, given_set
 from p2pmed.medical.care.terminology.weights import weights_of
-from p2pmed.medical.desk import Desk, Rows
-from p2pmed.medical.function import Says, act
 from p2pmed.values import Moment
 
 CODES: Final = "type NOT IN ('Questionnaire', 'PlanDefinition')"

@@ -14,10 +14,10 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.loading import works
 from p2pmed.medical.care.terminology.resources import Compose, Filter, Include, Resource, ValueSet
 from p2pmed.medical.care.terminology.rows import Work
-from p2pmed.medical.desk import Rows
 from p2pmed.values import Value
 
 DEPTH_MAX: Final = 16

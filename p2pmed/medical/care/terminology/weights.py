@@ -14,6 +14,7 @@ from typing import Final
 import msgspec
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.resources import (
     CodeSystem,
     Coding,
@@ -24,7 +25,6 @@ from p2pmed.medical.care.terminology.resources import (
     read,
 )
 from p2pmed.medical.care.terminology.sets import find_work, system_of
-from p2pmed.medical.desk import Rows
 
 NAMES: Final = ("ordinalValue", "itemWeight")
 _Weights = Iterator[tuple[tuple[str, str], Decimal]]

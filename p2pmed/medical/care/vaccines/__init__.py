@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import MEDICINES, Function
+from p2pmed.functions.function import MEDICINES, Function
 
 __all__ = ["FUNCTION"]
 
@@ -29,5 +29,5 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.vaccines.vials",
         "p2pmed.medical.care.vaccines.events",
     ),
-    pages=("p2pmed.web.pages.vaccines:add_vaccines",),
+    pages=("p2pmed.medical.care.vaccines.pages:add_vaccines",),
 )

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
+from p2pmed.functions.table_files import LeftOut
 from p2pmed.medical.care.vaccines.engine import Verdict
-from p2pmed.medical.table_files import LeftOut
 from p2pmed.values import Discreet, Value
 
 __all__ = [

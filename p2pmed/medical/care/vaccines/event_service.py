@@ -6,9 +6,12 @@ from collections.abc import Iterator
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.asked import ReasonCode
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built, day_text, find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.medical.asked import ReasonCode
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
 from p2pmed.medical.care.vaccines.events import (
@@ -19,9 +22,6 @@ from p2pmed.medical.care.vaccines.events import (
     events_in,
 )
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built, day_text, find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.sealed import Place, open_body, seal_body
 from p2pmed.medical.record.telling import READERS_MAX, key_of_one, tell_key, told_key

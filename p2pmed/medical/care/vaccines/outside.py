@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.supply.coldchain import ColdOutside, Item, outside_until
 from p2pmed.medical.supply.products import HEAT_MARKED, product_of
 from p2pmed.medical.supply.stockbook import End, Kept, balance, coded

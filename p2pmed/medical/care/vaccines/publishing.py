@@ -5,17 +5,17 @@ from __future__ import annotations
 from typing import Annotated, Any
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.asked import Day
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.sheet_tables import from_sheet
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.asked import Day
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import Published
 from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, who_schedule
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
-from p2pmed.medical.sheet_tables import from_sheet
 from p2pmed.mesh.membership import member
 
 KIND = "vaccine.schedule"

@@ -11,7 +11,10 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, P2pmedError
-from p2pmed.medical.asked import Day, Patient, Record
+from p2pmed.functions.asked import Day, Patient, Record
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.columns import when
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import vaccination_card
 from p2pmed.medical.care.certificates.words import issued
@@ -49,11 +52,8 @@ from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.care.visits.service import local_time
 from p2pmed.medical.clinic_time import doubts_of_today, today
-from p2pmed.medical.columns import when
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import Pregnancy, age_of, could_bear
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.stockbook import own_place

@@ -5,8 +5,11 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Annotated, Final
 
+from p2pmed.functions.asked import Day
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
-from p2pmed.medical.asked import Day
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import (
     Needed,
@@ -23,9 +26,6 @@ from p2pmed.medical.care.vaccines.outreach import (
     vial_of,
 )
 from p2pmed.medical.care.vaccines.vial_service import OPEN_HOURS, Item, VialDesk
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.stockbook import (
     counted,
     find_goods,

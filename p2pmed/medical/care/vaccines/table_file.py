@@ -9,10 +9,10 @@ from importlib.resources import files
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import built
+from p2pmed.functions.json_tables import Fields
+from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved
 from p2pmed.medical.care.vaccines.schedule import Course, DoseRule, Span, Vaccine, VaccineSchedule
-from p2pmed.medical.finding import built
-from p2pmed.medical.json_tables import Fields
-from p2pmed.medical.sheet_tables import Lines, Sheet, add_once, moved
 
 PART: Final = re.compile(r"(\d{1,4})([hdwmy])")
 AGES: Final = (

@@ -6,7 +6,11 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.asked import When
+from p2pmed.functions.asked import When
+from p2pmed.functions.columns import when
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, day_text, find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import (
     Evening,
@@ -28,10 +32,6 @@ from p2pmed.medical.care.vaccines.outside import leaving, until_of
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.vaccines.vials import VialOpen, VialRow, vial_number, vials_at
-from p2pmed.medical.columns import when
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import built, day_text, find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.medical.columns import columns, verdict_lines
-from p2pmed.medical.table_files import left_out_lines
+from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.table_files import left_out_lines
 from p2pmed.sentences import joined, say, say_count
 
 VERDICTS: Final = {

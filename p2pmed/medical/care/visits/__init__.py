@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import CLINICS, Function
+from p2pmed.functions.function import CLINICS, Function
 
 __all__ = ["FUNCTION", "NEW_DOSE_DAYS"]
 
@@ -26,4 +26,9 @@ FUNCTION: Final = Function(
     places=CLINICS,
     takes_node=True,
     erase="p2pmed.medical.care.visits.agenda:erase",
+    pages=(
+        "p2pmed.medical.care.visits.pages:add_visit",
+        "p2pmed.medical.care.visits.saved_pages:add_saved_visit",
+        "p2pmed.medical.care.visits.withheld_pages:add_withheld",
+    ),
 )

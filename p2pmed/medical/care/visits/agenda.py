@@ -31,13 +31,13 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import Locked
+from p2pmed.functions.hooks import Erased
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.visits.day_key import PREFIX, DayKey
 from p2pmed.medical.care.visits.facts import Fact, What, facts_of, kept
 from p2pmed.medical.care.visits.lists import Row, expected_for, listed_from, rows_of
 from p2pmed.medical.care.visits.unfinished import FORMS, WITHHELD
 from p2pmed.medical.care.visits.vaccinated import Vaccinated
-from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.consent import Purpose, grants
 from p2pmed.medical.record.keyring import Category

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.usual import Level

@@ -7,9 +7,9 @@ from enum import StrEnum
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import calendar_day
-from p2pmed.medical.function import Says
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import calendar_day
+from p2pmed.functions.function import Says
 from p2pmed.values import replace
 
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)

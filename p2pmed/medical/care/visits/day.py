@@ -11,6 +11,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.agenda import Agenda
@@ -22,10 +25,7 @@ from p2pmed.medical.fhir.display.names import is_former_name, name_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.consent import grants
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment, asdict

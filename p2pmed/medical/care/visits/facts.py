@@ -16,6 +16,7 @@ from itertools import groupby
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import describe
@@ -28,7 +29,6 @@ from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.fhir.subject import subjects_of
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet
 
 SAME: Final = {

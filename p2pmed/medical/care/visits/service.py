@@ -14,7 +14,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, U
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
-from p2pmed.medical.asked import Day, Patient, Record, When
+from p2pmed.functions.asked import Day, Patient, Record, When
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.prescriptions.precautions import given_despite
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
@@ -64,8 +67,6 @@ from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
 from p2pmed.medical.clinic_time import doubts_of_today, today
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
     GONE,
@@ -80,7 +81,6 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.access.writing import Together
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet, asdict, replace
 
 if TYPE_CHECKING:

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import NEW_DOSE_DAYS
 from p2pmed.medical.care.visits.day_key import PREFIX, DayKey
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, P2pmedError
-from p2pmed.medical.asked import Card, Patient
+from p2pmed.functions.asked import Card, Patient
+from p2pmed.functions.function import act
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import AllWithheld, Withheld
 from p2pmed.medical.care.visits.resources import About
@@ -20,7 +21,6 @@ from p2pmed.medical.care.visits.unfinished import WITHHELD, Unfinished
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.function import act
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.medical.columns import columns, day, death, moment
+from p2pmed.functions.columns import columns, day, death, moment
 from p2pmed.sentences import joined, say, say_count
 
 LISTS: Final = {

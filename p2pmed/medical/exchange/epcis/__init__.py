@@ -4,14 +4,14 @@
 and ``to_xml.py`` those in XML. ``hashing.py`` names an event; ``terms.py`` and ``asking.py`` find
 it. ``rules.py`` keeps it in the ledger, ``acts.py`` moves the packs that it is about, and
 ``history.py`` tells what the ledger knows of packs as events. The service is in ``node/epcis``;
-other programs ask over HTTP (``web/epcis``).
+other programs ask over HTTP (``medical/exchange/epcis_server``).
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
+from p2pmed.functions.function import GOODS, Function
 
 __all__ = ["FUNCTION"]
 

@@ -17,11 +17,11 @@ from itertools import count
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.roles import Role
 from p2pmed.ledger.state import BlockContext, Layer
 from p2pmed.ledger.transaction import PLAIN, Entry, Envelope, LaneKey
 from p2pmed.medical import medical_registry
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.history import device_at
 from p2pmed.medical.exchange.epcis.identifiers import box_of, canonical, pack_of, pack_uri

@@ -11,15 +11,15 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 from urllib.parse import quote, unquote
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT
 from p2pmed.medical.exchange.epcis.identifiers import box_uri, gln_of, gln_uri, pack_uri
 from p2pmed.medical.exchange.epcis.members import CONTEXT
 from p2pmed.medical.exchange.epcis.rules import devices_at, location_of
 from p2pmed.medical.exchange.epcis.times import written
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.ending import DestroyPacks, ReturnPack
 from p2pmed.medical.supply.drugs.handing import HandOver, PartOver

@@ -12,8 +12,10 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import Written
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.answers import Written
 from p2pmed.medical.exchange.epcis import words
 from p2pmed.medical.exchange.epcis.acts import Lot, Movements, lot_of
 from p2pmed.medical.exchange.epcis.answers import CapturedEvents, FoundEvents, Seen
@@ -35,8 +37,6 @@ from p2pmed.medical.exchange.epcis.rules import (
     Location,
     packed,
 )
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.following import references
 from p2pmed.wire.codec import Wire
 

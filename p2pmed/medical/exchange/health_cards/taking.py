@@ -15,8 +15,8 @@ from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, CredentialError, DecodeError
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.exchange.health_cards import (
     ForeignCard,
     Issuers,

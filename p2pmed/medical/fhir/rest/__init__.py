@@ -2,5 +2,5 @@
 
 Rule of this package: pure. ``search.txt`` and the tables of ``parameters.py`` say once what can be
 searched; the parser, the index, the CapabilityStatement and the manual follow from them. The shell
-is ``p2pmed/web/fhir``. Implements ``spec/fhir-rest.md``.
+is ``p2pmed/medical/exchange/fhir_server``. Implements ``spec/fhir-rest.md``.
 """

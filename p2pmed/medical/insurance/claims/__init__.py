@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
 
 __all__ = ["FUNCTION"]
 
@@ -23,5 +23,5 @@ FUNCTION: Final = Function(
         "p2pmed.medical.insurance.claims.late_claims",
         "p2pmed.medical.insurance.claims.nameless",
     ),
-    pages=("p2pmed.web.pages.claim:add_claiming",),
+    pages=("p2pmed.medical.insurance.claims.pages:add_claiming",),
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from p2pmed.errors import Denied
-from p2pmed.medical.desk import Desk
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMS,
     POLICIES,

@@ -19,13 +19,13 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.functions.desk import Desk
 from p2pmed.identity import sealing
 from p2pmed.kinds.fields import Day, twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal
 from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMED,
     CLAIMS,

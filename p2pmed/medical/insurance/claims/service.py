@@ -10,16 +10,16 @@ from collections.abc import Mapping
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import Written
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, day_text, find_row
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.answers import Written
-from p2pmed.medical.arguments import Arguments
-from p2pmed.medical.asked import Day, DeviceKey, Patient, ReasonCode
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import built, day_text, find_row
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.insurance.claims import words
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMS,

@@ -14,19 +14,19 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.asked import Patient, ReasonCode
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one, find_row
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.retired import wrap
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.medical.arguments import Arguments
-from p2pmed.medical.asked import Patient, ReasonCode
 from p2pmed.medical.care.surgery.rules import SurgeryChecklist, SurgeryClose
 from p2pmed.medical.care.surgery.service import OperationId
 from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, number_of
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one, find_row
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.oversight.cases.answers import WrittenCase
 from p2pmed.medical.oversight.cases.check import check_case
 from p2pmed.medical.oversight.cases.file import (

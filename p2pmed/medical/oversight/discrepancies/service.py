@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Any
 
-from p2pmed.medical.answers import Written
-from p2pmed.medical.columns import verdict_lines
-from p2pmed.medical.desk import Desk, Device
-from p2pmed.medical.finding import built, find_one
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.desk import Desk, Device
+from p2pmed.functions.finding import built, find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.oversight.discrepancies import words
 from p2pmed.medical.oversight.discrepancies.deciding import HAPPENED, meanings
 from p2pmed.mesh.discrepancies import (

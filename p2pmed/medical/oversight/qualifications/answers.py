@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
-from p2pmed.medical.desk import Device
+from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Device
 from p2pmed.values import Moment, Value, field
 
 __all__ = ["AllQualifications", "Issued", "KnownQualification", "StoppedWork", "Stops"]

@@ -10,14 +10,14 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.asked import Until
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, find_one, moment_ms
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import medical_registry
-from p2pmed.medical.arguments import Arguments
-from p2pmed.medical.asked import Until
 from p2pmed.medical.care.surgery.checklist import SCOPE_OF_ROLE
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import built, find_one, moment_ms
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.oversight.qualifications.answers import (
     AllQualifications,
     Issued,

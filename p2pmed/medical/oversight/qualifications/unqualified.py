@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.functions.desk import Desk
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.emergency import EMERGENCY_SCOPE, EmergencyKey
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import ANY_SCOPE, is_registered

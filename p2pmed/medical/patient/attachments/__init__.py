@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
 
 __all__ = ["FUNCTION"]
 
@@ -17,4 +17,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.attachments.service:PatientFiles",
     attribute="attachments",
     takes_node=True,
+    pages=("p2pmed.medical.patient.attachments.pages:add_files",),
 )

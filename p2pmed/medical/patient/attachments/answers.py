@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
 from p2pmed.values import Discreet, Value
 
 __all__ = [

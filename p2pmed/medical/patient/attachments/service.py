@@ -19,14 +19,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, LocalProtocolError
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.columns import field_lines
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.ledger.drafts import Draft
 from p2pmed.limits import RECORD_BYTES_MAX
-from p2pmed.medical.asked import Patient
-from p2pmed.medical.columns import field_lines
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.attachments.answers import (
     AllAttachments,
     AttachedFile,

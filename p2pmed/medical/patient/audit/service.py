@@ -18,12 +18,12 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.asked import DeviceKey
+from p2pmed.functions.function import act
 from p2pmed.identity.sealing import BoxSecret
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.asked import DeviceKey
-from p2pmed.medical.function import act
 from p2pmed.medical.patient.audit.answers import ReadRow, ReadsOf
 from p2pmed.medical.patient.audit.words import reads
 from p2pmed.medical.record.access.medicine_names import open_keys

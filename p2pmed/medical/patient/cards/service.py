@@ -19,17 +19,17 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, LocalProtocolError
+from p2pmed.functions.asked import Card as PresentedCard
+from p2pmed.functions.asked import Patient, People, ReaderKey, ReasonCode
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text, find_one, moment_text
+from p2pmed.functions.function import Says, act
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.asked import Card as PresentedCard
-from p2pmed.medical.asked import Patient, People, ReaderKey, ReasonCode
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text, find_one, moment_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.cards.answers import (
     CardFound,
     CardsFound,

@@ -13,9 +13,9 @@ from collections.abc import Iterable, Mapping
 from datetime import date
 from typing import Any, Final
 
+from p2pmed.functions.function import Function
 from p2pmed.medical.fhir.display.parts import plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
-from p2pmed.medical.function import Function
 from p2pmed.medical.patient.chart.age import Age, age_of
 from p2pmed.medical.patient.chart.allergies import ALLERGY, must_not_have
 from p2pmed.medical.patient.chart.medicines import HANDED_OUT, MEDICINES, medicines_of, orders_of

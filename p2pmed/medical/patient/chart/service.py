@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from p2pmed.medical.asked import Patient
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.function import act
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.function import act
 from p2pmed.medical.patient.chart import GONE, Item, Listed, State, chart_of, words
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
 from p2pmed.medical.patient.chart.medicines import dose_text

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
-from p2pmed.medical.desk import Device
+from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Device
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import Audience
 from p2pmed.values import Discreet, Moment, Value

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from p2pmed.errors import DecodeError, Denied
+from p2pmed.functions.desk import Desk
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.consent import AccessGrant, Grant, readers
 from p2pmed.medical.record.delegation import AccessDelegate
 from p2pmed.medical.record.facilities import facility_of

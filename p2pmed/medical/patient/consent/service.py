@@ -17,9 +17,12 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, LocalProtocolError
+from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.answers import Written
 from p2pmed.medical.asked import (
     Card,
     Categories,
@@ -29,9 +32,6 @@ from p2pmed.medical.asked import (
     Patient,
     ReaderKey,
 )
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.audit.answers import ReadsOf
 from p2pmed.medical.patient.audit.words import reads
 from p2pmed.medical.patient.consent.answers import (

@@ -13,13 +13,13 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.asked import Card, Patient
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.asked import Card, Patient
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.disputes.answers import DisputeRow as Row
 from p2pmed.medical.patient.disputes.answers import DisputesFound, Raised
 from p2pmed.medical.patient.disputes.words import listed

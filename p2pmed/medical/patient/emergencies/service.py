@@ -25,15 +25,15 @@ from p2pmed.errors import (
     Locked,
     P2pmedError,
 )
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.identity import sealing
 from p2pmed.identity.joint import deal
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.asked import Categories, Patient, People
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.emergencies.answers import (
     Admitted,
     AskRow,

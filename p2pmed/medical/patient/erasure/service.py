@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Annotated, Final, Protocol, TypeAlias
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.functions.asked import Patient, People
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_row, moment_text
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.persons import Countersignature
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.asked import Patient, People
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_row, moment_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.erasure.answers import AllErasures, ErasureRow, ReplicaRow
 from p2pmed.medical.patient.erasure.words import erased, listed
 from p2pmed.medical.record.access.medicine_names import secrets_used, with_card

@@ -35,8 +35,8 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.functions.hooks import Erased
 from p2pmed.identity import sealing
-from p2pmed.medical.hooks import Erased
 from p2pmed.values import Value, replace
 from p2pmed.world import Disk, Space, rows_under
 

@@ -10,11 +10,11 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.function import Says
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.references import names_of
 from p2pmed.medical.fhir.subject import numbers_of
-from p2pmed.medical.function import Says
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.patient.importing.persons import Answers, Persons
 from p2pmed.medical.record.lived import check_lived

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Annotated
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.asked import Patient, ReasonCode
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.asked import Patient, ReasonCode
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.linking.answers import Candidate, Candidates, LinkRow, LinksOf
 from p2pmed.medical.patient.linking.words import proposed, shown
 from p2pmed.medical.record.access.people import sources_of

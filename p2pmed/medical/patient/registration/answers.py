@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
 from p2pmed.medical.patient.search import PersonFound
 from p2pmed.values import Discreet
 

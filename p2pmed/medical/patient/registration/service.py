@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
+from p2pmed.functions.asked import Resource as ResourceFile
+from p2pmed.functions.function import Says, act
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.asked import (
@@ -22,13 +24,11 @@ from p2pmed.medical.asked import (
     ReaderKey,
     ReasonCode,
 )
-from p2pmed.medical.asked import Resource as ResourceFile
 from p2pmed.medical.care.referrals.rules import ResultReturn
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, read_resource
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.disputes.service import DisputeId
 from p2pmed.medical.patient.importing.adding import add_bundle
 from p2pmed.medical.patient.importing.subjects import Sure, check_days, check_record

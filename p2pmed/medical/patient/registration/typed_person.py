@@ -6,9 +6,9 @@ from datetime import timedelta
 from typing import Annotated, Final, TypedDict
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Days
-from p2pmed.medical.function import Says
-from p2pmed.medical.record.calendars import EPOCH, age_date, lived_date
+from p2pmed.functions.calendars import EPOCH, age_date, lived_date
+from p2pmed.functions.desk import Days
+from p2pmed.functions.function import Says
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed import Demographics, Identifier, PatientName
 from p2pmed.medical.record.typed_fields import DIED

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
 from p2pmed.medical.patient.search.answers import PersonFound
 from p2pmed.medical.patient.search.words import alike
 

@@ -28,9 +28,9 @@ from collections.abc import Awaitable, Callable, Container, Iterable, Iterator
 from itertools import islice
 from typing import Any, Final
 
+from p2pmed.functions.hooks import Erased
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.hooks import Erased
 from p2pmed.medical.record.blind_index import (
     TOKEN_BYTES,
     IndexEntry,

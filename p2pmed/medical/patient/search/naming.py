@@ -16,12 +16,12 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, counted
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import DIGITS_MIN
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.fhir.display.names import name_text
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.finding import DIGITS_MIN
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.values import Discreet

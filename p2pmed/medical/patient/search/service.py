@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied
-from p2pmed.medical.asked import DeviceKey
+from p2pmed.functions.asked import DeviceKey
+from p2pmed.functions.calendars import typed_date
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.search import words as told
 from p2pmed.medical.patient.search.answers import (
     Indexed,
@@ -37,7 +38,6 @@ from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.asking import PersonQuery
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
-from p2pmed.medical.record.calendars import typed_date
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.names import NAME_CHARS_MAX, resident_id_fault
 from p2pmed.medical.record.terms import Term, code_term, record_terms

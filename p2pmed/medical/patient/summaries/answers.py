@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from p2pmed.medical.desk import Device
+from p2pmed.functions.desk import Device
 from p2pmed.values import Discreet
 
 __all__ = ["CodeSaid", "HeadingSaid", "SummarySaid"]

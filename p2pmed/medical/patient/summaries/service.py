@@ -12,11 +12,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import ConfigError, DecodeError
-from p2pmed.medical.asked import Patient
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse, spelled
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.importing.shared_drugs import with_shared_drugs
 from p2pmed.medical.patient.summaries.answers import CodeSaid, HeadingSaid, SummarySaid
 from p2pmed.medical.patient.summaries.ips_profile import profile_faults

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import Function
+from p2pmed.functions.function import Function
 
 __all__ = ["FUNCTION"]
 
@@ -14,4 +14,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.timelines.service:Reading",
     attribute="timelines",
     takes_node=True,
+    pages=("p2pmed.medical.patient.timelines.pages:add_then",),
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from p2pmed.medical.desk import Device
+from p2pmed.functions.desk import Device
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet, Moment
 

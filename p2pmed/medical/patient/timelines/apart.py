@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from p2pmed.functions.hooks import Result, TimelineSource, load
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.functions import functions
-from p2pmed.medical.hooks import Result, TimelineSource, load
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records

@@ -17,15 +17,15 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.functions.asked import Patient, PatientRecord, Until
+from p2pmed.functions.finding import moment_text
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.asked import Patient, PatientRecord, Until
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.finding import moment_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.patient.timelines import words
 from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline
 from p2pmed.medical.patient.timelines.apart import Apart
@@ -47,7 +47,7 @@ from p2pmed.mesh.competence import flag_of
 from p2pmed.values import Discreet, Moment
 
 if TYPE_CHECKING:
-    from p2pmed.medical.hooks import Result
+    from p2pmed.functions.hooks import Result
     from p2pmed.medical.ports import Records
     from p2pmed.medical.record.typed import Clinical
 

@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.case_keys import CaseKeys, open_case
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import current_facility_key

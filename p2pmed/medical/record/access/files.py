@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import Says
 from p2pmed.medical.care.consultations.rules import Attachment
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.function import Says
 from p2pmed.medical.record.attachments import attached_in
 from p2pmed.storage.new_file import NewFile
 

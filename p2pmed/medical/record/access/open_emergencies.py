@@ -11,7 +11,7 @@ import contextlib
 from collections.abc import Callable, Iterable, Mapping
 
 from p2pmed.errors import Locked
-from p2pmed.medical.desk import Desk
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.emergency import EmergencyRow, emergency_row
 from p2pmed.medical.record.vault.face import KeptTogether, Vault

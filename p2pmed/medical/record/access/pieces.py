@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Denied, LocalProtocolError
+from p2pmed.functions.desk import Desk
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.records import Part, Sealed
 
 if TYPE_CHECKING:

@@ -32,7 +32,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
+from p2pmed.functions.function import GOODS, Function
 from p2pmed.medical.supply.coldchain.budgets import used_of
 from p2pmed.medical.supply.coldchain.limits import Effect
 from p2pmed.medical.supply.coldchain.outside import ColdOutside, outside_until

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from p2pmed.medical.answers import Written
-from p2pmed.medical.table_files import LeftOut
+from p2pmed.functions.answers import Written
+from p2pmed.functions.table_files import LeftOut
 from p2pmed.values import Moment, Value
 
 __all__ = [

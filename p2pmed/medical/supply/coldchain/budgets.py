@@ -12,7 +12,7 @@ from importlib import import_module
 from typing import Final
 
 import p2pmed.medical.supply.coldchain as coldchain
-from p2pmed.medical.desk import Desk
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.coldchain.answers import Warmed
 from p2pmed.medical.supply.coldchain.heat import Used, Warm, used, warm_in
 from p2pmed.medical.supply.coldchain.judging import Span

@@ -13,8 +13,8 @@ from datetime import date
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.record.calendars import EPOCH
-from p2pmed.medical.typed_dates import read_stamp
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.values import Value
 
 DAY: Final = 1_440

@@ -16,9 +16,9 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.json_tables import Fields
+from p2pmed.functions.sheet_tables import Lines, Sheet
 from p2pmed.kinds.fields import Code
-from p2pmed.medical.json_tables import Fields
-from p2pmed.medical.sheet_tables import Lines, Sheet
 from p2pmed.medical.supply.products import Degrees, hundredths, keeping_of
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.typed_numbers import CHARS_MAX, number_meanings
+from p2pmed.functions.typed_numbers import CHARS_MAX, number_meanings
 
 
 class Unit(Enum):

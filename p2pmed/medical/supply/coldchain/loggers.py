@@ -19,8 +19,10 @@ from typing import Final
 from unicodedata import normalize
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.record.calendars import EPOCH
-from p2pmed.medical.saved_tables import NEXT_SHEET
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.saved_tables import NEXT_SHEET
+from p2pmed.functions.table_files import SEPARATORS, Line, lines_of
+from p2pmed.functions.typed_dates import DateOrder, Stamp, date_meanings, read_stamp, zone_s
 from p2pmed.medical.supply.coldchain.daily_logs import DAY, read_days
 from p2pmed.medical.supply.coldchain.judging import MINUTE_MS, Reading
 from p2pmed.medical.supply.coldchain.log_columns import (
@@ -32,8 +34,6 @@ from p2pmed.medical.supply.coldchain.log_columns import (
     unit_question,
     units_in,
 )
-from p2pmed.medical.table_files import SEPARATORS, Line, lines_of
-from p2pmed.medical.typed_dates import DateOrder, Stamp, date_meanings, read_stamp, zone_s
 from p2pmed.values import Value, replace
 
 FILE_CHARS_MAX: Final = 4_000_000

@@ -9,8 +9,8 @@ from typing import Final, TypeVar
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.desk import Desk, Receipt
 from p2pmed.medical.supply.coldchain.answers import Beyond, FileRead, Fridge, ReadOut
 from p2pmed.medical.supply.coldchain.budgets import lay_beside, warm_and_there, warmed
 from p2pmed.medical.supply.coldchain.judging import (

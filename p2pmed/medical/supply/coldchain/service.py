@@ -10,11 +10,12 @@ from enum import Enum
 from typing import Annotated, Any, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.asked import ReasonCode, When, reason_code
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import built, moment_ms
-from p2pmed.medical.function import Says, act
-from p2pmed.medical.sheet_tables import from_sheet
+from p2pmed.functions.asked import ReasonCode, When, reason_code
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, moment_ms
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.sheet_tables import from_sheet
+from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.medical.supply.coldchain import words
 from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
 from p2pmed.medical.supply.coldchain.budgets import WARM_TOO_LONG, here, spent
@@ -36,7 +37,6 @@ from p2pmed.medical.supply.coldchain.rules import ITEMS_MAX, ColdDecide, ColdHol
 from p2pmed.medical.supply.coldchain.setting_aside import chosen, find_hold, held_items
 from p2pmed.medical.supply.coldchain.typed import Typed
 from p2pmed.medical.supply.products import hundredths
-from p2pmed.medical.typed_dates import DateOrder
 from p2pmed.values import replace
 
 Dates: TypeAlias = DateOrder

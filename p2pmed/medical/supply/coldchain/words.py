@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from p2pmed.medical.columns import columns, moment, verdict_lines
-from p2pmed.medical.table_files import left_out_lines
+from p2pmed.functions.columns import columns, moment, verdict_lines
+from p2pmed.functions.table_files import left_out_lines
 from p2pmed.sentences import joined, say, say_code, say_count
 
 NO_LIMITS: Final = say(

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
+from p2pmed.functions.function import GOODS, Function
 from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings, typed_expiry
 from p2pmed.medical.supply.drugs.keeping import kept_cold
 from p2pmed.medical.supply.drugs.queries import pedigree
@@ -46,6 +46,9 @@ FUNCTION: Final = Function(
         "p2pmed.medical.supply.drugs.ending",
         "p2pmed.medical.supply.drugs.alerts",
     ),
-    pages=("p2pmed.web.pages.medicines:add_medicines", "p2pmed.web.pages.shelf:add_shelf"),
+    pages=(
+        "p2pmed.medical.supply.drugs.pages:add_medicines",
+        "p2pmed.medical.supply.drugs.shelf_pages:add_shelf",
+    ),
     timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
 )

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from enum import Enum
 from typing import Annotated, Any
 
-from p2pmed.medical.answers import Written
-from p2pmed.medical.columns import columns, moment, who
-from p2pmed.medical.desk import Desk, Device
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import columns, moment, who
+from p2pmed.functions.desk import Desk, Device
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.drugs.alerts import Move, Seen, SettleSeen, impossible
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member

@@ -5,8 +5,8 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import ClassVar, TypeAlias
 
-from p2pmed.medical.answers import Written
-from p2pmed.medical.desk import Device
+from p2pmed.functions.answers import Written
+from p2pmed.functions.desk import Device
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason
 from p2pmed.values import Discreet, Value, field
 

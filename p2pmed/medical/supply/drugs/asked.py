@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import find_one
-from p2pmed.medical.function import Says
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import find_one
+from p2pmed.functions.function import Says
 from p2pmed.medical.supply.drugs.boxes import packs_in
 from p2pmed.medical.supply.drugs.boxing import box_or_pack
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, P2pmedError
-from p2pmed.medical.answers import Written
-from p2pmed.medical.columns import columns, verdict_lines, who
-from p2pmed.medical.desk import Desk, Device
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import columns, verdict_lines, who
+from p2pmed.functions.desk import Desk, Device
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.drugs.boxes import around, box_name, packs_in
 from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX

@@ -19,9 +19,10 @@ from datetime import date, timedelta
 from typing import Final
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.calendars import EPOCH, Calendar, typed_date
+from p2pmed.functions.desk import Days
+from p2pmed.functions.typed_dates import date_parts
 from p2pmed.kinds.fields import SET_82, FieldFault, check_gtin
-from p2pmed.medical.desk import Days
-from p2pmed.medical.record.calendars import EPOCH, Calendar, typed_date
 from p2pmed.medical.supply.drugs.elements import (
     EXPIRY,
     EXPIRY_TIME,
@@ -31,7 +32,6 @@ from p2pmed.medical.supply.drugs.elements import (
     Elements,
     elements_of,
 )
-from p2pmed.medical.typed_dates import date_parts
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly, retyped
 

@@ -12,10 +12,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.instants import instant_of
-from p2pmed.medical.hooks import Result, TimelineSource
 from p2pmed.medical.record.access.case_texts import Islands, facility_parties
 from p2pmed.medical.record.access.medicine_names import free_name, medicine_keys, named
 from p2pmed.medical.record.category_keys import CategoryKey

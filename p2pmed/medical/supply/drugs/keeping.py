@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final
 
-from p2pmed.medical.desk import Desk
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.coldchain import Item, Stay
 from p2pmed.medical.supply.drugs.custody import Ship
 from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
 from p2pmed.medical.supply.drugs.ordering import (

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated
 
+from p2pmed.functions.asked import Card, Patient
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.asked import Card, Patient
-from p2pmed.medical.finding import day_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs import dispensed, words

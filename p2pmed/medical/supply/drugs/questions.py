@@ -13,9 +13,9 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import SET_82
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.supply.drugs.codes import (
     PackCode,
     alternatives,

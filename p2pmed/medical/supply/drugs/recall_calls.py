@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Annotated, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.answers import Written
+from p2pmed.functions.answers import Written
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import CALLS, REACHED, CalledPatient, CallOutcome

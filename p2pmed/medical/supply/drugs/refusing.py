@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.kinds.reasons import Rejection
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.drugs.answers import KnownLot, PackAtFault
 from p2pmed.medical.supply.drugs.queries import shelf_of
 from p2pmed.medical.supply.drugs.rows import (

@@ -7,12 +7,12 @@ from hashlib import sha256
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.answers import Written
-from p2pmed.medical.asked import ReasonCode
-from p2pmed.medical.columns import columns, moment, verdict_lines, who
-from p2pmed.medical.desk import Desk, Device
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.answers import Written
+from p2pmed.functions.asked import ReasonCode
+from p2pmed.functions.columns import columns, moment, verdict_lines, who
+from p2pmed.functions.desk import Desk, Device
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.drugs.asked import Scanned
 from p2pmed.medical.supply.drugs.making import LotRecord, LotRelease, records_of
 from p2pmed.medical.supply.drugs.questions import read_code

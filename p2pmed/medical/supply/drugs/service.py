@@ -11,13 +11,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.asked import Card, DeviceKey, Patient, ReasonCode, Record
+from p2pmed.functions.desk import Receipt
+from p2pmed.functions.finding import built, day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.asked import Card, DeviceKey, Patient, ReasonCode, Record
 from p2pmed.medical.care.prescriptions.precautions import Against, speaks_against
-from p2pmed.medical.desk import Receipt
 from p2pmed.medical.fhir.display.parts import one_line
-from p2pmed.medical.finding import built, day_text
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.access.medicine_names import medicine_keys, with_card

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 from typing import Annotated, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.asked import ReasonCode, When
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import built, day_text
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.asked import ReasonCode, When
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, day_text
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.drugs import shelf_words as words
 from p2pmed.medical.supply.drugs.asked import Scanned, Shipment
 from p2pmed.medical.supply.drugs.boxing import scanned_packs

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.drugs.answers import (
     AnyStep,
     Coming,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from p2pmed.medical.columns import columns, death, verdict_lines, when, who
+from p2pmed.functions.columns import columns, death, verdict_lines, when, who
 from p2pmed.sentences import joined, say, say_code, say_count
 
 SERIALS_SHOWN: Final = 12

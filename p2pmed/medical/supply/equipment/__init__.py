@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
-from p2pmed.medical.hooks import Link
+from p2pmed.functions.function import GOODS, Function
+from p2pmed.functions.hooks import Link
 
 __all__ = ["FUNCTION"]
 

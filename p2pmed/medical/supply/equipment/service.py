@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Annotated, Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.asked import Day
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
 from p2pmed.kinds.roles import SUPERVISORS
-from p2pmed.medical.asked import Day
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.drugs import pack_readings, typed_code
 from p2pmed.medical.supply.equipment import words
 from p2pmed.medical.supply.equipment.answers import Device, Devices, Noted, Registered, Shown

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.identity.credentials import covers
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.equipment.answers import Device, Devices, Happening, Shown
 from p2pmed.medical.supply.equipment.bodies import Udi
 from p2pmed.medical.supply.equipment.lives import OUT_OF_USE, Life, Standing, due_day

@@ -15,7 +15,7 @@ from math import ceil
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.typed_numbers import typed_number
+from p2pmed.functions.typed_numbers import typed_number
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly
 

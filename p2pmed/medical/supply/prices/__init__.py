@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
+from p2pmed.functions.function import GOODS, Function
 
 __all__ = ["FUNCTION"]
 

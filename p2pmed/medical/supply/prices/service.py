@@ -6,11 +6,12 @@ from collections.abc import Mapping
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.answers import Written
-from p2pmed.medical.columns import columns, moment, money, verdict_lines, who
-from p2pmed.medical.desk import Desk, Device
-from p2pmed.medical.finding import built, day_text
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import columns, moment, money, verdict_lines, who
+from p2pmed.functions.desk import Desk, Device
+from p2pmed.functions.finding import built, day_text
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.table_files import LeftOut, find_table, left_out_lines
 from p2pmed.medical.supply.drugs import pedigree, read_code
 from p2pmed.medical.supply.prices.comparing import part_of, times_usual, usual
 from p2pmed.medical.supply.prices.rules import (
@@ -23,7 +24,6 @@ from p2pmed.medical.supply.prices.rules import (
 )
 from p2pmed.medical.supply.prices.table_file import COLUMNS, NEEDED, minor_units, read_prices
 from p2pmed.medical.supply.products import product_of
-from p2pmed.medical.table_files import LeftOut, find_table, left_out_lines
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say, say_count
 from p2pmed.values import Moment, Value

@@ -7,13 +7,13 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.columns import DECIMALS
-from p2pmed.medical.desk import Days
-from p2pmed.medical.finding import calendar_day
+from p2pmed.functions.columns import DECIMALS
+from p2pmed.functions.desk import Days
+from p2pmed.functions.finding import calendar_day
+from p2pmed.functions.table_files import read_table
+from p2pmed.functions.typed_numbers import decimal_mark, typed_number
 from p2pmed.medical.supply.prices.rules import ListPrice
 from p2pmed.medical.supply.products import gtin_in
-from p2pmed.medical.table_files import read_table
-from p2pmed.medical.typed_numbers import decimal_mark, typed_number
 
 NEEDED: Final = ("gtin", "amount", "currency")
 COLUMNS: Final = (*NEEDED, "place", "from", "until")

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
+from p2pmed.functions.function import GOODS, Function
 from p2pmed.medical.supply.products.rows import (
     FREEZE_DRIED,
     FREEZE_SENSITIVE,

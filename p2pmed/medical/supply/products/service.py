@@ -7,17 +7,17 @@ from itertools import islice
 from typing import Annotated, Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.table_files import LeftOut, find_table, left_out_lines
 from p2pmed.kinds.roles import OVERSEERS, Role
-from p2pmed.medical.answers import Written
-from p2pmed.medical.columns import columns, verdict_lines
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.supply.products.rows import Product, makers_of, products
 from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
 from p2pmed.medical.supply.products.stability import band_text
 from p2pmed.medical.supply.products.table_file import COLUMNS, NEEDED, read_products
-from p2pmed.medical.table_files import LeftOut, find_table, left_out_lines
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import joined, say, say_count
 from p2pmed.values import Value

@@ -14,7 +14,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.typed_numbers import number_meanings
+from p2pmed.functions.typed_numbers import number_meanings
 from p2pmed.wire.codec import Wire
 
 Degrees = Annotated[int, msgspec.Meta(ge=-27_315, le=100_000)]

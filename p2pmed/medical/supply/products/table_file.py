@@ -12,6 +12,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.table_files import read_table
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_gtin
 from p2pmed.medical.supply.products.rows import (
     FREEZE_DRIED,
@@ -22,8 +24,6 @@ from p2pmed.medical.supply.products.rows import (
     Product,
 )
 from p2pmed.medical.supply.products.stability import read_bands
-from p2pmed.medical.table_files import read_table
-from p2pmed.medical.typed_numbers import whole_number
 from p2pmed.wire.keyboards import plainly
 
 KEEPING: Final = (KEPT_COLD, FREEZE_SENSITIVE, FREEZE_DRIED, ORAL_POLIO, HEAT_MARKED)

@@ -26,8 +26,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from p2pmed.medical.function import GOODS, Function
-from p2pmed.medical.hooks import Link
+from p2pmed.functions.function import GOODS, Function
+from p2pmed.functions.hooks import Link
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.bodies import (
     SHELVES,
@@ -132,6 +132,6 @@ FUNCTION: Final = Function(
     attribute="stock",
     places=GOODS,
     kinds=("p2pmed.medical.supply.stockbook.rules",),
-    pages=("p2pmed.web.pages.supplies:add_supplies",),
+    pages=("p2pmed.medical.supply.stockbook.pages:add_supplies",),
     menu=(Link("/supplies", "Supplies", "storeroom"),),
 )

@@ -9,7 +9,7 @@ import re
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Desk
+from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.drugs import pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
 from p2pmed.medical.supply.stockbook.queries import item_of, items

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Days, Desk
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.desk import Days, Desk
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.drugs import lot_standing
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept

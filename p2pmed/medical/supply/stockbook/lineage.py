@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import gtin_check_digit
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.supply.coldchain import HoldRow, Item, Stage, lot_holds, used_of
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, Move
 from p2pmed.medical.supply.stockbook.queries import history, item_of

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built, day_text
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built, day_text
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, StockMove
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text, own_place

@@ -6,8 +6,8 @@ from collections.abc import Collection
 from typing import Final
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.functions.desk import Desk
 from p2pmed.identity import sealing
-from p2pmed.medical.desk import Desk
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.telling import READERS_MAX, tell_key
 from p2pmed.medical.supply.stockbook.bodies import Kept, StockMove

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 
-from p2pmed.medical.columns import columns
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.columns import columns
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.stockbook.norms import norms_under, read_norms
 from p2pmed.sentences import say
 from p2pmed.values import Value

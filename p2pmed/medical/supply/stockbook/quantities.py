@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
-from p2pmed.medical.typed_numbers import whole_number
 
 _QUANTITY: Final = re.compile(r"\A(\d+(?:[.,\s\u066c]\d+)*)\s*(\D.*)?\Z", re.DOTALL)
 _UNIT: Final = re.compile(r"\A([^=/\d]+)(?:/([^=/\d]+))?(?:=(\d{1,10}))?\Z", re.ASCII | re.DOTALL)

@@ -9,11 +9,11 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.asked import Day, Patient
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built, find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
-from p2pmed.medical.asked import Day, Patient
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built, find_one
-from p2pmed.medical.function import Says, act
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.supply.stockbook.answers import Book, Low, Lying, Step, Stocks
 from p2pmed.medical.supply.stockbook.bodies import Kept
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text

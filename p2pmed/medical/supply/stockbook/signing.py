@@ -12,10 +12,10 @@ from typing import Annotated, Any, TypeAlias, TypeVar
 import msgspec
 
 from p2pmed.errors import CredentialError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import Says
 from p2pmed.identity.persons import Countersignature, Signer, check_countersignature
 from p2pmed.kinds.registry import Act
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.function import Says
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from p2pmed.medical.finding import day_text
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.supply.supplies.bodies import Fact, GiftPledge, Goods
 
 EMPTY: Final[Mapping[str, str]] = {}

@@ -10,10 +10,10 @@ import re
 from typing import Annotated, Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.asked import Day
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built, find_one
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.asked import Day
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built, find_one
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.drugs import typed_expiry
 from p2pmed.medical.supply.stockbook import (
     Asked,

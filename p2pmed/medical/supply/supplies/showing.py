@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import day_text
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.supply.stockbook import (
     SHELVES,
     End,

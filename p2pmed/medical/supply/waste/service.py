@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from typing import Annotated
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.asked import When
-from p2pmed.medical.desk import Desk, Receipt
-from p2pmed.medical.finding import built, find_one, moment_text
-from p2pmed.medical.function import Says, act
+from p2pmed.functions.asked import When
+from p2pmed.functions.desk import Desk, Receipt
+from p2pmed.functions.finding import built, find_one, moment_text
+from p2pmed.functions.function import Says, act
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.stockbook import Second, own_place, second_signed, write
 from p2pmed.medical.supply.waste import words

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import moment_text
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.desk import Desk
-from p2pmed.medical.finding import moment_text
 from p2pmed.medical.supply.stockbook import CLASSES, norm, norms_under
 from p2pmed.medical.supply.waste.answers import Bag, Bags, Trip, WasteClass
 from p2pmed.medical.supply.waste.rules import BAGS, GIVEN, BagRow, Step, StepRow, steps_of

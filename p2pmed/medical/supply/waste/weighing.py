@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.typed_numbers import number_meanings, typed_number
+from p2pmed.functions.typed_numbers import number_meanings, typed_number
 from p2pmed.wire.keyboards import plainly
 
 GRAMS_MAX: Final = 10_000_000

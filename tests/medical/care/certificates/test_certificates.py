@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.care.certificates.papers import check_birth
-from p2pmed.medical.finding import day_text
 
 
 async def test_a_certificate_is_checked_by_a_neighbour_until_it_is_withdrawn(opened_at, meet):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from p2pmed.medical.record.calendars import Calendar
+from p2pmed.functions.calendars import Calendar
 from p2pmed.web.pages.languages import Language
 
 

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms import expressions
 from p2pmed.medical.care.forms.filling import Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import read_form
 from p2pmed.medical.care.forms.reading import Clock, options_of, shown
 from p2pmed.medical.care.forms.support import check_form, lacking
-from p2pmed.medical.record.calendars import Calendar
 from p2pmed.values import replace
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30", "09:15:00")

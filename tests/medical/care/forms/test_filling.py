@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms.filling import Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import Questionnaire, read_form
 from p2pmed.medical.care.forms.reading import Clock, options_of
 from p2pmed.medical.care.forms.support import check_form, lacking
-from p2pmed.medical.record.calendars import Calendar
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30")
 CORE = "http://hl7.org/fhir/StructureDefinition/"

@@ -17,7 +17,7 @@ SUITE = hpke.Suite(hpke.KEM.P256, hpke.KDF.HKDF_SHA256, hpke.AEAD.AES_256_GCM)
 
 
 class Phone:
-    """A phone that took a list, as ``web/phone/static`` does it."""
+    """A phone that took a list, as ``phones/static`` does it."""
 
     def __init__(self, node: Any, pin: str, code: str) -> None:
         self.rows = node.phones.rows

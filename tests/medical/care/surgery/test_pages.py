@@ -7,9 +7,9 @@ from typing import Any
 
 from served_pages import PHONE, faults, signed_in
 
+from p2pmed.medical.care.surgery import pages as theatre
 from p2pmed.medical.care.surgery.checklist import ROLES, Phase
 from p2pmed.medical.record.typed_fields import fhir_json, reference
-from p2pmed.web.pages import theatre
 from tests.medical.care.prescriptions.test_pages import _patient
 
 TEAM = {1: "Dr Aung", 2: "Ko Min", 3: "Ma Aye"}

@@ -11,6 +11,7 @@ import pytest
 from raw_copy import RawCopy, box_of
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.care.certificates.answers import Standing
 from p2pmed.medical.care.vaccines.answers import Stand
@@ -19,7 +20,6 @@ from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.engine import Verdict
 from p2pmed.medical.care.vaccines.events import SeriousReaction
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.medical.record.keyring import Category
 
 

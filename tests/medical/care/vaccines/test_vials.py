@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import Calendar
+from p2pmed.functions.desk import Device
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
 from p2pmed.medical.care.vaccines.events import VaccineEvent, VaccineFinding, held_by_event
 from p2pmed.medical.care.vaccines.outreach import (
@@ -22,8 +24,6 @@ from p2pmed.medical.care.vaccines.outreach import (
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
 from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, vials_at
-from p2pmed.medical.desk import Device
-from p2pmed.medical.record.calendars import Calendar
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.supply.products import Product
 from p2pmed.medical.supply.products.rules import DescribeProducts

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.finding import day_text, moment_ms
+from p2pmed.functions.finding import day_text, moment_ms
 from p2pmed.node.operations import Arguments, operations
 
 HOUR_MS = 3_600_000

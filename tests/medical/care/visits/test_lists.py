@@ -7,6 +7,7 @@ from decimal import Decimal
 
 import pytest
 
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.care.visits.facts import Fact, What, kept
 from p2pmed.medical.care.visits.follow_up import (
     contacts,
@@ -17,7 +18,6 @@ from p2pmed.medical.care.visits.follow_up import (
 )
 from p2pmed.medical.care.visits.lists import DayList, listed_from, rows_of
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.record.calendars import EPOCH
 
 TODAY = 20_800
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError, Locked
+from p2pmed.functions.answers import plain
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import (
     AllergyIntolerance,
@@ -17,7 +18,6 @@ from p2pmed.medical import (
     RecordAdd,
     ShredReason,
 )
-from p2pmed.medical.answers import plain
 from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
 from p2pmed.medical.record.keyring import Category
 from p2pmed.node.operations import Arguments, operation_of

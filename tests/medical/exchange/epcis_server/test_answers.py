@@ -121,7 +121,7 @@ async def test_no_address_is_called_for_a_revoked_token(epcis: Any, monkeypatch:
         if names:
             dropped.set()
 
-    monkeypatch.setattr("p2pmed.web.epcis.subscriptions._call", call)
+    monkeypatch.setattr("p2pmed.medical.exchange.epcis_server.subscriptions._call", call)
     monkeypatch.setattr("p2pmed.web.kept.Kept.drop", drop)
     own = {"Authorization": f"Bearer {epcis.node.tokens.create('leaving').secret}"}
     query = {"name": "ours", "query": {"EQ_bizStep": ["receiving"]}}

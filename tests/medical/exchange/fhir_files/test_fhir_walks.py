@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.medical.exchange.fhir_files import writing
 from p2pmed.medical.fhir.resources import canonical_json
 from p2pmed.medical.patient.importing.documents import read_document
-from p2pmed.node.fhir import writing
 from p2pmed.node.node import open_node
 
 PASSPHRASE = "for these tests only"

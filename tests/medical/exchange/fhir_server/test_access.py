@@ -10,13 +10,13 @@ from typing import Any
 import aiohttp
 import pytest
 
+from p2pmed.medical.exchange.fhir_server.searching import Searching
+from p2pmed.medical.exchange.fhir_server.store import Store
+from p2pmed.medical.exchange.fhir_server.writing import Writing
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import record_row
 from p2pmed.node.node import Node
 from p2pmed.testing import local_network, until
-from p2pmed.web.fhir.searching import Searching
-from p2pmed.web.fhir.store import Store
-from p2pmed.web.fhir.writing import Writing
 from p2pmed.web.server import serve_http
 
 WEIGHT = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}

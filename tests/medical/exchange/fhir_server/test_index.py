@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from p2pmed.identity.persons import PersonKeys
+from p2pmed.medical.exchange.resources import index, index_table, sealed_index
+from p2pmed.medical.exchange.resources.record import Held
 from p2pmed.medical.record.shredding import ShredReason
-from p2pmed.node.resources import index, index_table, sealed_index
-from p2pmed.node.resources.record import Held
 from p2pmed.testing import PASSPHRASE
 
 

@@ -7,9 +7,9 @@ import json
 from pathlib import Path
 from typing import Any
 
+from p2pmed.medical.exchange.fhir_server.operations import Operations
 from p2pmed.medical.fhir.rest.operations import OPERATIONS
 from p2pmed.medical.fhir.schema import check_resource
-from p2pmed.web.fhir.operations import Operations
 
 RESULT = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}
 

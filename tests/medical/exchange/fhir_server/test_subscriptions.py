@@ -10,8 +10,8 @@ import pytest
 from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction, Locked
+from p2pmed.medical.exchange.fhir_server import subscriptions
 from p2pmed.medical.fhir.rest.subscribing import read_subscription
-from p2pmed.web.fhir import subscriptions
 from p2pmed.web.server import serve_http
 
 PATIENT = b'{"resourceType": "Patient", "name": [{"family": "Htun"}]}'

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.finding import day_text
+from p2pmed.functions.finding import day_text
 from p2pmed.medical.insurance.claims.service import claim_line
 from p2pmed.wire import cbor
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.columns import death
+from p2pmed.functions.columns import death
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operations

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.columns import moment_text
+from p2pmed.functions.columns import moment_text
 
 GTIN = "09506000134352"
 TABLE = f"""gtin,name,unit,units,maker,keeping,stability,outside

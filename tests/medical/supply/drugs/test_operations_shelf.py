@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.columns import answer_lines
 from p2pmed.medical import AllergyIntolerance
-from p2pmed.medical.columns import answer_lines
 from p2pmed.medical.supply.drugs import shelf_words, words
 
 GTIN = "09506000134352"

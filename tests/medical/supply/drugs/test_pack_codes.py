@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.record.calendars import Calendar
+from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.supply.drugs.codes import (
     PackCode,
     expiry_day,

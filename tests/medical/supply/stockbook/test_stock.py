@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.finding import day_text
 from p2pmed.medical.supply.coldchain import ColdHold
 from p2pmed.medical.supply.stockbook import UnfitLot, Why, kept_cold, patient_of
 

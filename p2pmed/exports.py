@@ -1,0 +1,37 @@
+"""Public names of a package, imported when first used so that importing the package is cheap."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cache
+from importlib import import_module
+from typing import Any
+
+
+def on_demand(package: dict[str, Any]) -> Callable[[str], Any]:
+    """A ``__getattr__`` for the package with these globals.
+
+    It provides each name of ``__all__`` as the package imports it under ``if TYPE_CHECKING``, so
+    programs get exactly what type checkers see.
+    """
+
+    @cache
+    def origins() -> dict[str, tuple[str, str]]:
+        import ast
+
+        source = package["__loader__"].get_source(package["__name__"])
+        return {
+            alias.asname or alias.name: (node.module or "", alias.name)
+            for node in ast.walk(ast.parse(source))
+            if isinstance(node, ast.ImportFrom)
+            for alias in node.names
+        }
+
+    def get(name: str) -> Any:
+        if name not in package["__all__"]:
+            raise AttributeError(f"module {package['__name__']!r} has no attribute {name!r}")
+        module, own = origins()[name]
+        package[name] = getattr(import_module(module), own)
+        return package[name]
+
+    return get

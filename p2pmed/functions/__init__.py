@@ -1,0 +1,37 @@
+"""Everything that an application needs to declare a function of its own.
+
+A ``Function`` names a service and its hooks. Each method of the service that is marked with
+``@act`` becomes a Python call, a command, an HTTP route and a form. Built-in functions are declared
+in the same way; ``docs/develop/add-a-function.md`` has a whole example.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from p2pmed.exports import on_demand
+
+if TYPE_CHECKING:
+    from p2pmed.functions.answers import Written
+    from p2pmed.functions.asked import Patient
+    from p2pmed.functions.desk import Desk
+    from p2pmed.functions.function import Function, Says, act
+    from p2pmed.functions.hooks import Erased, Link, Result, TimelineSource
+    from p2pmed.sentences import say
+    from p2pmed.values import Value
+
+__all__ = [
+    "Desk",
+    "Erased",
+    "Function",
+    "Link",
+    "Patient",
+    "Result",
+    "Says",
+    "TimelineSource",
+    "Value",
+    "Written",
+    "act",
+    "say",
+]
+__getattr__ = on_demand(globals())

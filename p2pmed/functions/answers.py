@@ -1,0 +1,145 @@
+"""What acts answer: typed for programs, plain JSON values for everybody else.
+
+An answer is a ``Value``; its fields are the JSON object's. An act that wrote a transaction answers
+with ``Written`` or a subclass of it, which also tells how far the transaction has come.
+"""
+
+from __future__ import annotations
+
+import types
+import typing
+from collections.abc import Mapping
+from enum import Enum, IntEnum
+from typing import Annotated, Any, ClassVar, Final, TypeAlias
+
+from p2pmed.functions.columns import moment_text
+from p2pmed.functions.desk import Receipt
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.values import Moment, Value
+
+__all__ = ["Written", "Wrote", "outcome", "plain", "schema"]
+
+Json: TypeAlias = dict[str, Any]
+
+
+class Written(Value, kw_only=True):
+    """The result of an operation that wrote a transaction; subclass it to add fields."""
+
+    named: ClassVar[str] = ""
+    """Under which further name the answer gives the transaction's id, such as ``claim``."""
+    receipt: Receipt
+
+
+class Wrote(Written, kw_only=True):
+    """The answer of an act that returns a receipt; ``name`` is a further name for its id."""
+
+    name: str = ""
+
+
+def outcome(receipt: Receipt) -> Json:
+    """How far a transaction has come, with its verdict in a sentence."""
+    place, verdict = receipt.final_place, receipt.verdict
+    meaning = receipt.meaning
+    if verdict.code == Rejection.ROLE_MISSING.value:
+        meaning += f" Let one of these write it: {', '.join(sorted(receipt.authors))}."
+    return {
+        "id": receipt.id.hex(),
+        "level": receipt.level,
+        "verdict": verdict.code,
+        "contradicts": verdict.other.hex() or None,
+        "height": place.height if place else None,
+        "ledger": place.ledger.hex() if place else None,
+        "meaning": meaning,
+    }
+
+
+def plain(value: Any) -> Any:
+    """An answer as JSON values: bytes in hex, a choice by its name."""
+    match value:
+        case Wrote():
+            told = outcome(value.receipt)
+            return {value.name: told["id"], **told} if value.name else told
+        case Written():
+            told = {name: plain(each) for name, each in _members(value)[1:]} | outcome(
+                value.receipt
+            )
+            return {value.named: told["id"], **told} if value.named else told
+        case Value():
+            return {name: plain(each) for name, each in _members(value)}
+        case Moment():
+            return moment_text(value)
+        case bytes():
+            return value.hex()
+        case Enum():
+            return written_choice(value)
+        case Mapping():
+            return {str(key): plain(each) for key, each in value.items()}
+        case tuple() | list() | frozenset():
+            return [plain(each) for each in value]
+    return value
+
+
+def _members(value: Value) -> list[tuple[str, Any]]:
+    """Each field's name in JSON, and what it holds."""
+    names = zip(value.__struct_encode_fields__, value.__struct_fields__, strict=True)
+    return [(name, getattr(value, own)) for name, own in names]
+
+
+def written_choice(choice: Enum) -> str:
+    """How people write one of several choices."""
+    return choice.name.lower() if isinstance(choice, IntEnum) else str(choice.value)
+
+
+# --- their schema --------------------------------------------------------------------------
+
+_ID: Final = {"type": "string", "description": "in hex"}
+_PLAIN: Final[Mapping[Any, Json]] = {
+    str: {"type": "string"},
+    int: {"type": "integer"},
+    bool: {"type": "boolean"},
+    bytes: _ID,
+    Moment: {"type": "string", "format": "date-time"},
+    Any: {},
+    type(None): {"type": "null"},
+}
+_OUTCOME: Final[Json] = {
+    "id": _ID,
+    "level": {"type": "string", "description": "stored, replicated(k), final or anchored"},
+    "verdict": {"type": "string", "description": "applied, or the name of a refusal"},
+    "contradicts": {"type": ["string", "null"]},
+    "height": {"type": ["integer", "null"]},
+    "ledger": {"type": ["string", "null"]},
+    "meaning": {"type": "string", "description": "the refusal as a sentence"},
+}
+
+
+def schema(hint: Any) -> Json:
+    """The JSON schema of what ``plain`` makes of a value of this type."""
+    origin, inside = typing.get_origin(hint), typing.get_args(hint)
+    if origin is Annotated:
+        return schema(inside[0])
+    if origin in (typing.Union, types.UnionType):
+        return {"anyOf": [schema(each) for each in inside]}
+    if origin in (tuple, list, frozenset):
+        return {"type": "array", "items": schema(inside[0])}
+    if origin is not None and issubclass(origin, Mapping):
+        return {"type": "object", "additionalProperties": schema(inside[1])}
+    if isinstance(hint, type) and issubclass(hint, Enum):
+        return {"type": "string", "enum": [written_choice(each) for each in hint]}
+    if isinstance(hint, type) and issubclass(hint, Value):
+        return _object(hint)
+    return dict(_PLAIN.get(hint, {}))
+
+
+def _object(of: type[Value]) -> Json:
+    if of is Wrote:
+        of = Written
+    hints = typing.get_type_hints(of, localns={}, include_extras=True)  # a field may be ``bytes``
+    names = dict(zip(of.__struct_encode_fields__, of.__struct_fields__, strict=True))
+    if issubclass(of, Written):
+        own = {name: schema(hints[at]) for name, at in names.items() if at != "receipt"}
+        properties = ({of.named: _ID} if of.named else {}) | own | _OUTCOME
+    else:
+        properties = {name: schema(hints[at]) for name, at in names.items()}
+    required = list(properties)
+    return {"title": of.__name__, "type": "object", "properties": properties, "required": required}

@@ -1,0 +1,141 @@
+"""What acts of many functions are about, and how people name it: argument types for ``@act``."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import calendar_day, moment_ms
+from p2pmed.functions.function import Says
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.limits import RECORD_BYTES_MAX
+
+__all__ = [
+    "Card",
+    "Day",
+    "DeviceKey",
+    "Facility",
+    "Hidden",
+    "LeaveEnd",
+    "Patient",
+    "PatientRecord",
+    "People",
+    "ReaderKey",
+    "ReasonCode",
+    "Record",
+    "Resource",
+    "Until",
+    "When",
+    "reason_code",
+]
+
+CODE: Final = re.compile(r"[a-z][a-z0-9-]{1,31}")
+
+
+def _patient(desk: Desk, text: str) -> object:
+    return desk.patient(text)
+
+
+def _device(desk: Desk, text: str) -> bytes:
+    return desk.device(text)
+
+
+def _day(desk: Desk, text: str) -> int:
+    return calendar_day(desk.days, text, "date")
+
+
+def _reason(desk: Desk, text: str) -> str:
+    return reason_code(text)
+
+
+def reason_code(text: str) -> str:
+    """``typed 39 for 37`` as the code ``typed-39-for-37``."""
+    code = re.sub(r"[^a-z0-9]+", "-", text.casefold()).strip("-")
+    if not CODE.fullmatch(code):
+        raise ConfigError(
+            "a reason is one to four plain words, such as typing-error",
+            hint="it begins with a letter, everybody can read it, and it names no patient",
+        )
+    return code
+
+
+def _reader(desk: Desk, text: str) -> bytes:
+    return desk.reader(text)
+
+
+def _record(desk: Desk, text: str, patient: bytes = b"") -> bytes:
+    return desk.record(text, patient)
+
+
+def _moment(desk: Desk, text: str) -> int:
+    return moment_ms(desk.days, text, "at")
+
+
+def _facility(desk: Desk, text: str) -> str:
+    return desk.facility(text)
+
+
+def _leave_end(desk: Desk, text: str) -> int:
+    until = moment_ms(desk.days, text, "until", end_of_day=True)
+    if until <= desk.now_ms():
+        raise ConfigError("until: that is over already", hint="leave it out for no end")
+    return until
+
+
+def _until(desk: Desk, text: str) -> int:
+    return moment_ms(desk.days, text, "date", end_of_day=True)
+
+
+Hidden: TypeAlias = Annotated[bytes, Says(hidden=True)]
+"""An argument for programs in Python only."""
+Record: TypeAlias = Annotated[bytes, Says(help="first digits of the record", find=_record)]
+"""A record, by the transaction that wrote it (32 bytes)."""
+PatientRecord: TypeAlias = Annotated[
+    bytes, Says(help="first digits of the record: `patient timeline`", find=_record, of="patient")
+]
+"""One of the records of the ``patient`` that was named before it."""
+ReaderKey: TypeAlias = Annotated[
+    bytes, Says(help="a device by name, or place:shan/county", find=_reader)
+]
+"""The X25519 key to which something is opened."""
+Resource: Final = Says(
+    name="fhir", form="text", limit=RECORD_BYTES_MAX, find=lambda desk, text: text.encode()
+)
+"""Of an argument that is one FHIR resource: typed, or its bytes."""
+When: TypeAlias = Annotated[
+    int | None,
+    Says(name="at", metavar="TIME", help="when it happened; else now", find=_moment),
+]
+"""A moment, in milliseconds since 1970; ``None`` for now."""
+Until: TypeAlias = Annotated[int, Says(metavar="DATE", find=_until)]
+"""The end of a day, or a moment, in milliseconds since 1970."""
+LeaveEnd: TypeAlias = Annotated[
+    int, Says(name="until", metavar="DATE", help="when the leave to read ends", find=_leave_end)
+]
+"""The same, still to come; 0 for no end."""
+Facility: TypeAlias = Annotated[
+    str,
+    Says(help="the facility: its place, such as shan/county, or a name", limit=256, find=_facility),
+]
+"""A facility's place."""
+Card: TypeAlias = Annotated[Any, Says(form="card")]
+"""The patient's own keys, from the card on the table."""
+Patient: TypeAlias = Annotated[bytes, Says(help="first digits, card number or name", find=_patient)]
+"""A patient's pseudonym (16 bytes)."""
+People: TypeAlias = Annotated[
+    Sequence[PersonKeys], Says(name="person_files", form="people", items=32)
+]
+"""People who are here in person, by their key files."""
+DeviceKey: TypeAlias = Annotated[
+    bytes, Says(help="its name, short number, or first digits of its key", find=_device)
+]
+"""A member's device key (32 bytes)."""
+Day: TypeAlias = Annotated[int, Says(metavar="DATE", find=_day)]
+"""Days since 1970, by the calendar."""
+ReasonCode: TypeAlias = Annotated[
+    str, Says(help="a few plain words, a to z; names no patient", find=_reason)
+]
+"""Why, as a code that everybody may read."""

@@ -1,0 +1,240 @@
+"""What a medical function may ask of a node: the whole of it, so that a test can stand in.
+
+Rule: a function's ``service.py`` sees a ``Desk`` and never a node. It reads the state, finds what
+people name, and writes transactions; how these are kept, sent and ordered is not its business.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from p2pmed.values import Value
+
+if TYPE_CHECKING:  # commands load this module, and need none of these
+    from p2pmed.engine import Entropy
+    from p2pmed.functions.calendars import Calendar
+    from p2pmed.identity.persons import PersonKeys
+    from p2pmed.identity.sealing import BoxSecret
+    from p2pmed.ledger.state import Readable, Verdict
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.record.keyring import KeyRing
+    from p2pmed.wire.codec import Wire
+
+__all__ = ["Days", "Desk", "Device", "Library", "Place", "Receipt", "Rows"]
+
+T = TypeVar("T")
+
+
+class Place(Protocol):
+    """Where a transaction became final."""
+
+    @property
+    def ledger(self) -> bytes:
+        """The ledger's id."""
+
+    @property
+    def height(self) -> int:
+        """The block's."""
+
+    @property
+    def verdict(self) -> Verdict:
+        """Whether the rules applied or refused it there."""
+
+
+class Receipt(Protocol):
+    """One transaction's way, as its writer follows it."""
+
+    @property
+    def id(self) -> bytes:
+        """The transaction's id."""
+
+    @property
+    def level(self) -> str:
+        """``stored``, ``replicated(k)``, ``final`` or ``anchored``, as known here now."""
+
+    @property
+    def verdict(self) -> Verdict:
+        """What the rules say, provisionally until it is final."""
+
+    @property
+    def meaning(self) -> str:
+        """What a refusal means, as a sentence."""
+
+    @property
+    def authors(self) -> frozenset[str]:
+        """Roles of which its author needs one."""
+
+    @property
+    def final_place(self) -> Place | None:
+        """Where it became final, or ``None``."""
+
+    async def final(self, *, timeout: float | None = None) -> Place:  # noqa: ASYNC109
+        """Wait until a quorum certified it. Raises ``TimeoutError``."""
+
+
+class Device(Value):
+    """A member's device, for people."""
+
+    device: bytes
+    name: str | None
+    place: str | None
+
+
+class Days(Protocol):
+    """The clinic's days, counted from 1970: they begin at the village's midnight."""
+
+    @property
+    def calendar(self) -> Calendar:
+        """In which its people write dates."""
+
+    def this_day(self) -> int:
+        """The day now."""
+
+    def begins_ms(self, day: int) -> int:
+        """When a day begins, in milliseconds since 1970 (UTC)."""
+
+    def clock_ms(self, day: int, minute: int) -> int:
+        """When the clocks there show ``minute`` of a day, in milliseconds since 1970."""
+
+    def begun(self, moment_ms: int) -> int:
+        """Which day begins at that moment: here, by UTC, or in a zone not far away."""
+
+
+class Rows(Protocol):
+    """A SQLite database, within one transaction."""
+
+    def execute(self, statement: str, values: Sequence[Any] = (), /) -> Any:
+        """The rows that a statement gives."""
+
+    def executemany(self, statement: str, values: Iterable[Sequence[Any]], /) -> Any:
+        """Carry out a statement for each of ``values``."""
+
+
+class Library(Protocol):
+    """Reference works that this device keeps for itself: public data, and no part of a ledger."""
+
+    @property
+    def is_there(self) -> bool:
+        """Whether anything was ever loaded."""
+
+    async def read(self, work: Callable[[Rows], T]) -> T:
+        """What ``work`` returns; it runs in a thread."""
+
+    async def write(self, work: Callable[[Rows], T]) -> T:
+        """As ``read``, with all that ``work`` changes, or nothing of it."""
+
+
+class Desk(Protocol):
+    """What a function's service may use of its node: the state, look-ups, and ``submit``."""
+
+    @property
+    def key(self) -> bytes:
+        """This device's key."""
+
+    @property
+    def days(self) -> Days:
+        """The calendar and time zone of the place where the device stands."""
+
+    def state(self) -> Readable:
+        """The state, with what is provisional applied on top."""
+
+    async def catch_up(self) -> None:
+        """Work out the provisional state without holding up other tasks."""
+
+    def now_ms(self) -> int:
+        """The current time against which expiry is judged, in milliseconds since 1970."""
+
+    def news_ms(self) -> int | None:
+        """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
+
+    def neighbours_ms(self) -> int | None:
+        """The time of most neighbours, if this machine's clock is more than a day from it."""
+
+    def is_judged_elsewhere(self, device: bytes) -> bool:
+        """Whether a device belongs to another mesh, whose ledger decides its transactions."""
+
+    def find(self, entry_id: bytes) -> Entry | None:
+        """A transaction by its id, or ``None`` if it is not here."""
+
+    def body(self, entry: Entry) -> Wire | None:
+        """The typed body of a transaction."""
+
+    def receipt(self, entry_id: bytes) -> Receipt:
+        """The receipt of a transaction that is here."""
+
+    @property
+    def network(self) -> bytes:
+        """The network's id."""
+
+    def knows(self, kind: str, version: int) -> bool:
+        """Whether the ledger's rules have a type; those of a mesh that was not updated may not, and
+        would refuse it permanently.
+        """
+
+    def ring(self, patient: bytes) -> KeyRing:
+        """The patient's keys that this device may use now. Raises ``Denied`` if there is none."""
+
+    def secrets(self) -> Mapping[bytes, BoxSecret]:
+        """X25519 secrets of this device and its facility by ``box_id``, to be used and not read."""
+
+    async def submit(
+        self, body: Wire, *, patient: bytes = b"", refs: Iterable[bytes] = ()
+    ) -> Receipt:
+        """Write a transaction; durable on return. Raises ``InvalidTransaction``."""
+
+    async def patient(self, text: str) -> bytes:
+        """Resolve typed text to one patient's pseudonym.
+
+        Raises ``ConfigError`` unless exactly one fits.
+        """
+
+    @property
+    def entropy(self) -> Entropy:
+        """The source of randomness for keys and encryption."""
+
+    def readers_at(self, place: str) -> list[bytes]:
+        """X25519 keys of a facility, or of its devices; none if nobody of it is known here."""
+
+    def reader(self, text: str) -> bytes:
+        """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
+
+    def facility(self, text: str) -> str:
+        """Resolve a facility's place, or the name of a device there, to the place."""
+
+    def record(self, text: str, patient: bytes = b"") -> bytes:
+        """Resolve the first digits of an id to a transaction; of ``patient``, if given."""
+
+    async def hand(self, card: str, pin: str) -> Any:
+        """Unlock a patient's own keys by card and PIN. Raises ``Locked``, ``ConfigError``."""
+
+    async def person(self, file: str, passphrase: str) -> PersonKeys:
+        """A person's keys from a file on the node's machine. Raises ``Locked``, ``ConfigError``."""
+
+    def discrepancies(self) -> Iterable[Mapping[str, Any]]:
+        """Contradictions that nobody has resolved: of the home ledger, and told by a county."""
+
+    def told_by_county(self) -> Iterable[tuple[bytes, bytes, str]]:
+        """Discrepancies that a county has reported: both transactions' ids, and the reason."""
+
+    def meaning(self, verdict: str) -> str:
+        """What a refusal means, as a sentence."""
+
+    def staff(self) -> Mapping[bytes, str]:
+        """Names of this device's staff, by the person's key."""
+
+    def device(self, text: str) -> bytes:
+        """Resolve typed text to one device's key.
+
+        Raises ``ConfigError`` unless exactly one fits.
+        """
+
+    def describe(self, device: bytes) -> Device:
+        """The name and place of the device with this key."""
+
+    @property
+    def library(self) -> Library:
+        """Code systems, value sets, maps and forms."""
+
+    async def file(self, path: str, limit: int) -> bytes:
+        """A file on the node's machine of at most ``limit`` bytes. Raises ``ConfigError``."""

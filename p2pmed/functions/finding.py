@@ -1,0 +1,123 @@
+"""What people type, found and checked: a thing by its first digits, a date.
+
+Rule: one thing or none. What names several is refused with how many; nothing is guessed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+from datetime import date, timedelta
+from string import hexdigits
+from typing import Any, Final, TypeVar
+
+import msgspec
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.calendars import EPOCH, occurred_ms, typed_date
+from p2pmed.functions.columns import moment_text
+from p2pmed.functions.desk import Days
+from p2pmed.kinds.fields import check_body
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable
+from p2pmed.wire.codec import Wire
+from p2pmed.wire.keyboards import plainly
+from p2pmed.wire.typed_codes import read_hex
+
+__all__ = [
+    "DIGITS_MIN",
+    "built",
+    "calendar_day",
+    "day_text",
+    "find_one",
+    "find_row",
+    "moment_ms",
+    "moment_text",
+    "several",
+]
+
+DIGITS_MIN: Final = 4
+"""Of an id or key, so that a slip does not name another by luck."""
+
+T = TypeVar("T", bound=Wire)
+
+
+def find_one(found: Iterable[bytes], text: str, what: str, hint: str) -> bytes:
+    """The one of ``found`` whose hex digits begin with ``text``. Raises ``ConfigError``."""
+    wanted = read_hex(text)
+    if len(wanted) < DIGITS_MIN or not set(wanted) <= set("0123456789abcdef"):
+        raise ConfigError(
+            f"{what}: at least {DIGITS_MIN} digits of its number are needed", hint=hint
+        )
+    matching = [item for item in found if item.hex().startswith(wanted)]
+    if len(matching) != 1:
+        raise ConfigError(
+            f"{len(matching)} {several(what)} have a number that begins with {wanted[:64]}",
+            hint=hint,
+        )
+    return matching[0]
+
+
+def several(noun: str) -> str:
+    """``card`` as ``cards``, ``entry`` as ``entries``."""
+    return f"{noun[:-1]}ies" if noun.endswith("y") else f"{noun}s"
+
+
+HOURS: Final = 24
+MINUTES: Final = 60
+_CLOCK: Final = re.compile(r"(?:(\S.*\S)(?:T| +))?(\d{1,2}):(\d\d)", re.ASCII)
+
+
+def find_row(state: Readable, table: Table[Any], text: str, what: str, hint: str) -> bytes:
+    """The key of the one row of ``table`` that begins with these digits. Raises ``ConfigError``."""
+    digits = text.strip()[: len(text.strip()) & ~1]
+    start = bytes.fromhex(digits) if set(digits) <= set(hexdigits) else b""
+    return find_one((start + key for key, _ in table.scan(state, start)), text, what, hint)
+
+
+def calendar_day(days: Days, text: str, name: str) -> int:
+    """A date such as 2027-03-31, in the clinic's calendar, as days since 1970. ``ConfigError``.
+
+    A time is refused: its day depends on the reader's time zone.
+    """
+    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
+    if len(found) != len("2027-03-31"):
+        raise ConfigError(f"{name}: not a whole date", hint="write it as 2027-03-31")
+    return (date.fromisoformat(found) - EPOCH).days
+
+
+def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> int:
+    """A date in the clinic's calendar, or a time, in milliseconds since 1970.
+
+    A day begins and ends at the clinic's midnight, and a time without a zone is that of its clocks;
+    without a date it is today's. Raises ``ConfigError``.
+    """
+    clock = _CLOCK.fullmatch(plainly(text).strip())
+    if clock is not None and int(clock[2]) < HOURS and int(clock[3]) < MINUTES:
+        day = calendar_day(days, clock[1], name) if clock[1] else days.this_day()
+        return days.clock_ms(day, int(clock[2]) * MINUTES + int(clock[3]))
+    found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
+    if found:
+        day = (date.fromisoformat((found + "-01-01")[:10]) - EPOCH).days
+        return days.begins_ms(day + 1) - 1 if end_of_day else days.begins_ms(day)
+    try:
+        return occurred_ms(text, name)
+    except InvalidTransaction:
+        raise ConfigError(
+            f"{name}: not a date", hint="write 2027-03-31, 2027-03-31 08:00, or 08:00 for today"
+        ) from None
+
+
+def day_text(day: int) -> str:
+    """Days since 1970 as a date."""
+    return (EPOCH + timedelta(days=min(day, 2_900_000))).isoformat()
+
+
+def built(body: Callable[[], T]) -> T:
+    """A body that others will accept. Raises ``InvalidTransaction`` that names the field."""
+    made = body()
+    try:
+        check_body(made)
+    except msgspec.ValidationError as error:
+        raise InvalidTransaction(str(error)) from None
+    return made

@@ -1,0 +1,289 @@
+"""An act of a medical function, declared once; every face is derived from it.
+
+An act is a method of a function's service, marked with ``@act``. Its signature is the declaration:
+
+==========================================  ==================================================
+in the signature                            for a program, a terminal, HTTP and a page
+==========================================  ==================================================
+``patient: Patient``                        needed, given by place
+``text: str = ""``                          may be left out
+``serial: str | None``                      may be left out, though others follow by place
+``*, reason: str``                          named: ``reason=``, ``--reason``
+``*, records: tuple[Record, ...] = ()``     several: ``--record`` may be repeated
+``urgency: Urgency = Urgency.ROUTINE``      one of several choices
+``**sure: Unpack[Sure]``                    each member of the ``TypedDict``; all may be left out
+``-> Claimed``                              the answer's fields (``answers.py``)
+``-> Receipt``                              a transaction was written, and nothing more is told
+==========================================  ==================================================
+
+``Annotated[..., Says(...)]`` is for people; a program gives the value itself and needs none of it:
+``help`` tells what an argument means, ``find`` how what is typed is found on the node, and ``of``
+among what belongs to which argument before it. With ``form="people"`` people sign by their key
+files (``--person nurse.keys``; with ``roles``, ``--sign nurse=nurse.keys``), and ``form="secret"``
+is typed unseen. ``Function(places=...)`` names the roles of those who work with a function.
+
+The command line reads declarations from a table (``table.py``), so that help loads no service.
+"""
+
+from __future__ import annotations
+
+import inspect
+import typing
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from functools import cache
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+
+from p2pmed.functions.answers import Json, Written, Wrote, schema
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.columns import answer_lines, field_lines, verdict_lines
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.hooks import Link, load
+from p2pmed.functions.parameters import Parameter, Says, parameters_of
+from p2pmed.identity.roles import Role
+from p2pmed.values import Value, asdict
+
+if TYPE_CHECKING:
+    from p2pmed.kinds.registry import Kind
+
+__all__ = ["CLINICS", "GOODS", "MEDICINES", "Act", "Function", "Parameter", "Says", "act"]
+
+Lines: TypeAlias = Callable[[Mapping[str, Any]], list[str]]
+"""An answer's plain values as lines for people."""
+Report: TypeAlias = Callable[[dict[str, Any]], None]
+MethodT = TypeVar("MethodT", bound=Callable[..., Any])
+
+CLINICS: Final = (Role.CLINIC, Role.HOSPITAL)
+"""Who treats patients."""
+MEDICINES: Final = (*CLINICS, Role.PHARMACY, Role.COUNTY, Role.AUTHORITY, Role.REGULATOR)
+"""Who gives medicines and vaccines, or says by which rules."""
+GOODS: Final = (*MEDICINES, Role.MANUFACTURER)
+"""Who handles goods, or oversees them."""
+
+_MARK: Final = "__p2pmed_act__"
+
+
+class _Said(Value, kw_only=True):
+    """What is said of an act beside its signature."""
+
+    name: str = ""
+    """Where it is not the method's."""
+    command: str = ""
+    """What the command line calls it, where that is another name."""
+    example: str = ""
+    """As typed after the command."""
+    words: Lines | None = None
+    """Makes lines of the answer."""
+    refusal: Lines | None = None
+    """Makes lines of one that the rules refuse, where there is more to tell than the verdict."""
+    good: str = ""
+    """A field of the answer: where it is false, the command fails."""
+    alone: bool = False
+    """Its command stands beside the function's, not beneath it."""
+    confirm: str = ""
+    """Another act of the function, which asks for some of the same arguments: what it tells must be
+    confirmed first where a person sits."""
+    progress: str = ""
+    """A hidden argument that takes bytes done and in all, while it works."""
+    wrote: str = ""
+    """Of a method that returns a receipt: a further name under which the transaction's id is told,
+    such as ``consultation``."""
+    reads: bool = False
+    """Nothing is written, and part of a patient's name is enough where one patient has it; the
+    answer says who that is."""
+    does: str = ""
+    """What its page's button says instead of Save, where a transaction is written, or else Show."""
+    typed: bool = True
+    """Whether it has a command of its own."""
+    ignored: tuple[str, ...] = ()
+    """Flags of earlier versions that mean nothing any more; one that took a value is ``--wait S``.
+    """
+
+
+class act(_Said, kw_only=True):  # noqa: N801 (a decorator)
+    """Mark a service's method as an operation: it gets a command, an HTTP route and a form.
+
+    The first line of its docstring is the help.
+    """
+
+    def __call__(self, method: MethodT) -> MethodT:
+        """Mark the method."""
+        setattr(method, _MARK, self)
+        return method
+
+
+class Act(_Said, kw_only=True):
+    """One act of a function, with all that a face needs to know."""
+
+    function: str
+    help: str
+    text: str
+    """The whole docstring."""
+    method: str
+    parameters: tuple[Parameter, ...]
+    answer: Any
+
+    @property
+    def operation(self) -> str:
+        """Its name for those who ask: ``claim.submit``."""
+        return f"{self.function}.{self.name}"
+
+    @property
+    def typed_as(self) -> str:
+        """Its command: ``claim submit``."""
+        return self.command if self.alone else f"{self.function} {self.command}"
+
+    @property
+    def writes(self) -> bool:
+        """Whether it writes a transaction, or may, whose finality can be waited for."""
+        several = typing.get_args(self.answer) or (self.answer,)
+        return self._is_receipt or any(
+            isinstance(each, type) and issubclass(each, Written) for each in several
+        )
+
+    @property
+    def _is_receipt(self) -> bool:
+        return getattr(self.answer, "__name__", "") == "Receipt"
+
+    def is_good(self, answer: Mapping[str, Any]) -> bool:
+        """Whether an answer, as plain values, is what was hoped for."""
+        if self.good:
+            return bool(answer.get(self.good, True))
+        return not self.writes or answer.get("verdict", "applied") == "applied"
+
+    def lines(self, answer: Mapping[str, Any]) -> list[str]:
+        """An answer, as plain values, for people."""
+        if self.writes and not self.is_good(answer):
+            return (self.refusal or verdict_lines)(answer)
+        usual = verdict_lines if self.writes else field_lines
+        return answer_lines(answer, self.words or usual)
+
+    async def call(
+        self, service: Any, desk: Desk, arguments: Arguments, report: Report = lambda told: None
+    ) -> Any:
+        """Do it as it was asked; the typed answer. ``report`` takes its progress."""
+        await desk.catch_up()
+        given: dict[str, Any] = {}
+        for each in self.parameters:
+            given[each.argument] = await each.take(desk, arguments, given)
+        if self.progress:
+            given[self.progress] = lambda done, total, what="bytes", **more: report(
+                {"what": what, "done": done, "of": total or None, **more}
+            )
+        answer = getattr(service, self.method)(**given)
+        if isinstance(answer, Awaitable):
+            answer = await answer
+        return Wrote(receipt=answer, name=self.wrote) if self._is_receipt else answer
+
+    def request(self) -> Json:
+        """The JSON schema of what is asked."""
+        asked = {each.name: each.schema() for each in self.parameters}
+        for each in self.parameters:
+            if each.says.form == "card":
+                asked[each.pin] = {"type": "string", "description": "the card's PIN"}
+            if each.says.form == "people":
+                one_each: Json = {"type": "array", "items": {"type": "string"}}
+                asked["person_passphrases"] = one_each
+                asked |= {"person_roles": one_each} if each.says.roles else {}
+        needed = [each.name for each in self.parameters if each.needed]
+        return {
+            "type": "object",
+            "properties": asked,
+            "required": needed,
+            "additionalProperties": False,
+        }
+
+    def response(self) -> Json:
+        """The JSON schema of the answer."""
+        return schema(Wrote if self._is_receipt else self.answer)
+
+
+class Function(Value, kw_only=True):
+    """Declares one function of a node: its service, and the hooks by which it joins the rest.
+
+    Code is named as text, ``package.module:name``, so that it loads only when it is needed.
+    """
+
+    name: str
+    """The first word of its commands and routes: ``claim``. Several functions may share one."""
+    help: str
+    """One line for ``p2pmed --help``."""
+    service: str
+    """The class whose methods are its operations. It is given a ``Desk``."""
+    attribute: str
+    """The service's name on the node: ``node.service("claims")``."""
+    places: tuple[Role, ...] = ()
+    """Roles of the facilities that offer it; empty for all."""
+    needs: tuple[str, ...] = ()
+    """Other services, which its class is given as keyword arguments: ``("patients",)``."""
+    takes_node: bool = False
+    """Its class and its timeline hook are given the whole node instead of a ``Desk``."""
+    on_demand: bool = False
+    """A built-in service is built when it is first used, as an application's always is."""
+    kinds: tuple[str, ...] = ()
+    """Modules whose ``KINDS`` are its transaction types."""
+    tasks: tuple[str, ...] = ()
+    """Coroutine methods of the service that run as long as the node does: ``("keep",)``."""
+    hears: tuple[str, ...] = ()
+    """Methods of the service that are called with each batch of newly stored transactions."""
+    pages: tuple[str, ...] = ()
+    """Functions that add its pages to a ``Site``; templates lie in ``templates/`` beside them."""
+    menu: tuple[Link, ...] = ()
+    """Menu entries for those pages."""
+    timeline: str = ""
+    """A ``TimelineSource`` that shows its transactions in patients' timelines."""
+    erase: str = ""
+    """A function that is given an ``Erased``, and deletes what was kept outside the ledger."""
+
+    def is_offered(self, roles: Collection[str], chosen: Collection[str]) -> bool:
+        """Whether a facility with ``roles`` offers it, whose settings name ``chosen``."""
+        named = self.name in chosen or "all" in chosen
+        return named or not roles or not self.places or not set(roles).isdisjoint(self.places)
+
+    def load(self) -> type[Any]:
+        """The class of its service."""
+        found: type[Any] = load(self.service)
+        return found
+
+    def transaction_types(self) -> Sequence[Kind[Any]]:
+        """Its transaction types."""
+        return [kind for name in self.kinds for kind in import_module(name).KINDS]
+
+    def acts(self) -> Sequence[Act]:
+        """The function's operations in the order of their declaration, base classes first."""
+        return _acts(self)
+
+
+@cache  # reading all signatures takes longer than most answers
+def _acts(function: Function) -> Sequence[Act]:
+    methods: dict[str, Any] = {}
+    for each in reversed(function.load().__mro__):
+        methods |= vars(each)
+    marks = {method: getattr(value, _MARK, None) for method, value in methods.items()}
+    return tuple(
+        _declared(function.name, method, methods[method], marked)
+        for method, marked in marks.items()
+        if marked is not None
+    )
+
+
+def _declared(function: str, method: str, value: Any, marked: act) -> Act:
+    hints = typing.get_type_hints(value, include_extras=True)
+    given = [
+        found
+        for each in list(inspect.signature(value).parameters.values())[1:]
+        for found in parameters_of(each, hints[each.name])
+    ]
+    text = inspect.getdoc(value) or ""
+    first = text.partition("\n")[0].rstrip(".")
+    name = marked.name or method
+    said = {**asdict(marked), "name": name, "command": marked.command or name}
+    return Act(
+        **said,
+        function=function,
+        help=first[:1].lower() + first[1:],
+        text=text,
+        method=method,
+        parameters=tuple(each for each in given if not each.says.hidden),
+        answer=hints["return"],
+    )

@@ -1,0 +1,83 @@
+"""The rows of a table in JSON, read strictly by type.
+
+Rule: pure. A field that is unknown or of another type is refused by name, never converted: ``"no"``
+is not true, and a word is not a list of letters. ``null`` is the same as a field that is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from fractions import Fraction
+from math import isfinite
+from typing import Any
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.typed_numbers import typed_number
+
+
+class Fields:
+    """One object, which refusals call ``where``. Every method raises ``ConfigError``."""
+
+    def __init__(self, row: object, allowed: Collection[str], where: str) -> None:
+        hint = f"it may have {', '.join(sorted(allowed))}"
+        if not isinstance(row, Mapping):
+            raise ConfigError(f"{where}: it is no object", hint=hint)
+        strange = sorted(set(row) - set(allowed))
+        if strange:
+            raise ConfigError(f"{where}: nothing is called {strange[0]!r}", hint=hint)
+        self._row: Mapping[str, Any] = {name: v for name, v in row.items() if v is not None}
+        self.where = where
+
+    def has(self, name: str) -> bool:
+        """Whether the field is given."""
+        return name in self._row
+
+    def text(self, name: str) -> str:
+        """A text, or a code that was written as a whole number; empty if it is left out."""
+        return self._text(self._row.get(name, ""), name)
+
+    def texts(self, name: str) -> tuple[str, ...]:
+        """A list of texts."""
+        return tuple(self._text(each, name) for each in self._list(name))
+
+    def flag(self, name: str) -> bool:
+        """True or false, also as 1 or 0; false if it is left out."""
+        value = self._row.get(name, False)
+        if value not in (True, False):
+            raise ConfigError(f"{self.where}: {name} is true or false, without quotes")
+        return bool(value)
+
+    def number(self, name: str, times: int = 1) -> int:
+        """A number from 0, multiplied to a whole one; 0 if it is left out."""
+        value, found = self._row.get(name, 0), None
+        if isinstance(value, str):
+            found = typed_number(value, f"{self.where}: {name}")
+        elif type(value) is int or (isinstance(value, float) and isfinite(value)):
+            found = Fraction(str(value))
+        if found is None or found < 0 or (found * times).denominator != 1:
+            raise ConfigError(f"{self.where}: {name} is no number")
+        return int(found * times)
+
+    def rows(self, name: str, allowed: Collection[str]) -> list[Fields]:
+        """A list of objects; one with a ``code`` is called by it."""
+        found = [Fields(each, allowed, self._name(each)) for each in self._list(name)]
+        codes = [each.text("code").strip().lower() for each in found if each.has("code")]
+        for code in codes:
+            if codes.count(code) > 1:
+                raise ConfigError(f"{self.where}: {code!r} stands twice")
+        return found
+
+    def _name(self, row: object) -> str:
+        code = row.get("code") if isinstance(row, Mapping) else None
+        return code[:40] if isinstance(code, str) and code else self.where
+
+    def _text(self, value: object, name: str) -> str:
+        if not isinstance(value, str) and type(value) is not int:
+            raise ConfigError(f"{self.where}: {name} is no text")
+        return str(value)
+
+    def _list(self, name: str) -> list[Any]:
+        found = self._row.get(name) or []
+        if not isinstance(found, list | tuple):
+            raise ConfigError(f"{self.where}: {name} is no list", hint='write it as ["a", "b"]')
+        return list(found)

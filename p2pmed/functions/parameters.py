@@ -1,0 +1,270 @@
+"""One argument of an act: what its annotation says, and its value from what people type."""
+
+from __future__ import annotations
+
+import inspect
+import typing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from enum import Enum, IntEnum
+from types import NoneType, UnionType
+from typing import Annotated, Any, Literal, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import Json, schema, written_choice
+from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.desk import Desk
+from p2pmed.values import Value
+
+Form: TypeAlias = Literal[
+    "", "json", "text", "table", "bytes", "code", "path", "new", "secret", "card", "people"
+]
+
+
+class Says(Value, kw_only=True):
+    """Annotates an operation's argument: its help text, and how typed text becomes its value."""
+
+    help: str = ""
+    name: str = ""
+    """What people and JSON call it, where the argument has another name."""
+    hidden: bool = False
+    """For programs in Python only."""
+    find: Callable[..., Any] | None = None
+    """From the JSON value, after the desk, to the argument's; may be awaited. Raises
+    ``ConfigError``."""
+    of: str = ""
+    """An argument before it, whose value ``find`` takes too: a record *of* a patient."""
+    choices: Mapping[str, Any] | None = None
+    """What may be typed, and what each means, where an enumeration has other names."""
+    form: Form = ""
+    """How each face brings it: a file's JSON or text, or its bytes in hex; a ``table`` as CSV, also
+    from a workbook; a code that is scanned;
+    a file on the node's own machine, by its path, or a ``new`` one that is written there; a PIN or
+    passphrase, typed unseen; a patient's card (``card``, ``card_pin``); or people who sign by their
+    key files (``person_files``, ``person_passphrases``)."""
+    sheet: bool = False
+    """Of ``json``: the file may be a spreadsheet instead, which is brought as ``{"csv": text}``."""
+    roles: type[Enum] | None = None
+    """Of ``people``: for what they sign (``person_roles``). Each is then a pair with the role."""
+    file: str = ""
+    """Of ``secret``: the flag that names a file with it, for programs that type nothing."""
+    option: str = ""
+    """The name of its flag, where it is not the argument's own, or a program gives it by place; a
+    former name may follow it."""
+    metavar: str = ""
+    limit: int = 4_096
+    """Characters of a text, or the largest number."""
+    items: int = 1_000
+    """Of a list, at most."""
+    together: bool = False
+    """Of a list that is named: several values may follow its flag."""
+
+    def __hash__(self) -> int:
+        """Of what is text: ``choices`` have no hash, and ``X | None`` asks each type for one."""
+        return hash((self.name, self.help))
+
+
+class Parameter(Value, kw_only=True):
+    """One argument of an act."""
+
+    name: str
+    argument: str
+    """What the method calls it."""
+    type: Any
+    says: Says
+    needed: bool
+    default: Any
+    named: bool
+    many: bool
+
+    @property
+    def pin(self) -> str:
+        """Of a card, what its PIN is called: ``card_pin``, or ``guardian_pin``."""
+        return f"{self.name.removesuffix('_card')}_pin"
+
+    @property
+    def is_path(self) -> bool:
+        """Whether it names a file on the node's machine."""
+        return self.says.form in ("path", "new")
+
+    @property
+    def is_document(self) -> bool:
+        """Whether it is a text that people mostly have as a file."""
+        return self.says.form in ("text", "table", "json")
+
+    @property
+    def choices(self) -> list[str] | None:
+        """All that can be given, if it is one of several."""
+        if self.says.choices:
+            return list(self.says.choices)
+        if isinstance(self.type, type) and issubclass(self.type, Enum):
+            return [_typed_choice(each) for each in self.type]
+        return None
+
+    @property
+    def usual(self) -> str | int | None:
+        """What it is if nothing is given, as people type it; ``None`` if that says nothing."""
+        if isinstance(self.default, Enum):
+            return _typed_choice(self.default)
+        says = isinstance(self.default, str | int) and not isinstance(self.default, bool)
+        return (self.default or None) if says and self.says.find is None else None
+
+    async def take(self, desk: Desk, arguments: Arguments, taken: Mapping[str, Any]) -> Any:
+        """The argument's value from what was asked, after those that were ``taken`` before it.
+
+        Raises ``ConfigError`` that names it.
+        """
+        whose = (taken[self.says.of],) if self.says.of else ()
+        if self.says.form == "people":
+            return await self._people(desk, arguments)
+        if self.many:
+            paths = self.is_path
+            given = (arguments.paths if paths else arguments.texts)(
+                self.name, count_max=self.says.items
+            )
+            if self.needed and not given:
+                raise ConfigError(f"{self.name}: at least one is needed")
+            return tuple([await self._found(desk, each, *whose) for each in given])
+        blank = self.says.find is not None or self.says.form == "card"
+        if not self.needed and arguments.is_left_out(self.name, blank=blank):
+            return self.default
+        if self.type is bool:
+            return arguments.flag(self.name)
+        if self.type is int and self.says.find is None:
+            return arguments.number(self.name, high=self.says.limit)
+        if self.says.form == "json":
+            return await self._found(desk, arguments.object(self.name), *whose)
+        if self.is_path:
+            return await self._found(desk, arguments.path(self.name), *whose)
+        if self.says.form == "card":
+            return await desk.hand(
+                arguments.text(self.name), arguments.text(self.pin, "", limit=256)
+            )
+        return await self._found(desk, arguments.text(self.name, limit=self.says.limit), *whose)
+
+    async def _people(self, desk: Desk, arguments: Arguments) -> tuple[Any, ...]:
+        """Whose key files were given; as pairs with what each signs for, if that is asked."""
+        most, roles = self.says.items, self.says.roles
+        files = arguments.paths(self.name, count_max=most)
+        passphrases = arguments.texts("person_passphrases", count_max=most)
+        signed_for = arguments.texts("person_roles", count_max=most) if roles else files
+        if not len(files) == len(passphrases) == len(signed_for):
+            what = "a key file, a role and a passphrase" if roles else "a key file and a passphrase"
+            raise ConfigError(f"{self.name}: each person needs {what}")
+        chosen = [_chosen(roles, each, "role") for each in signed_for] if roles else []
+        people = [
+            await desk.person(file, passphrase)
+            for file, passphrase in zip(files, passphrases, strict=True)
+        ]
+        return tuple(zip(people, chosen, strict=True)) if roles else tuple(people)
+
+    async def _found(self, desk: Desk, given: Any, *whose: Any) -> Any:
+        if self.says.find is not None:
+            found = self.says.find(desk, given, *whose)
+            return await found if inspect.isawaitable(found) else found
+        if self.choices is None:
+            return given
+        return _chosen(self.says.choices or self.type, given, self.name)
+
+    def schema(self) -> Json:
+        """Of the JSON value that is asked for."""
+        if self.says.form == "json":
+            one: Json = {"type": "object"}
+        elif self.says.find is not None or self.says.form:
+            one = {"type": "string", "maxLength": self.says.limit}
+        elif self.choices is not None:
+            one = {"type": "string", "enum": self.choices}
+        else:
+            one = schema(self.type)
+            if self.type is str:
+                one["maxLength"] = self.says.limit
+            if self.type is int:
+                one |= {"minimum": 0, "maximum": self.says.limit}
+        if self.says.help:
+            one["description"] = self.says.help
+        if self.many:
+            least = {"minItems": 1} if self.needed else {}
+            return {"type": "array", "items": one, **least, "maxItems": self.says.items}
+        return one
+
+
+def parameters_of(declared: inspect.Parameter, hint: Any) -> Iterator[Parameter]:
+    """One argument, or those that ``**name: Unpack[...]`` stands for, which may all be left out."""
+    if declared.kind is not declared.VAR_KEYWORD:
+        yield _parameter(declared, hint)
+        return
+    (several,) = typing.get_args(hint)
+    for name, each in typing.get_type_hints(several, include_extras=True).items():
+        default = False if _unpacked(each)[0] is bool else None
+        yield _parameter(inspect.Parameter(name, declared.KEYWORD_ONLY, default=default), each)
+
+
+def _parameter(declared: inspect.Parameter, hint: Any) -> Parameter:
+    """What a method's signature says of one argument."""
+    kind, says = _unpacked(hint)
+    many = typing.get_origin(kind) in (Sequence, Iterable) or Ellipsis in typing.get_args(kind)
+    if many:
+        kind, inner = _unpacked(typing.get_args(kind)[0])
+        says = _joined(inner, says)
+    needed = declared.default is declared.empty and not _is_optional(hint)
+    return Parameter(
+        name=says.name or declared.name,
+        argument=declared.name,
+        type=kind,
+        says=says,
+        needed=needed,
+        default=None if declared.default is declared.empty else declared.default,
+        named=declared.kind is declared.KEYWORD_ONLY,
+        many=many,
+    )
+
+
+def _is_optional(hint: Any) -> bool:
+    """Whether ``None`` may stand for it."""
+    inside = typing.get_args(hint)
+    return _is_optional(inside[0]) if typing.get_origin(hint) is Annotated else NoneType in inside
+
+
+def _typed_choice(choice: Enum) -> str:
+    """As people type it: ``time-out``, where an answer says ``time_out``."""
+    text = written_choice(choice)
+    return text.replace("_", "-") if isinstance(choice, IntEnum) else text
+
+
+def _chosen(choices: type[Enum] | Mapping[str, Any], given: str, what: str) -> Any:
+    """One of several by what was typed. Raises ``ConfigError`` that names them all."""
+    if isinstance(choices, Mapping):
+        known = choices
+    else:
+        known = {_typed_choice(each): each for each in choices}
+        for each in choices:
+            if written_choice(each) == given:
+                return each
+    if given not in known:
+        raise ConfigError(f"{what}: no such choice", hint=f"one of {', '.join(known)}")
+    return known[given]
+
+
+def _unpacked(hint: Any) -> tuple[Any, Says]:
+    """A type without what is said of it, or of its being left out; and that, the last word last."""
+    says = Says()
+    while True:
+        inside = typing.get_args(hint)
+        if typing.get_origin(hint) is Annotated:
+            for note in reversed(inside[1:]):
+                says = _joined(note, says) if isinstance(note, Says) else says
+            hint = inside[0]
+        elif typing.get_origin(hint) in (typing.Union, UnionType) and NoneType in inside:
+            hint = next(each for each in inside if each is not NoneType)
+        else:
+            return hint, says
+
+
+def _joined(inner: Says, outer: Says) -> Says:
+    """Both, where ``outer`` says nothing else."""
+    silent = Says()
+    said = {
+        name: value
+        for name in Says.__struct_fields__
+        if (value := getattr(outer, name)) != getattr(silent, name)
+    }
+    return Says(**{**{name: getattr(inner, name) for name in Says.__struct_fields__}, **said})

@@ -1,0 +1,144 @@
+"""Tables that people write in a spreadsheet, saved with commas, semicolons or tabs between cells.
+
+Rule: pure. A table is found by its head. Titles, totals, other sheets and columns that mean nothing
+here are left out, and named. Whatever else is not understood names its line, and nothing of the
+table is taken then. ``saved_tables.py`` turns a file into the text that is read here.
+"""
+
+from __future__ import annotations
+
+import csv
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from difflib import get_close_matches
+from io import StringIO
+from typing import Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.saved_tables import NEXT_SHEET
+from p2pmed.sentences import say
+from p2pmed.values import Value
+
+SEPARATORS: Final = "\t;|,"
+TITLES_MAX: Final = 20
+_TOTAL: Final = re.compile(r"((grand |sub)?totals?|sum|合计|总计|المجموع):?", re.IGNORECASE)
+_COMMA: Final = "write numbers without commas, such as 1250.00"
+
+Line: TypeAlias = tuple[int, list[str]]
+"""Its number, and its cells without the empty ones at the end."""
+
+
+class LeftOut(Value, kw_only=True):
+    """What a file has beside its table."""
+
+    lines: tuple[int, ...] = ()
+    """Titles and totals."""
+    columns: tuple[str, ...] = ()
+    sheets: int = 0
+
+
+class Table(Value, kw_only=True):
+    """The lines of a table."""
+
+    rows: tuple[tuple[str, dict[str, str]], ...]
+    """How each is named in a refusal, and its cells by column."""
+    left_out: LeftOut
+
+
+def left_out_lines(answer: Mapping[str, Any]) -> list[str]:
+    """An answer's ``left_out`` for people."""
+    left, lines = answer.get("left_out") or {}, list[str]()
+    if left.get("lines"):
+        numbers = ", ".join(map(str, left["lines"]))
+        lines.append(say("left out as titles or totals: line {0}", numbers))
+    if left.get("columns"):
+        lines.append(say("CAREFUL: columns that were not read: {0}", ", ".join(left["columns"])))
+    if left.get("sheets"):
+        lines.append(say("CAREFUL: other sheets that were not read: {0}", left["sheets"]))
+    return lines
+
+
+def lines_of(text: str, separator: str, *, singly: bool = False) -> Iterator[Line]:
+    """The lines that are not empty. Raises ``ConfigError`` for a quote that does not end.
+
+    With ``singly`` a cell ends with its line, so that a stray quote cannot swallow others.
+    """
+    text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
+    for before, part in enumerate(text.split("\n") if singly else [text]):
+        source = [part] if singly else StringIO(part)
+        reader = csv.reader(source, delimiter=separator, strict=not singly, skipinitialspace=True)
+        try:
+            for row in reader:
+                cells = [cell.strip() for cell in row]
+                while cells and not cells[-1]:
+                    del cells[-1]
+                if cells:
+                    yield before + reader.line_num, cells
+        except csv.Error as error:
+            raise ConfigError(f"table: line {before + reader.line_num}: {error}") from None
+
+
+def read_table(
+    text: str, columns: Sequence[str], needed: Sequence[str]
+) -> Iterator[tuple[str, dict[str, str]]]:
+    """The rows of ``find_table``."""
+    yield from find_table(text, columns, needed).rows
+
+
+def find_table(text: str, columns: Sequence[str], needed: Sequence[str]) -> Table:
+    """The table whose head has the ``needed`` columns. Raises ``ConfigError``.
+
+    A column that is missing, or a cell at the end of a line, is empty.
+    """
+    sheets = [(_head(sheet, needed), sheet) for sheet in re.split(NEXT_SHEET[:-1] + r"\r?\n", text)]
+    (count, start, separator), sheet = max(sheets, key=lambda each: each[0][0])
+    if count == len(needed) and sum(head[0] == count for head, _ in sheets) > 1:
+        raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
+    lines = list(lines_of(sheet, separator))
+    head = next((cells for number, cells in lines if number >= start), [])
+    names, rows = _names(head, columns, needed), []
+    skipped = [at for at, cells in lines if at < start and not cells[0].startswith("sep=")]
+    for number, cells in [line for line in lines if line[0] >= start][1:]:
+        where = f"table: line {number}"
+        if len(cells) > len(names):
+            raise ConfigError(f"{where}: more columns than the table's head", hint=_COMMA)
+        row = dict.fromkeys(columns, "") | dict(zip(names, cells, strict=False))
+        is_total = _TOTAL.fullmatch(next(filter(None, cells)))
+        if cells == head or (is_total and not re.search(r"\d", row[needed[0]])):
+            skipped.append(number)
+        else:
+            rows.append((where, {name: row[name] for name in columns}))
+    others = tuple(head[at] or str(at + 1) for at, name in enumerate(names) if name not in columns)
+    left_out = LeftOut(lines=tuple(skipped), columns=others, sheets=len(sheets) - 1)
+    return Table(rows=tuple(rows), left_out=left_out)
+
+
+def _name(cell: str) -> str:
+    return "_".join(cell.lower().split())
+
+
+def _head(sheet: str, needed: Sequence[str]) -> tuple[int, int, str]:
+    """Of the line that has most of the needed names: how many, its number and its separator."""
+    top = "\n".join(re.split(r"\r\n?|\n", sheet, maxsplit=TITLES_MAX)[:TITLES_MAX])
+    found = (
+        (len(set(needed) & set(map(_name, cells))), number, separator)
+        for separator in SEPARATORS
+        for number, cells in lines_of(top, separator, singly=True)
+    )
+    return max(found, key=lambda each: each[0], default=(0, 0, ","))
+
+
+def _names(cells: Sequence[str], columns: Sequence[str], needed: Sequence[str]) -> list[str]:
+    """A name that is nearly that of a missing column is a slip, and no column to leave out."""
+    names, hint = list(map(_name, cells)), f"its first line is {','.join(columns)}"
+    absent = [name for name in columns if name not in names]
+    for name in needed:
+        if name in absent:
+            raise ConfigError(f"table: no column {name!r}", hint=hint)
+    for name in names:
+        if name in columns and names.count(name) > 1:
+            raise ConfigError(f"table: {name!r} stands twice", hint=hint)
+        is_near = get_close_matches(name, absent, cutoff=0.75) or {*name.split("_")} & {*absent}
+        if name not in columns and is_near:
+            raise ConfigError(f"table: nothing is called {name!r}", hint=hint)
+    return names

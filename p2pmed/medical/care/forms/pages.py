@@ -1,0 +1,186 @@
+"""Forms: ``/forms`` lists and loads them, ``/p/HANDLE/form`` fills them in for a patient.
+
+Rule: whoever saves has seen all that was asked. Where an answer opens further questions, or the
+form calculates something, the page comes back with them before anything is kept. What was typed
+when the device locked is there again after signing in.
+"""
+
+from __future__ import annotations
+
+import json
+from hashlib import sha256
+from typing import Any, Final
+from urllib.parse import quote, unquote
+
+from aiohttp import web
+from multidict import MultiDict, MultiMapping
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.forms.filling import Asked, Filled
+from p2pmed.medical.care.forms.reading import shown
+from p2pmed.medical.care.visits.pages import typed_form
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.uploads import sent
+
+TIMES_MAX: Final = 100
+"""Of a group that repeats."""
+
+
+def add_forms(site: Site) -> None:
+    """All pages of forms."""
+
+    async def listed(request: web.Request) -> web.StreamResponse:
+        forms = (await site.node.forms.all()).forms
+        return site.show(request, "forms.html", forms=forms, loaded=None)
+
+    async def loaded(request: web.Request) -> web.StreamResponse:
+        async with sent(request) as form:
+            file = form.files.get("file")
+            if file is None:
+                raise ConfigError("choose a file first")
+            found = await site.node.forms.take(file.read_bytes(), file.name)
+        forms = (await site.node.forms.all()).forms
+        return site.show(request, "forms.html", forms=forms, loaded=found)
+
+    async def chosen(request: web.Request) -> web.StreamResponse:
+        forms = (await site.node.forms.all()).forms
+        person, unfinished = await site.person(request), site.node.visits.unfinished
+        begun = [form.url for form in forms if unfinished.fields(person.patient, _mark(form.url))]
+        return site.show(
+            request,
+            "form-choice.html",
+            forms=forms,
+            begun=begun,
+            person=person,
+            quote=_quoted,
+        )
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        patient, begun = site.handles.patient(request.match_info["handle"]), _mark(_url(request))
+        fields = site.node.visits.unfinished.fields(patient, begun)
+        typed = MultiDict((name, value) for name in fields for value in fields[name])
+        seen = frozenset(fields.get("seen", ()))
+        return await _show(site, request, await _filled(site, request, answers_of(typed), seen))
+
+    async def answered(request: web.Request) -> web.StreamResponse:
+        return await _answered(site, request)
+
+    async def kept(request: web.Request) -> web.StreamResponse:
+        patient = site.typed_about(request)
+        await site.node.visits.unfinished.keep(
+            patient, await typed_form(request), _mark(_url(request))
+        )
+        raise web.HTTPSeeOther("/signin?to=/today")
+
+    async def put_off(request: web.Request) -> web.StreamResponse:
+        try:
+            return await kept(request)
+        except web.HTTPSeeOther as answer:
+            site.visitors.sign_out(request, answer)
+            raise
+
+    site.add("/forms", listed, changes=loaded, of="forms")
+    site.add("/p/{handle}/form", chosen, of="forms")
+    site.add("/p/{handle}/form/{form}", shown, changes=answered, late=kept, of="forms")
+    site.add("/p/{handle}/form/{form}/later", shown, changes=put_off, late=kept, of="forms")
+
+
+def _quoted(url: str) -> str:
+    """A form's address as a part of a path; twice, because servers undo it once."""
+    return quote(quote(url, safe=""), safe="")
+
+
+def _url(request: web.Request) -> str:
+    """The form's."""
+    return unquote(request.match_info["form"])
+
+
+def _mark(url: str) -> bytes:
+    """Of a form among those that were begun."""
+    return sha256(url.encode()).digest()[:8]
+
+
+def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
+    """What a page sent, by linkId. A field is named by its path (``Asked.name``)."""
+    answers: dict[str, Any] = {}
+    for name in dict.fromkeys(fields):
+        if not name.startswith("["):
+            continue
+        try:
+            *groups, link = json.loads(name)
+        except ValueError:
+            raise ConfigError("that page is not ours", hint="open the form again") from None
+        here = answers
+        for group, number in zip(groups[::2], groups[1::2], strict=False):
+            if not isinstance(number, int) or not 0 <= number < TIMES_MAX:
+                raise ConfigError(f"at most {TIMES_MAX} of these")
+            times = here.setdefault(group, [])
+            times += [{} for _ in range(number + 1 - len(times))]
+            here = times[number]
+        unit = str(fields.get(f"unit {name}", ""))
+        texts = (str(each).strip() for each in fields.getall(name))
+        here[link] = [f"{text} {unit}".strip() for text in texts if text]
+    return answers
+
+
+async def _filled(
+    site: Site, request: web.Request, answers: dict[str, Any], seen: frozenset[str]
+) -> Filled:
+    patient = site.handles.patient(request.match_info["handle"])
+    form = await site.node.forms.form(_url(request))
+    return await site.node.forms.filled(form, answers, patient, seen=seen)
+
+
+async def _show(
+    site: Site,
+    request: web.Request,
+    filled: Filled,
+    *,
+    seen: frozenset[str] = frozenset(),
+    more: bool = False,
+) -> web.StreamResponse:
+    """The form; faults are told of fields that were ``seen``. ``more``: there is something new."""
+    status = 400 if seen and not more else 200
+    person = await site.person(request)
+    return site.show(
+        request,
+        "form.html",
+        status,
+        person=person,
+        filled=filled,
+        seen=seen,
+        more=more,
+        shown=shown,
+    )
+
+
+async def _answered(site: Site, request: web.Request) -> web.StreamResponse:
+    fields = await request.post()
+    answers, seen = answers_of(fields), frozenset(map(str, fields.getall("seen", [])))
+    if another := str(fields.get("another", "")):
+        _add_time(answers, json.loads(another))
+        return await _show(site, request, await _filled(site, request, answers, seen))
+    filled = await _filled(site, request, answers, seen)
+    more = [each for each in filled.every() if _is_news(each, seen)]
+    if more or filled.faults() or not filled.response()["item"]:
+        return await _show(site, request, filled, seen=seen, more=bool(more))
+    handle = request.match_info["handle"]
+    patient = site.handles.patient(handle)
+    await site.node.forms.keep(filled, patient)
+    await site.node.visits.unfinished.drop(patient, _mark(_url(request)))
+    raise web.HTTPSeeOther(f"/p/{handle}")
+
+
+def _is_news(asked: Asked, seen: frozenset[str]) -> bool:
+    """Whether whoever saves has not seen it yet."""
+    visible = asked.is_asked and not asked.is_hidden and asked.item.type != "group"
+    has_news = not asked.is_calculated or bool(asked.answers or asked.unknown)
+    return visible and asked.mark not in seen and has_news
+
+
+def _add_time(answers: dict[str, Any], path: list[Any]) -> None:
+    """One more time of a group that repeats."""
+    here: Any = answers
+    for group, number in zip(path[:-1:2], path[1:-1:2], strict=True):
+        here = here[group][number]
+    here.setdefault(path[-1], []).append({})

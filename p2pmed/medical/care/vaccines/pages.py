@@ -1,0 +1,290 @@
+"""Vaccinations: who is due, open vials and the day's sums at ``/vaccines``; one child at
+``/p/{handle}/vaccines``.
+
+Rule: a dose is one press. Its lot is that of the open vial; only what speaks against it is asked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from itertools import islice
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.medical.care.certificates.answers import Issued
+from p2pmed.medical.care.certificates.pages import show_paper
+from p2pmed.medical.care.vaccines.answers import (
+    Evening,
+    OpenedVial,
+    OpenVial,
+    Reported,
+    Stand,
+    Vaccinated,
+)
+from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
+from p2pmed.medical.care.vaccines.doubts import CheckFirst
+from p2pmed.medical.care.vaccines.events import SeriousReaction
+from p2pmed.medical.care.vaccines.products import others_of
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.chart import age_of
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.supply.stockbook import Kept, item_of, own_place, shelves, warm_percent
+from p2pmed.node.node import Node
+from p2pmed.values import Discreet, Value
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.today import choice, picked_day
+
+FIELDS: Final = (
+    *("vaccine", "vial", "lot", "site", "on", "because", "reason", "source", "record"),
+    *("item", "team", "village", "late", "symptoms", "serious", "began"),
+)
+NOW: Final = frozenset({Stand.POSSIBLE, Stand.DUE, Stand.LATE})
+GROWN: Final = 18
+"""Years from which a dose that the record lacks is more likely forgotten than missed."""
+LISTED: Final = 50
+WAITED_FOR: Final = 1_000
+"""People whose reading takes a moment; of more the lists appear later."""
+Form = Mapping[str, str]
+
+
+class Told(Discreet, kw_only=True):
+    """What came of the last press of a button."""
+
+    done: str = ""
+    """What was done, as a code of the template."""
+    gave: Vaccinated | None = None
+    opened: OpenedVial | None = None
+    evening: Evening | None = None
+    reported: Reported | None = None
+    paper: Issued | None = None
+    fault: P2pmedError | None = None
+
+    @property
+    def doubts(self) -> tuple[str, ...]:
+        """What speaks against a dose or a vial, before anybody has answered."""
+        return self.fault.doubts if isinstance(self.fault, CheckFirst) else ()
+
+
+class Sealed(Value, kw_only=True):
+    """A lot of which a vial can be opened."""
+
+    item: str
+    name: str
+    lot: str
+    team: str
+    warm: int
+    """As ``Lying.warm``."""
+
+
+def add_vaccines(site: Site) -> None:
+    """The pages and their forms."""
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return await _session(site, request, Told(), dict(request.query))
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        typed = await _typed(request)
+        return await _session(site, request, await _done(site, b"", typed), typed)
+
+    async def child(request: web.Request) -> web.StreamResponse:
+        return await _child(site, request, Told(), {})
+
+    async def child_pressed(request: web.Request) -> web.StreamResponse:
+        typed = await _typed(request)
+        patient = site.handles.patient(request.match_info["handle"])
+        told = await _done(site, patient, typed)
+        if told.paper is not None:
+            return await show_paper(site, request, told.paper)
+        return await _child(site, request, told, typed)
+
+    site.add("/vaccines", shown, changes=pressed, of="vaccines")
+    site.add("/p/{handle}/vaccines", child, changes=child_pressed, of="vaccines")
+
+
+async def _typed(request: web.Request) -> dict[str, str]:
+    form = await request.post()
+    return {name: str(form.get(name, "")).strip() for name in (*FIELDS, "act")}
+
+
+async def _done(site: Site, patient: bytes, typed: Form) -> Told:
+    """Carry out what a button says."""
+    try:
+        act = ACTS.get(typed["act"])
+        if act is None:
+            raise ConfigError("nothing was chosen", hint="choose one of the answers")
+        return await act(site.node, patient, typed)
+    except P2pmedError as error:
+        return Told(fault=error)
+
+
+async def _session(site: Site, request: web.Request, told: Told, typed: Form) -> web.StreamResponse:
+    vaccines, late = site.node.vaccines, bool(typed.get("late"))
+    always = {
+        "told": told,
+        "typed": dict.fromkeys(FIELDS, "") | dict(typed),
+        "held": [each for each in vaccines.events().events if each.held],
+        "schedule": vaccines.schedule,
+    }
+    status = 400 if told.fault else 200
+    if not vaccines.is_read() and _are_many(site.node):
+        return site.show(request, "vaccines.html", status, reading=True, **always)
+    return site.show(
+        request,
+        "vaccines.html",
+        status,
+        **always,
+        reading=False,
+        vials=(await vaccines.vials()).vials,
+        sealed=_sealed(site.node),
+        due=await vaccines.due(village=typed.get("village", ""), late=late, limit=LISTED),
+        day=await vaccines.day(),
+        handle=site.handles.handle,
+    )
+
+
+def _are_many(node: Node) -> bool:
+    """Whether reading everybody takes longer than a page may."""
+    return any(islice(PATIENTS.scan(node.state()), WAITED_FOR, None))
+
+
+async def _child(site: Site, request: web.Request, told: Told, typed: Form) -> web.StreamResponse:
+    vaccines, person = site.node.vaccines, await site.person(request, strip=True)
+    card = await vaccines.show(person.patient)
+    vials = (await vaccines.vials()).vials
+    is_grown = age_of(person.birth_date, today(site.node)).youngest >= 12 * GROWN
+    today_lines = [
+        each for each in card.lines if each.stand in NOW and (each.doses or not is_grown)
+    ]
+    return site.show(
+        request,
+        "vaccinate.html",
+        400 if told.fault else 200,
+        person=person,
+        told=told,
+        typed=dict.fromkeys(FIELDS, "") | dict(typed),
+        card=card,
+        today=today_lines,
+        later=[each for each in card.lines if each not in today_lines],
+        lots=await vaccines.lots_today(),
+        vial=lambda vaccine: _vial(site.node, vials, vaccine),
+        sites=tuple(VaccineSite),
+        schedule=vaccines.schedule,
+        products={one.word: one.name for line in vaccines.schedule for one in others_of(line)},
+        given=[
+            each
+            for doses in (*(line.doses for line in card.lines), card.others)
+            for each in doses
+            if not each.not_given
+        ],
+        last_day=today(site.node).isoformat(),
+    )
+
+
+def _vial(node: Node, vials: tuple[OpenVial, ...], vaccine: str) -> OpenVial | None:
+    """The open vial that a dose would come out of."""
+    for each in vials:
+        known = node.vaccines.vaccine_in(each.item)
+        if known is not None and known.code == vaccine and each.left and not each.over:
+            return each
+    return None
+
+
+def _sealed(node: Node) -> list[Sealed]:
+    """Lots in the store and with teams, of which a vial can be opened."""
+    state, found = node.state(), []
+    for each in shelves(state, own_place(node.desk)):
+        item = item_of(state, each.item)
+        here = each.end.kind in (Kept.STORE, Kept.TEAM) and each.quantity > 0
+        if item is not None and here and node.vaccines.vaccine_in(each.item):
+            found.append(
+                Sealed(
+                    item=each.item,
+                    name=item.name,
+                    lot=each.lot,
+                    team=each.end.name,
+                    warm=warm_percent(node.desk, each.item, each.lot, each.end.place),
+                )
+            )
+    return sorted(found, key=lambda each: -each.warm)
+
+
+async def _give(node: Node, patient: bytes, typed: Form) -> Told:
+    gave = await node.vaccines.give(
+        patient,
+        typed["vaccine"],
+        vial=typed["vial"] if not typed["lot"] else "",
+        lot=typed["lot"],
+        site=choice(VaccineSite, typed["site"]) if typed["site"] else None,
+        on=picked_day(typed["on"]),
+        because=typed["because"],
+    )
+    return Told(done="given", gave=gave)
+
+
+async def _elsewhere(node: Node, patient: bytes, typed: Form) -> Told:
+    day = picked_day(typed["on"])
+    if day is None:
+        raise ConfigError("on which day was it given?", hint="as the card says it")
+    source = typed["source"] or "card seen"
+    gave = await node.vaccines.elsewhere(patient, typed["vaccine"], day, source=source)
+    return Told(done="elsewhere", gave=gave)
+
+
+async def _skip(node: Node, patient: bytes, typed: Form) -> Told:
+    await node.vaccines.skip(patient, typed["vaccine"], choice(NotVaccinated, typed["reason"]))
+    return Told(done="skipped")
+
+
+async def _ill(node: Node, patient: bytes, typed: Form) -> Told:
+    reported = await node.vaccines.reaction(
+        node.desk.record(typed["record"], patient),
+        typed["symptoms"],
+        serious=choice(SeriousReaction, typed["serious"]) if typed["serious"] else None,
+        began=typed["began"],
+    )
+    return Told(done="ill", reported=reported)
+
+
+async def _paper(node: Node, patient: bytes, typed: Form) -> Told:
+    return Told(done="paper", paper=await node.vaccines.paper(patient))
+
+
+async def _undo(node: Node, patient: bytes, typed: Form) -> Told:
+    await node.vaccines.undo(node.desk.record(typed["record"], patient))
+    return Told(done="undone")
+
+
+async def _open(node: Node, patient: bytes, typed: Form) -> Told:
+    item, _, lot = typed["item"].partition("\n")
+    opened = await node.vaccines.open_vial(
+        item, lot=lot.strip(), team=typed["team"], because=typed["because"]
+    )
+    return Told(done="opened", opened=opened)
+
+
+async def _close(node: Node, patient: bytes, typed: Form) -> Told:
+    return Told(done="counted", evening=await node.vaccines.close_vial(typed["vial"]))
+
+
+async def _evening(node: Node, patient: bytes, typed: Form) -> Told:
+    return Told(done="counted", evening=await node.vaccines.evening(team=typed["team"]))
+
+
+async def _list(node: Node, patient: bytes, typed: Form) -> Told:
+    return Told()
+
+
+ACTS: Final[Mapping[str, Callable[[Node, bytes, Form], Awaitable[Told]]]] = {
+    "give": _give,
+    "elsewhere": _elsewhere,
+    "skip": _skip,
+    "undo": _undo,
+    "ill": _ill,
+    "paper": _paper,
+    "open": _open,
+    "close": _close,
+    "evening": _evening,
+    "list": _list,
+}

@@ -1,0 +1,92 @@
+"""The visit that was saved: its numbers to look at again, questions about them.
+
+Rule: what was typed stands in the record already. An answer here puts another version in its place.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from aiohttp import web
+
+from p2pmed.functions.finding import day_text
+from p2pmed.medical.care.visits.answers import Corrected, Recorded
+from p2pmed.medical.care.visits.pages import NUMBERS, Typed, before_visit, texts_of, typed_form
+from p2pmed.medical.care.visits.usual import usual
+from p2pmed.values import replace
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.today import Saved, picked_day
+
+
+def add_saved_visit(site: Site) -> None:
+    """``/p/HANDLE/visit/saved``."""
+    saved = site.shared(Saved)
+
+    async def looked_at(request: web.Request) -> web.StreamResponse:
+        person = await site.person(request)
+        visit = saved.visit(person.patient)
+        before = await before_visit(site, person)
+        shown = visit.measured if visit else before.measured
+        return site.show(
+            request,
+            "saved.html",
+            person=person,
+            visit=visit,
+            measured=shown,
+            note=usual().note,
+            withheld=site.node.visits.withheld(patient=person.patient).entries,
+        )
+
+    async def corrected(request: web.Request) -> web.StreamResponse:
+        typed = await typed_form(request)
+        handle = request.match_info["handle"]
+        await _correct(site, saved, site.handles.patient(handle), typed)
+        raise web.HTTPSeeOther(f"/p/{handle}/visit/saved")
+
+    async def slip(request: web.Request) -> web.StreamResponse:
+        handle = request.match_info["handle"]
+        visit = saved.visit(site.handles.patient(handle))
+        if visit is None:
+            raise web.HTTPSeeOther(f"/p/{handle}")
+        return site.show(request, "slip.html", person=await site.person(request), visit=visit)
+
+    async def planned(request: web.Request) -> web.StreamResponse:
+        patient = site.handles.patient(request.match_info["handle"])
+        day = picked_day(str((await request.post()).get("next", "")))
+        if day is not None:
+            await site.node.visits.plan(patient, day)
+            if visit := saved.visit(patient):
+                saved.keep(patient, replace(visit, planned=day_text(day), again=0))
+        raise web.HTTPSeeOther("/today")
+
+    async def lead(request: web.Request) -> web.StreamResponse:
+        raise web.HTTPSeeOther("/today")
+
+    site.add("/p/{handle}/visit/next", lead, changes=planned, of="visits")
+    site.add("/p/{handle}/visit/slip", slip, of="visits")
+    site.add("/p/{handle}/visit/saved", looked_at, changes=corrected, of="visits")
+
+
+async def _correct(site: Site, saved: Saved, patient: bytes, typed: Typed) -> None:
+    """Put one number of the last visit right, or say that it is."""
+    name, value = texts_of(typed, "name")[0], (texts_of(typed, "value") or ("",))[0]
+    record = site.node.desk.record(texts_of(typed, "record")[0])
+    sure = "sure" in typed
+    numbers: Any = {name: value} if value and name in NUMBERS else {}
+    answer = await site.node.visits.correct(record, sure=sure, **numbers)
+    visit = saved.visit(patient)
+    if visit is not None:
+        saved.keep(patient, _renewed(visit, record, answer), news=False)
+
+
+def _renewed(visit: Recorded, record: bytes, answer: Corrected) -> Recorded:
+    """The visit with the numbers that took the place of ``record``."""
+    fresh = {each.name: each for each in answer.measured}
+    names = {each.name for each in visit.measured if each.record == record}
+    questions = [each for each in visit.questions if each.name not in names]
+    return replace(
+        visit,
+        measured=tuple(fresh.get(each.name, each) for each in visit.measured),
+        questions=(*questions, *answer.questions),
+        danger=answer.danger if answer.danger.level else visit.danger,
+    )

@@ -1,0 +1,190 @@
+"""The addresses below ``/epcis/``, as GS1's OpenAPI file of EPCIS 2.0 names them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from aiohttp import web
+
+from p2pmed.errors import P2pmedError
+from p2pmed.medical.exchange.epcis_server.answers import (
+    ROOT,
+    VERSIONS,
+    Asked,
+    EpcisError,
+    collection,
+    discovery,
+    path_of,
+    problem,
+    read_body,
+)
+from p2pmed.medical.exchange.epcis_server.asking import RESOURCES, Asking
+from p2pmed.medical.exchange.epcis_server.capturing import Capturing
+from p2pmed.medical.exchange.epcis_server.pages import Pages
+from p2pmed.medical.exchange.epcis_server.subscriptions import Subscriptions
+from p2pmed.node.staff_roles import require
+from p2pmed.node.tokens import EPCIS_READ, EPCIS_WRITE
+from p2pmed.web.guard import bearer
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+READS: Final = ("GET", "HEAD", "OPTIONS")
+TAKEN: Final = ("json", "*/*", "application/*", "text/event-stream")
+"""One of these in ``Accept`` takes what is given here."""
+URL_CHARS_MAX: Final = 8_000
+
+log = logging.getLogger("p2pmed.web")
+
+
+def add_epcis(app: web.Application, node: Node) -> None:
+    """Add the routes below ``/epcis`` to ``app``."""
+    server = _Server(node)
+    app.on_startup.append(server.subscriptions.begin)
+    app.on_shutdown.append(server.subscriptions.close)
+    app.router.add_route("*", ROOT + "{tail:(?:/.*)?}", server.handle)
+
+
+class _Server:
+    """For one node."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._pages = Pages(node.desk)
+        self._asking = Asking(node, self._pages)
+        self._capturing = Capturing(node, self._pages)
+        self.subscriptions = Subscriptions(node, self._asking, self._pages)
+
+    async def handle(self, request: web.Request) -> web.StreamResponse:
+        """Answer a request."""
+        try:
+            if "Origin" in request.headers:
+                raise EpcisError(403, "not for web pages of other sites")
+            token = self._node.tokens.of(bearer(request))
+            if token is None:
+                raise EpcisError(401, "this needs a token that holds", hint="`p2pmed token create`")
+            needed = EPCIS_READ if request.method in READS else EPCIS_WRITE
+            if not token.allows(needed):
+                raise EpcisError(403, f"this token does not allow {needed}")
+            asked = await _asked(request, token.id)
+            with self._node.tokens.using(token):
+                require(self._node.sessions, "epcis.capture", changes=needed == EPCIS_WRITE)
+                return await self._answer(asked)
+        except P2pmedError as error:
+            return problem(error)
+        except Exception as error:
+            log.error("a request failed: %s", type(error).__name__)
+            log.debug("where it failed", exc_info=error)
+            return problem(EpcisError(500, "the node failed to answer", hint="see the node's log"))
+
+    async def _answer(self, asked: Asked) -> web.StreamResponse:
+        methods = _methods(asked.path)
+        if not methods:
+            raise EpcisError(404, "there is no such address", hint=f"GET {asked.base}")
+        if asked.method == "OPTIONS":
+            return discovery([*methods, "OPTIONS"], asked.path)
+        method = "GET" if asked.method == "HEAD" else asked.method
+        if method not in methods:
+            answer = problem(EpcisError(405, "nothing is done at this address in this way"))
+            answer.headers["Allow"] = ", ".join([*methods, "OPTIONS"])
+            return answer
+        return await self._at(method, asked)
+
+    async def _at(self, method: str, asked: Asked) -> web.StreamResponse:
+        match method, asked.path:
+            case "GET", ():
+                return collection(["events", "capture", "queries", *RESOURCES])
+            case "POST", ("capture",):
+                return await self._capturing.capture(asked)
+            case "GET", ("capture",):
+                return self._capturing.jobs(asked)
+            case "GET", ("capture", name):
+                return self._capturing.job(asked, name)
+            case "POST", ("events",):
+                return await self._capturing.create(asked)
+            case "GET", ("events",):
+                return await self._asking.events(asked)
+            case "GET", ("events", name):
+                return await self._asking.event(asked, name)
+            case _, ("queries", *rest):
+                return await self._queries(method, rest, asked)
+            case "DELETE", ("nextPageToken", token):
+                self._pages.forget(asked, token)
+                return web.Response(status=204, headers=VERSIONS)
+            case _, (kind,):
+                return await self._asking.resources(asked, kind)
+            case _, (kind, name):
+                return await self._asking.resource(kind, name)
+        kind, name, _ = asked.path
+        return await self._asking.events(asked, {RESOURCES[kind][0]: [name]})
+
+    async def _queries(self, method: str, rest: Sequence[str], asked: Asked) -> web.StreamResponse:
+        asking, subscriptions = self._asking, self.subscriptions
+        match method, rest:
+            case "GET", []:
+                return await asking.list_queries(asked)
+            case "POST", []:
+                return await asking.create_query(asked)
+            case "GET", [name]:
+                return await asking.query(name)
+            case "DELETE", [name]:
+                await subscriptions.end_of(name)
+                return await asking.delete_query(name)
+            case "GET", [name, "events"]:
+                if asked.headers.get("Upgrade", "").lower() == "websocket":
+                    return await subscriptions.socket(asked, name)
+                if "text/event-stream" in asked.headers.get("Accept", ""):
+                    return await subscriptions.stream(asked, name)
+                return await asking.events(asked, await asking.named(name), name)
+            case "GET", [name, "subscriptions"]:
+                return await subscriptions.listed(asked, name)
+            case "POST", [name, "subscriptions"]:
+                return await subscriptions.create(asked, name)
+            case "GET", [name, "subscriptions", subscription]:
+                return subscriptions.one(asked, name, subscription)
+        name, _, subscription = rest
+        return await subscriptions.delete(asked, name, subscription)
+
+
+def _methods(path: Sequence[str]) -> list[str]:
+    """What can be done at an address; nothing if there is none."""
+    match path:
+        case () | ("capture" | "events", _) | ("queries", _, "events"):
+            return ["GET"]
+        case ("capture",) | ("events",) | ("queries",) | ("queries", _, "subscriptions"):
+            return ["GET", "POST"]
+        case ("queries", _) | ("queries", _, "subscriptions", _):
+            return ["GET", "DELETE"]
+        case ("nextPageToken", _):
+            return ["DELETE"]
+        case (kind,) | (kind, _) | (kind, _, "events") if kind in RESOURCES:
+            return ["GET"]
+    return []
+
+
+async def _asked(request: web.Request, reader: str) -> Asked:
+    """A request with all of its body. Raises ``EpcisError`` if it cannot be answered."""
+    if len(str(request.rel_url)) > URL_CHARS_MAX:
+        hint = "keep the query under a name: POST /queries"
+        raise EpcisError(414, f"more than {URL_CHARS_MAX} characters", hint=hint)
+    accepts = request.headers.get("Accept", "")
+    path = path_of(request)
+    in_xml = "xml" in accepts and "events" in path and request.method == "GET"
+    if accepts and not in_xml and not any(each in accepts for each in TAKEN):
+        raise EpcisError(406, "only JSON is given out here", hint="Accept: application/json")
+    values: dict[str, Any] = {}
+    for name, value in request.query.items():
+        before = values.get(name)
+        values[name] = value if before is None else f"{before}|{value}"
+    return Asked(
+        method=request.method,
+        path=path,
+        values=values,
+        headers=request.headers,
+        base=f"{request.scheme}://{request.host}{ROOT}/",
+        body=await read_body(request),
+        reader=reader,
+        request=request,
+    )

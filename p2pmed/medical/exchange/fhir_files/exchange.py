@@ -1,0 +1,199 @@
+"""``node.imports`` and ``node.exports``: files of FHIR in and out.
+
+Paths are of the machine on which the node runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+from p2pmed.aio.threads import in_thread
+from p2pmed.errors import ConfigError
+from p2pmed.functions.asked import Patient
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.function import Says, act
+from p2pmed.medical.exchange.fhir_files.exporting import Exporter
+from p2pmed.medical.exchange.fhir_files.importing import Importer, Refused
+from p2pmed.medical.exchange.fhir_files.sources import find_files
+from p2pmed.medical.exchange.health_cards.taking import TakenCard, check_card, keep_card
+from p2pmed.medical.patient.importing.persons import Answers
+from p2pmed.medical.record.access.files import local_path
+from p2pmed.node import words
+from p2pmed.node.progress import Report, silent, tell
+from p2pmed.values import Value, asdict
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+PATHS_MAX: Final = 10_000
+PASSED_OVER_MAX: Final = 20
+"""Files that are named of those that no import reads."""
+
+
+class Imported(Value, kw_only=True):
+    """What an import did."""
+
+    files: int
+    patients: int
+    resources: int
+    """What was written."""
+    known: int
+    """What was in already."""
+    newer: int
+    """What took an older version's place."""
+    withdrawn: int
+    about_nobody: int
+    """Resources that name no patient who is known: they are in no timeline."""
+    records: int
+    bytes_in: int
+    bytes_stored: int
+    skipped: int
+    erased: int
+    """Files of which something was erased here; it stays erased."""
+    resumed: int
+    bytes_per_resource: int
+    seconds: float
+    resources_per_s: int
+    refused: tuple[Refused, ...]
+    left_out: tuple[Refused, ...]
+    """Lines of files that were taken in without them."""
+    passed_over: tuple[str, ...]
+    passed_over_of: int
+    complete: bool
+    """Whether nothing was refused or left out."""
+
+
+class Exported(Value, kw_only=True):
+    """What an export wrote."""
+
+    folder: str
+    files: int
+    patients: int
+    resources: int
+    bytes_out: int
+    changed_since: int
+    """Records in the files that were amended or retracted."""
+    unreadable: Mapping[str, int]
+    """``patients`` and ``records`` that this device may not read, and that are not there."""
+    left_out: tuple[Refused, ...]
+    seconds: float
+
+
+def _server(desk: Desk, text: str) -> str:
+    return f"{text}/"
+
+
+class Imports:
+    """``node.imports``: take in FHIR files from other systems."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    @act(example="patients/", words=words.imported, good="complete", progress="report", does="Save")
+    async def fhir(
+        self,
+        paths: Annotated[
+            tuple[Path, ...],
+            Says(
+                help="folder, or a .json, .ndjson or .zip file",
+                form="path",
+                items=PATHS_MAX,
+                find=local_path,
+            ),
+        ],
+        *,
+        patient: Annotated[
+            Patient | None, Says(metavar="WHO", help="whose it is where a file leaves that open")
+        ] = None,
+        new: Annotated[bool, Says(help="whoever may be somebody known is not")] = False,
+        server: Annotated[
+            str,
+            Says(
+                option="from",
+                metavar="SERVER",
+                help="address or name of where files are from that do not say it: the same each "
+                "time",
+                find=_server,
+            ),
+        ] = "",
+        report: Report = silent,
+    ) -> Imported:
+        """Take in FHIR R4: folders or files of JSON, packed or not; again adds nothing.
+
+        What is refused is listed, the rest is kept.
+        """
+        self._node.sessions.must_be_open()  # once, and not for each file
+        if not paths:
+            raise ConfigError("paths: at least one file or folder is needed")
+        found = await in_thread(lambda: find_files(list(paths)))
+        answers = Answers(patient=patient or b"", new=new, server=server)
+        importer = Importer(self._node, lambda told: tell(report, told), answers)
+        await importer.run(found.files)
+        counts, seconds = importer.counts, importer.seconds
+        return Imported(
+            **asdict(counts),
+            bytes_per_resource=counts.bytes_stored // max(counts.resources, 1),
+            seconds=round(seconds, 3),
+            resources_per_s=round(counts.resources / max(seconds, 0.001)),
+            refused=tuple(importer.refused),
+            left_out=tuple(importer.left_out),
+            passed_over=tuple(found.passed_over[:PASSED_OVER_MAX]),
+            passed_over_of=len(found.passed_over),
+            complete=not importer.refused and not importer.left_out,
+        )
+
+    @act(name="card", typed=False, does="Save")
+    async def card(
+        self,
+        chunks: Annotated[tuple[str, ...], Says(help="QR texts, or a card file's", items=32)],
+        *,
+        issuers: Annotated[tuple[str, ...], Says(help="key files in base64", items=64)],
+        issuer_names: Annotated[
+            tuple[str, ...],
+            Says(help="name of each; ADDRESS= before it if it signs for that alone", items=64),
+        ] = (),
+        revoked: Annotated[
+            tuple[str, ...], Says(help="ids on the issuer's list", items=100_000)
+        ] = (),
+        patient: Patient | None = None,
+        same_person: bool = False,
+    ) -> TakenCard:
+        """Read a SMART Health Card or an EU certificate, and keep it for a patient.
+
+        Without a patient the card is only shown.
+        """
+        card = check_card(self._node.desk, chunks, issuers, issuer_names, revoked)
+        return await keep_card(self._node, card, chunks, patient, same=same_person)
+
+
+class Exports:
+    """``node.exports``: write patients' records to FHIR files."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    @act(example="out/", words=words.exported, progress="report")
+    async def fhir(
+        self,
+        folder: Annotated[
+            Path, Says(help="a folder that is new or empty", form="new", find=local_path)
+        ],
+        *,
+        report: Report = silent,
+    ) -> Exported:
+        """Write all that this device reads into a new folder, in clear, as it came in."""
+        exporter = Exporter(self._node, folder, lambda told: tell(report, told))
+        await exporter.run()
+        return Exported(
+            folder=str(folder),
+            files=exporter.files,
+            patients=exporter.patients,
+            resources=exporter.resources,
+            bytes_out=exporter.bytes_out,
+            changed_since=exporter.changed_since,
+            unreadable=exporter.unreadable,
+            left_out=tuple(Refused(**each) for each in exporter.left_out),
+            seconds=round(exporter.seconds, 3),
+        )

@@ -1,0 +1,78 @@
+"""FHIR files on the disk: written where nothing is overwritten. ``sources`` finds and reads them.
+
+Rule: whatever the operating system says no to becomes one sentence. Files in clear are private
+to their owner (0600, folders 0700), and a name from a record never leaves the export folder.
+"""
+
+from __future__ import annotations
+
+import gzip
+import os
+import unicodedata
+from pathlib import Path
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.exchange.fhir_files.sources import ENDINGS
+from p2pmed.storage.files import disk_error
+from p2pmed.storage.system import PRIVATELY
+
+PLAIN: Final = ".json"
+PACKED: Final = ".json.gz"
+NAME_BYTES_MAX: Final = 200
+"""A file's name with what is added to it stays below the 255 that file systems allow."""
+GZIP_LEVEL: Final = 6
+
+
+def open_folder(folder: Path) -> None:
+    """Make the folder for an export, or take one that is there and empty.
+
+    Raises ``ConfigError`` if it has files, is no folder, or forbids writing.
+    """
+    try:
+        folder.mkdir(mode=0o700, exist_ok=True)
+        if any(folder.iterdir()):
+            raise ConfigError(f"{folder} is not empty", hint="name a new folder")
+        probe = folder / ".p2pmed"
+        probe.touch(mode=0o600)
+        probe.unlink()
+    except FileExistsError:
+        raise ConfigError(f"{folder} is a file", hint="name a new folder") from None
+    except FileNotFoundError:
+        raise ConfigError(f"no folder {folder.parent}") from None
+    except OSError as error:
+        raise disk_error(error, folder) from error
+
+
+def safe_name(name: str, *, packed: bool, instead: str) -> str:
+    """``name`` if it can only mean a file below the folder it is put in, else ``instead``.
+
+    Names come from records, and records may come from others.
+    """
+    ending = PACKED if packed else PLAIN
+    parts = name.split("/")
+    fine = all(map(_is_safe, parts)) and name.lower().endswith(ENDINGS)
+    return name if fine and len(parts) <= 32 else instead + ending
+
+
+def _is_safe(part: str) -> bool:
+    printable = not any(unicodedata.category(char)[0] == "C" for char in part)
+    inside = part not in ("", ".", "..")
+    return printable and inside and len(part.encode()) <= NAME_BYTES_MAX
+
+
+def write_contents(folder: Path, name: str, contents: bytes, *, packed: bool) -> int:
+    """Write a new private file, packed if asked; bytes on the disk.
+
+    Raises ``ConfigError``, ``DiskFull`` or ``StorageError``; a file that is there is kept.
+    """
+    path = folder / name
+    raw = gzip.compress(contents, GZIP_LEVEL, mtime=0) if packed else contents
+    try:
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | PRIVATELY
+        with os.fdopen(os.open(path, flags, 0o600), "wb") as opened:
+            opened.write(raw)
+    except OSError as error:
+        raise disk_error(error, path) from error
+    return len(raw)

@@ -1,0 +1,252 @@
+"""The writing half of an import: a planned document into the ledger, in signed batches.
+
+Order of writing: what is withdrawn, the patients' registrations, the other resources, and when all
+of these are durable, the skeleton and the file record in one commit with the note that the document
+is complete. Sealing runs in a thread while the submission before it is written; at most
+``IN_FLIGHT`` submissions wait for the disk.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.engine import Entropy
+from p2pmed.ledger.drafts import Draft, LocalRows
+from p2pmed.medical.exchange.fhir_files.sources import FoundFile
+from p2pmed.medical.fhir.resources import Resource
+from p2pmed.medical.patient.importing.file_record import FileName, file_record
+from p2pmed.medical.patient.importing.journal import Journal, Row
+from p2pmed.medical.patient.importing.known import IMPORTED
+from p2pmed.medical.patient.importing.persons import Persons
+from p2pmed.medical.patient.importing.plan import Plan, Planner
+from p2pmed.medical.patient.importing.things import Things
+from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.records import Place, RecordDraft, RecordRetract, seal_record
+from p2pmed.values import Mutable
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.medical.ports import Records
+
+BATCH_MAX: Final = 240
+"""Transactions of one submission; ``Node.submit_drafts`` takes a few more."""
+BATCH_BYTES_MAX: Final = 4 * 1024 * 1024
+"""Resources sealed in one go."""
+PARTS_INLINE_MAX: Final = 64
+"""A record of more parts is written part by part, before its submission."""
+IN_FLIGHT: Final = 2
+
+Sealing = tuple[Resource, KeyRing, Place]
+
+
+class Counts(Mutable):
+    """What an import did."""
+
+    files: int = 0
+    patients: int = 0
+    resources: int = 0
+    """What was written."""
+    known: int = 0
+    """What was in already."""
+    newer: int = 0
+    """What took an older version's place."""
+    withdrawn: int = 0
+    """Records taken out, for they were entered in error or deleted where they are from."""
+    about_nobody: int = 0
+    """Resources that name no patient who is known: they are in no timeline."""
+    records: int = 0
+    bytes_in: int = 0
+    bytes_stored: int = 0
+    skipped: int = 0
+    erased: int = 0
+    """Files of which something was erased here, and stays so."""
+    resumed: int = 0
+
+
+class Writer:
+    """Writes the documents of one import."""
+
+    def __init__(self, node: Records, journal: Journal, persons: Persons, counts: Counts) -> None:
+        self.planner = Planner(node, journal, persons, self.count)
+        self.things = Things(journal)
+        self._node = node
+        self._counts = counts
+        self._entropy: Entropy = node.desk.entropy
+        self._flight: deque[asyncio.Task[list[Receipt]]] = deque()
+
+    async def write(self, plan: Plan, file: FoundFile) -> None:
+        """Write all that ``plan`` says; cancelled, what is durable stays."""
+        try:
+            await self._write(plan, file)
+        finally:
+            for task in self._flight:
+                task.cancel()
+            await asyncio.gather(*self._flight, return_exceptions=True)
+            self._flight.clear()
+
+    async def _write(self, plan: Plan, file: FoundFile) -> None:
+        plan.ids.update((i, step.record) for i, step in enumerate(plan.steps) if step.record)
+        resources, left = plan.resources, plan.places
+        self._counts.resources += len(left)
+        self._counts.known += len(resources) - len(left)
+        await self._retract(plan)
+        for places in _batches(left, resources):
+            seal = [i for i in places if i not in plan.new]
+            jobs = [self._job(plan, resources[i], plan.subjects[i]) for i in seal]
+            sealed = await asyncio.to_thread(_seal_all, jobs, self._entropy)
+            await self._submit_resources(plan, places, dict(zip(seal, sealed, strict=True)))
+        await self._settle()
+        for index, step in enumerate(plan.steps):
+            if step.like >= 0:
+                plan.ids[index] = plan.ids[step.like]
+        await self._finish(plan, file)
+
+    async def _retract(self, plan: Plan) -> None:
+        """Take out what was entered in error, or deleted, where it is from."""
+        drafts = [
+            Draft(
+                body=RecordRetract(record=record, reason=IMPORTED),
+                subject=patient,
+                refs=self._node.consent.refs(patient, record),
+            )
+            for patient, record in plan.withdrawn
+        ]
+        for at in range(0, len(drafts), BATCH_MAX):
+            self.count(await self._node.submit_drafts(drafts[at : at + BATCH_MAX]))
+        self._counts.withdrawn += len(drafts)
+
+    def _job(self, plan: Plan, resource: Resource, subject: bytes) -> Sealing:
+        return resource, plan.rings[subject], self._node.patients.place(subject)
+
+    async def _submit_resources(
+        self, plan: Plan, places: Sequence[int], sealed: dict[int, RecordDraft]
+    ) -> None:
+        drafts: list[Draft] = []
+        ends: dict[int, int] = {}
+        for index in places:
+            subject, refs = plan.subjects[index], plan.refs[plan.subjects[index]]
+            if index in plan.new:
+                resource, ring = plan.resources[index], plan.rings[subject]
+                drafts += self._node.patients.registration(
+                    resource, subject, ring=ring, before=len(drafts)
+                )
+            else:
+                before, supersedes = len(drafts), plan.steps[index].supersedes
+                if supersedes:
+                    standing = self._node.consent.standing(subject) if index in plan.people else ()
+                    refs = self._node.consent.refs(subject, supersedes, *standing)
+                    self._counts.newer += 1
+                drafts += await self._record(
+                    sealed[index], subject, refs, before=before, supersedes=supersedes
+                )
+            ends[index] = len(drafts) - 1
+
+        def local(ids: Sequence[bytes]) -> list[Row]:
+            done = {index: ids[end] for index, end in ends.items()}
+            plan.ids.update(done)
+            return self.planner.written(plan, done)
+
+        await self._submit(drafts, local)
+        self._counts.patients += sum(index in plan.new for index in places)
+
+    async def _record(
+        self,
+        sealed: RecordDraft,
+        subject: bytes,
+        refs: tuple[bytes, ...],
+        *,
+        before: int,
+        supersedes: bytes = b"",
+    ) -> list[Draft]:
+        """Drafts of one record; the many parts of a very long one are written at once."""
+        if len(sealed.parts) <= PARTS_INLINE_MAX:
+            return record_drafts(
+                sealed, subject, refs, before=before, supersedes=supersedes, reason=IMPORTED
+            )
+        part_ids: list[bytes] = []
+        for start in range(0, len(sealed.parts), PARTS_INLINE_MAX):
+            parts = sealed.parts[start : start + PARTS_INLINE_MAX]
+            drafts = [Draft(body=part, subject=subject, refs=refs) for part in parts]
+            receipts = await self._node.submit_drafts(drafts)
+            self.count(receipts)
+            part_ids += [receipt.id for receipt in receipts]
+        whole = (
+            sealed.amended(supersedes, IMPORTED, part_ids) if supersedes else sealed.added(part_ids)
+        )
+        return [Draft(body=whole, subject=subject, refs=refs)]
+
+    async def _finish(self, plan: Plan, file: FoundFile) -> None:
+        """The skeleton, the file record, and the note that the document is complete."""
+        home, refs = plan.home, plan.refs[plan.home]
+        ids = [plan.ids[index] for index in range(len(plan.ids))]
+        build = partial(plan.document.bundle.skeleton, ids)
+        jobs = [self._job(plan, await asyncio.to_thread(build), home)]
+        skeleton = (await asyncio.to_thread(_seal_all, jobs, self._entropy))[0]
+        drafts = await self._record(skeleton, home, refs, before=0)
+        names = len(drafts)
+
+        def name(made: Sequence[bytes]) -> Any:
+            named = FileName(name=file.name, packed=file.packed, skeleton=made[names - 1])
+            resource, ring, place = self._job(plan, file_record(named), home)
+            record = seal_record(resource, ring=ring, place=place, entropy=self._entropy)
+            return record.added()
+
+        self.things.meet(plan.document, file.folder, plan.ids.items())
+        named = self.things.rows(plan, file.folder)
+
+        def local(made: Sequence[bytes]) -> list[Row]:
+            return [*self.planner.complete(plan, made[names - 1 :]), *named]
+
+        await self._submit([*drafts, Draft(body=name, subject=home, refs=refs)], local)
+        await self._settle()
+
+    async def _submit(self, drafts: list[Draft], local: LocalRows) -> None:
+        """Hand a submission to the node; waits only while too many are on their way."""
+        while len(self._flight) >= IN_FLIGHT:
+            await self._land()
+        task = asyncio.create_task(self._node.submit_drafts(drafts, local=local))
+        self._flight.append(task)
+
+    async def _settle(self) -> None:
+        """Wait until all that was submitted is durable."""
+        while self._flight:
+            await self._land()
+
+    async def _land(self) -> None:
+        self.count(await self._flight.popleft())
+
+    def count(self, receipts: Sequence[Receipt]) -> None:
+        """Add what was written to the counts."""
+        self._counts.records += len(receipts)
+        self._counts.bytes_stored += sum(len(receipt.entry.raw) for receipt in receipts)
+
+
+def _batches(places: Sequence[int], resources: Sequence[Resource]) -> Iterator[list[int]]:
+    """Places of resources that are sealed and submitted together."""
+    batch: list[int] = []
+    drafts = size = 0
+    for place in places:
+        length = len(resources[place].raw)
+        # Sealed, it is hardly ever longer; what 64 KiB parts it could take is counted.
+        needs = 2 + length // (56 * 1024)
+        if batch and (drafts + needs > BATCH_MAX or size + length > BATCH_BYTES_MAX):
+            yield batch
+            batch, drafts, size = [], 0, 0
+        batch.append(place)
+        drafts += needs if needs > 2 else 1
+        size += length
+    if batch:
+        yield batch
+
+
+def _seal_all(jobs: Sequence[Sealing], entropy: Entropy) -> list[RecordDraft]:
+    """Runs in a thread: touches nothing but its arguments."""
+    return [
+        seal_record(resource, ring=ring, place=place, entropy=entropy)
+        for resource, ring, place in jobs
+    ]

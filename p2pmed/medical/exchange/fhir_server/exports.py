@@ -1,0 +1,140 @@
+"""Bulk exports by HL7's "Bulk Data Access", a resource on each line, with nothing on the disk.
+
+Rule of this file: an export is a list of what was found; its files are written while they are
+read, each resource opened and announced then. It ends with the session, or when it is deleted.
+Implements ``spec/fhir-rest.md``, clause 24.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from array import array
+from collections import OrderedDict
+from collections.abc import AsyncIterator, Sequence
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+from aiohttp import web
+
+from p2pmed.medical.exchange.fhir_server.requests import Answer, Asked, json_answer
+from p2pmed.medical.fhir.rest.asking import read_search_asked
+from p2pmed.medical.fhir.rest.given import instant
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.rest.tables import record
+from p2pmed.values import Mutable, field
+
+if TYPE_CHECKING:
+    from p2pmed.medical.exchange.fhir_server.store import Store
+    from p2pmed.node.node import Node
+
+EXPORT: Final = "$export"
+JOBS_MAX: Final = 8
+OPENED_AT_ONCE: Final = 200
+AGAIN_S: Final = "5"
+NDJSON: Final = "application/fhir+ndjson"
+
+
+class Job(Mutable):
+    """One export."""
+
+    reader: str
+    session: int
+    asked: str
+    """The address that began it."""
+    began_ms: int
+    work: asyncio.Task[None] | None = None
+    found: dict[str, array[int]] = field(default_factory=dict)
+
+
+class Exports:
+    """The bulk exports of one session, at most ``JOBS_MAX``."""
+
+    def __init__(self, node: Node, store: Store) -> None:
+        self._node = node
+        self._store = store
+        self._jobs: OrderedDict[str, Job] = OrderedDict()
+
+    async def answer(self, asked: Asked) -> Answer:
+        """Begin an export, tell how far it is, give a file of it, or end it."""
+        _, *rest = asked.path[asked.path.index(EXPORT) :]
+        if not rest:
+            return self._begin(asked)
+        job = self._jobs.get(rest[0])
+        if job is None or job.reader != asked.reader or job.session != self._node.sessions.number:
+            raise RestError(404, f"{EXPORT}: there is no such export")
+        if asked.method == "DELETE":
+            del self._jobs[rest[0]]
+            if job.work:
+                job.work.cancel()
+            return web.Response(status=202)
+        if job.work and not job.work.done():
+            return web.Response(status=202, headers={"Retry-After": AGAIN_S})
+        if job.work:
+            job.work.result()
+        if len(rest) == 1:
+            return self._manifest(job, f"{asked.base}{EXPORT}/{rest[0]}")
+        if rest[1] not in job.found:
+            raise RestError(404, f"{EXPORT}: it has no such file")
+        lines = self._lines(job.found[rest[1]], asked)
+        return web.Response(body=lines, headers={"Content-Type": NDJSON})
+
+    def _begin(self, asked: Asked) -> Answer:
+        if "respond-async" not in asked.headers.get("Prefer", ""):
+            raise RestError(400, f"{EXPORT}: it takes a while", hint="Prefer: respond-async")
+        values = dict(asked.pairs)
+        kinds = [kind for kind in values.pop("_type", "").split(",") if kind]
+        since = values.pop("_since", "")
+        values.pop("_outputFormat", "")
+        if unknown := values.keys() | set(kinds) - set(types()):
+            raise RestError(400, f"{min(unknown)[:64]}: not known here", hint="_type _since")
+        job = Job(
+            reader=asked.reader,
+            session=self._node.sessions.number,
+            asked=f"{asked.base}{'/'.join(asked.path)}{'?' * bool(asked.query)}{asked.query}",
+            began_ms=self._node.inner.world.clock.wall_ms(),
+        )
+        job.work = asyncio.create_task(self._find(job, kinds, since))
+        token = secrets.token_urlsafe(16)
+        self._jobs[token] = job
+        while len(self._jobs) > JOBS_MAX:
+            _, old = self._jobs.popitem(last=False)
+            if old.work:
+                old.work.cancel()
+        where = f"{asked.base}{EXPORT}/{token}"
+        return web.Response(status=202, headers={"Content-Location": where})
+
+    async def _find(self, job: Job, kinds: Sequence[str], since: str) -> None:
+        index = self._store.index
+        await index.filled()
+        pairs = [("_lastUpdated", f"ge{since}")] if since else []
+        for kind in kinds or types():
+            search = read_search_asked(kind, pairs)
+            if found := index.table.numbers(record(search, None, [kind], index.begins)):
+                job.found[kind] = array("q", found)
+
+    def _manifest(self, job: Job, where: str) -> Answer:
+        told = {
+            "transactionTime": instant(job.began_ms),
+            "request": job.asked,
+            "requiresAccessToken": True,
+            "output": [
+                {"type": kind, "url": f"{where}/{kind}", "count": len(found)}
+                for kind, found in job.found.items()
+            ],
+            "error": [],
+        }
+        return json_answer(msgspec.json.encode(told), headers={"Content-Type": "application/json"})
+
+    async def _lines(self, found: array[int], asked: Asked) -> AsyncIterator[bytes]:
+        """Resources, each on a line; as they are now."""
+        index = self._store.index
+        for at in range(0, len(found), OPENED_AT_ONCE):
+            with self._node.sessions.acting(asked.person):
+                rows = await self._store.rows(index.table.names(found[at : at + OPENED_AT_ONCE]))
+                given = await self._store.open(rows, found=False)
+            if not self._node.tokens.holds(asked.reader):  # broken off: never taken for whole
+                raise RestError(401, "this needs a token that holds")
+            # A line break within a text is escaped; others are spaces between members.
+            yield b"".join(each.raw.replace(b"\n", b" ") + b"\n" for each in given)

@@ -1,0 +1,343 @@
+"""The addresses below ``/fhir/``: what a request asks for, and how it is answered.
+
+Rule of this file: whatever goes wrong is an OperationOutcome that names what was meant, and never
+holds what a patient's record does. Addresses are taken as clients in use write them: with slashes
+too many, and names with nothing behind them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+from aiohttp import web
+
+from p2pmed import __version__
+from p2pmed.errors import P2pmedError
+from p2pmed.medical.exchange.fhir_server.calls import Called, read_parameters
+from p2pmed.medical.exchange.fhir_server.confined import confined, reading_only
+from p2pmed.medical.exchange.fhir_server.definitions import Definitions
+from p2pmed.medical.exchange.fhir_server.exports import EXPORT, Exports
+from p2pmed.medical.exchange.fhir_server.operations import Operations
+from p2pmed.medical.exchange.fhir_server.requests import (
+    READS,
+    ROOT,
+    Answer,
+    Asked,
+    base_of,
+    headers_of,
+    json_answer,
+    one,
+    only_reads,
+    path_of,
+    read_asked,
+    version_entry,
+    version_of,
+    within,
+)
+from p2pmed.medical.exchange.fhir_server.searching import Searching
+from p2pmed.medical.exchange.fhir_server.smart import configuration
+from p2pmed.medical.exchange.fhir_server.store import PATIENT, Store
+from p2pmed.medical.exchange.fhir_server.subscriptions import SUBSCRIPTION, Subscriptions
+from p2pmed.medical.exchange.fhir_server.transactions import Transactions
+from p2pmed.medical.exchange.fhir_server.writing import Writing
+from p2pmed.medical.exchange.resources.record import directory_of
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import pairs_of
+from p2pmed.medical.fhir.rest.capability import DEFINITIONS, capability
+from p2pmed.medical.fhir.rest.changes import Change, read_changes
+from p2pmed.medical.fhir.rest.given import instant
+from p2pmed.medical.fhir.rest.operations import OPERATIONS, operation
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of, status_of
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.schema import is_resource_type
+from p2pmed.node.staff_roles import require
+from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
+from p2pmed.values import replace
+from p2pmed.web.guard import bearer
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+
+WELL_KNOWN: Final = (".well-known", "smart-configuration")
+AGAIN_S: Final = "10"
+"""When to ask again while the index is made."""
+ACTS: Final = {
+    "Patient": "patient.register",
+    "MedicationRequest": "prescription.issue",
+    "MedicationDispense": "prescription.give",
+    "Appointment": "appointment.book",
+    "Claim": "claim.submit",
+}
+"""For staff roles, the act that writing a type stands for; all others are part of a visit."""
+
+log = logging.getLogger("p2pmed.web")
+
+
+def add_fhir(app: web.Application, node: Node) -> None:
+    """Add the routes below ``/fhir`` to ``app``."""
+    server = _Server(node)
+    app.on_startup.append(server.subscriptions.begin)
+    app.on_shutdown.append(server.subscriptions.close)
+    app.router.add_route("*", ROOT + "{tail:.*}", server.handle)
+
+
+def _must_heed_conditions(asked: Asked) -> None:
+    """Refuse a change with a condition that would not be looked at. Raises ``RestError``."""
+    creates = asked.method == "POST"
+    unheeded = ["If-None-Match", "If-Unmodified-Since", "If-Match" if creates else "If-None-Exist"]
+    found = [name for name in unheeded if asked.headers.get(name)]
+    if asked.condition and (len(asked.path) > 1 or asked.headers.get("If-None-Exist")):
+        found.append("search")
+    if found:
+        raise RestError(400, f"{found[0]}: this condition is not known for {asked.method}")
+
+
+class _Server:
+    """Answers each request below ``/fhir``."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._store = Store(node)
+        self._searching = Searching(node, self._store)
+        self._writing = Writing(node, self._store, self._searching)
+        self._operations = Operations(node, self._store, self._searching, self._writing)
+        self._definitions = Definitions(node)
+        self.subscriptions = Subscriptions(node, self._store)
+        self._exports = Exports(node, self._store)
+        self._transactions = Transactions(node, self._writing)
+
+    async def handle(self, request: web.Request) -> Answer:
+        """Answer a request."""
+        try:
+            if "Origin" in request.headers:
+                raise RestError(403, "not for web pages of other sites")
+            if request.method in READS and path_of(request) == ("metadata",):
+                return self._metadata(base_of(request))
+            if request.method in READS and path_of(request) == WELL_KNOWN:
+                told = configuration(f"{request.scheme}://{request.host}")
+                return json_answer(msgspec.json.encode(told))
+            token = self._node.tokens.of(bearer(request))
+            if token is None:
+                raise RestError(401, "this needs a token that holds", hint="`p2pmed token create`")
+            if not token.allows(FHIR_READ):
+                raise RestError(403, f"this token does not allow {FHIR_READ}")
+            asked = await read_asked(request, token)
+            if token.patient:
+                asked = confined(asked, token.patient)
+            directory = directory_of(self._node) if token.patient else b""
+            with (
+                self._node.tokens.using(token),
+                reading_only(token.patient, directory),
+            ):
+                return await self._answer(asked)
+        except P2pmedError as error:
+            told, status = (
+                outcome_of(error, within(request.method, path_of(request))),
+                status_of(error),
+            )
+            again = {"Retry-After": AGAIN_S} if status == 503 else {}
+            return json_answer(msgspec.json.encode(told), status=status, headers=again)
+        except Exception as error:
+            log.error("a request failed: %s", type(error).__name__)  # its words may be a patient's
+            log.debug("where it failed", exc_info=error)
+            told = outcome("the node failed to answer", severity="fatal", code="exception")
+            return json_answer(msgspec.json.encode(told), status=500)
+
+    def _metadata(self, base: str) -> Answer:
+        made = instant(self._node.inner.world.clock.wall_ms())
+        return json_answer(msgspec.json.encode(capability(base, __version__, made)))
+
+    async def _answer(self, asked: Asked) -> Answer:
+        path = asked.path
+        if not path and asked.method == "POST":
+            return await self._bundle(asked)
+        if not path:
+            raise RestError(404, "nothing is asked for", hint=f"GET {asked.base}metadata")
+        if path[0] == EXPORT or path[1:2] == (EXPORT,):
+            require(self._node.sessions, "export.fhir")
+            return await self._exports.answer(asked)
+        self._must_be_allowed(asked, asked.method, path)
+        kind, *rest = path
+        if kind == SUBSCRIPTION:
+            return await self.subscriptions.answer(asked)
+        if not is_resource_type(kind):
+            raise RestError(404, "the address begins with no resource type")
+        is_called = bool(rest) and rest[-1].startswith("$") and len(rest) < 3
+        if is_called and asked.method in ("GET", "POST"):
+            return await self._operation(asked)
+        if kind in DEFINITIONS:
+            return await self._definitions.answer(asked)
+        if kind not in types():
+            raise RestError(404, f"{kind}: this type is not kept here", code="not-supported")
+        handler = self._route(asked.method, kind, rest)
+        if handler is None:
+            raise RestError(405, f"{kind}: nothing is done at this address in this way")
+        if asked.method not in READS and not only_reads(path):
+            _must_heed_conditions(asked)
+        return await handler(asked)
+
+    def _must_be_allowed(self, asked: Asked, method: str, path: tuple[str, ...]) -> None:
+        if method in READS or only_reads(path):
+            return
+        if not asked.may_write:
+            raise RestError(403, f"this token does not allow {FHIR_WRITE}")
+        if path[0] != SUBSCRIPTION:
+            require(self._node.sessions, ACTS.get(path[0], "visits.record"))
+
+    def _route(
+        self, method: str, kind: str, rest: list[str]
+    ) -> Callable[[Asked], Awaitable[Answer]] | None:
+        method = "GET" if method == "HEAD" else method
+        match method, rest:
+            case ("GET", []) | ("POST", ["_search"]):
+                return self._search
+            case "POST", []:
+                return self._create
+            case "PUT" | "PATCH", []:
+                return self._update_found
+            case "GET", [_]:
+                return self._read
+            case "PUT" | "PATCH", [_]:
+                return self._update
+            case "DELETE", [_]:
+                return self._delete
+            case "GET", [_, "_history"]:
+                return self._history
+            case "GET", [_, "_history", _]:
+                return self._vread
+            case "GET", [_, within] if kind == PATIENT and is_resource_type(within):
+                return self._search
+        return None
+
+    # --- reading ------------------------------------------------------------------------------
+
+    async def _search(self, asked: Asked) -> Answer:
+        kind, pairs = asked.path[0], asked.pairs
+        if len(asked.path) == 3:  # Patient/ID/Observation
+            pairs = (("patient", f"{kind}/{asked.path[1]}"), *pairs)
+            kind = asked.path[2]
+        found = await self._searching.answer(
+            kind, pairs, asked.base, reader=asked.reader, lenient=asked.lenient
+        )
+        return json_answer(found)
+
+    async def _read(self, asked: Asked) -> Answer:
+        found = await self._store.read(*asked.path)
+        known = asked.headers.get("If-None-Match")
+        if known and version_of(known) == found.version:
+            return web.Response(status=304, headers=headers_of(found, asked.base))
+        return one(found, asked.base)
+
+    async def _vread(self, asked: Asked) -> Answer:
+        kind, name, _, version = asked.path
+        for each in await self._store.history(kind, name):
+            if each.version == version:
+                if not each.raw:
+                    raise RestError(410, f"{kind}: this version says that it was deleted")
+                return one(each, asked.base)
+        raise RestError(404, f"{kind}: no such version of it")
+
+    async def _history(self, asked: Asked) -> Answer:
+        kind, name = asked.path[:2]
+        versions = await self._store.history(kind, name)
+        entries = [version_entry(each, asked.base, each is versions[-1]) for each in versions]
+        links = [("self", f"{asked.base}{kind}/{name}/_history")]
+        return json_answer(sets.written("history", entries, total=len(entries), links=links))
+
+    async def _operation(self, asked: Asked) -> Answer:
+        kind, *name, called = asked.path
+        found = operation(kind, called[1:], of_one=bool(name))
+        if found is None:
+            there = [f"${each.name}" for each in OPERATIONS if kind in each.types]
+            raise RestError(404, f"{kind}: no such operation", hint=" ".join(there))
+        values, resource = read_parameters(asked.body)
+        told = Called(
+            type=kind,
+            id=name[0] if name else "",
+            values={**dict(asked.pairs), **values},
+            resource=resource,
+            base=asked.base,
+            reader=asked.reader,
+            now=instant(self._node.inner.world.clock.wall_ms()),
+        )
+        return json_answer(await self._operations.by_name[found.name](told))
+
+    # --- writing ------------------------------------------------------------------------------
+
+    async def _create(self, asked: Asked) -> Answer:
+        # One client puts the condition into the address.
+        unless = asked.headers.get("If-None-Exist", "") or asked.condition
+        found, new = await self._writing.create(asked.path[0], asked.body, asked.base, unless)
+        return one(found, asked.base, status=201 if new else 200, asked=asked)
+
+    async def _update(self, asked: Asked) -> Answer:
+        kind, name = asked.path
+        found = await self._writing.update(
+            kind, name, asked.body, asked.base, asked.match, patch=asked.method == "PATCH"
+        )
+        return one(found, asked.base, asked=asked)
+
+    async def _update_found(self, asked: Asked) -> Answer:
+        found, new = await self._writing.update_found(
+            asked.path[0],
+            asked.body,
+            asked.base,
+            asked.query,
+            asked.match,
+            patch=asked.method == "PATCH",
+        )
+        return one(found, asked.base, status=201 if new else 200, asked=asked)
+
+    async def _delete(self, asked: Asked) -> Answer:
+        kind, name = asked.path
+        await self._writing.delete(kind, name, asked.match)
+        return web.Response(status=204)
+
+    # --- several at once ----------------------------------------------------------------------
+
+    async def _bundle(self, asked: Asked) -> Answer:
+        kind, changes = read_changes(asked.body, asked.base)
+        responses: dict[int, dict[str, Any]] = {}
+        if kind == "transaction":
+            for change in changes:
+                self._must_be_allowed(asked, change.method, (change.type,))
+            written = await self._transactions.carry_out(changes, asked.base)
+            responses = {number: {"response": told} for number, told in written.items()}
+        for change in changes:
+            if change.number not in responses:
+                await asyncio.sleep(0)  # a long batch must not hold the loop
+                responses[change.number] = await self._entry(asked, change)
+        told = [responses[change.number] for change in changes]
+        return json_answer(sets.written(f"{kind}-response", told))
+
+    async def _entry(self, asked: Asked, change: Change) -> dict[str, Any]:
+        """An entry carried out by itself, as a request of its own would be."""
+        address, _, query = change.url.partition("?")
+        headers = {"If-None-Exist": change.unless, "If-Match": change.match}
+        alone = replace(
+            asked,
+            method=change.method,
+            path=tuple(filter(None, address.split("/"))),
+            query=query,
+            pairs=tuple(pairs_of(query)),
+            headers={name: value for name, value in headers.items() if value},
+            body=change.raw,
+            request=None,
+        )
+        try:
+            answer = await self._answer(alone)
+        except P2pmedError as error:
+            told = outcome_of(error, within(alone.method, alone.path))
+            return {"response": {"status": str(status_of(error)), "outcome": told}}
+        assert isinstance(answer, web.Response)  # nothing within a Bundle is a stream
+        response = {"status": str(answer.status)}
+        for name, header in (("location", "Location"), ("etag", "ETag")):
+            if header in answer.headers:
+                response[name] = answer.headers[header]
+        body = answer.body if isinstance(answer.body, bytes) else b""
+        return sets.entry(body, response=response)

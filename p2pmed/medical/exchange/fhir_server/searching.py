@@ -1,0 +1,320 @@
+"""Searches answered: matches page by page, with what belongs to them.
+
+Rule of this file: what a search finds is settled with its first page, so that each match comes once
+whatever is written meanwhile; of very many, each page is looked for when it is asked for, after the
+last resource of the one before. Each page opens its own resources, as they are then. Whether
+records are withheld is told by the reader's keys alone, never by what was asked for. Implements
+``spec/fhir-rest.md``, clauses 13 to 18.
+"""
+
+from __future__ import annotations
+
+import secrets
+from array import array
+from collections import OrderedDict
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Final
+from urllib.parse import urlencode
+
+import msgspec
+
+from p2pmed.medical.exchange.fhir_server.confined import limit
+from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store
+from p2pmed.medical.exchange.resources.index_table import Row
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import (
+    Condition,
+    Include,
+    Search,
+    read_condition,
+    read_search_asked,
+)
+from p2pmed.medical.fhir.rest.given import shortened
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
+from p2pmed.medical.fhir.rest.parameters import Parameter, parameters, types
+from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.fhir.rest.terms import values_at
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+OPEN_MAX: Final = 64
+"""Searches whose further pages can be had; the oldest goes first."""
+INCLUDED_MAX: Final = 1_000
+ROUNDS_MAX: Final = 3
+"""Of ``_include:iterate``."""
+BUSY: Final = 503
+PAGE: Final = "_page"
+AT: Final = "_at"
+
+
+class Open(Discreet, kw_only=True):
+    """A search whose pages are being read."""
+
+    reader: str
+    search: Search
+    patients: Sequence[bytes] | None
+    """To whose records it is limited, if it is."""
+    found: array[int] | Question
+    """The numbers of all matches, or what finds a page of them."""
+    total: int | None
+    redacted: bool
+    warning: str = ""
+    """What the search did not look at."""
+    address: str = ""
+    """What was asked for, where that is no search."""
+
+
+class Searching:
+    """Answers searches, and keeps those whose further pages may be asked for."""
+
+    def __init__(self, node: Node, store: Store) -> None:
+        self._node = node
+        self._store = store
+        self._open: OrderedDict[str, Open] = OrderedDict()
+        node.sessions.at_lock.append(self._open.clear)  # what was asked for may be a name
+
+    async def find(
+        self, kind: str, asked: str, base: str = "", *, withdrawn: bool = False
+    ) -> list[Row]:
+        """What a change's condition finds; with ``withdrawn``, also what was entered in error."""
+        search = read_condition(kind, asked, withdrawn=withdrawn)
+        if not search.conditions:
+            raise RestError(412, f"{kind}: the condition names nothing to search by")
+        await self._ready(search)
+        table = self._store.index.table
+        found = table.find(self._question(search, base))
+        if found is None:
+            raise RestError(412, f"{kind}: very many fit", code="multiple-matches")
+        return list(table.rows(found))
+
+    async def answer(
+        self,
+        kind: str,
+        pairs: Sequence[tuple[str, str]],
+        base: str,
+        *,
+        reader: str,
+        lenient: bool,
+    ) -> bytes:
+        """A Bundle with the first page of a search, or with the page that a link named.
+
+        Raises ``InvalidTransaction`` that names a parameter, or ``RestError``.
+        """
+        asked = dict(pairs)
+        if PAGE in asked:
+            return await self._page(asked[PAGE], _number(asked.get(AT, "0")), base, reader)
+        search = read_search_asked(kind, pairs, lenient=lenient)
+        warning = ""
+        try:
+            await self._ready(search)
+        except RestError as error:
+            if not lenient or error.status != BUSY:
+                raise
+            warning = str(error)
+        table, question = self._store.index.table, self._question(search, base)
+        found = table.find(question)
+        total = None if found is None else len(found)
+        if found is None and (search.total or _is_count(search)):
+            total = table.count(question)
+        opened = Open(
+            reader=reader,
+            search=search,
+            patients=_patients(search),
+            found=question if found is None else array("q", found),
+            total=None if warning else total,
+            redacted=self._store.index.is_lacking(_patients(search)),
+            warning=warning,
+        )
+        return await self._first(opened, base)
+
+    async def listed(
+        self,
+        found: Sequence[int],
+        search: Search,
+        patients: Sequence[bytes],
+        base: str,
+        *,
+        reader: str,
+        address: str,
+    ) -> bytes:
+        """A Bundle with the first page of what was ``found`` in the index, of ``patients``."""
+        opened = Open(
+            reader=reader,
+            search=search,
+            patients=patients,
+            found=array("q", found),
+            total=len(found),
+            redacted=self._store.index.is_lacking(patients),
+            address=address,
+        )
+        return await self._first(opened, base)
+
+    async def _first(self, opened: Open, base: str) -> bytes:
+        token, found = secrets.token_urlsafe(16), opened.found
+        if isinstance(found, Question) or len(found) > opened.search.count > 0:
+            self._open[token] = opened
+            while len(self._open) > OPEN_MAX:
+                self._open.popitem(last=False)
+        return await self._written(opened, token, 0, base)
+
+    def _question(self, search: Search, base: str) -> Question:
+        return Question(search, self._store.index.begins, base, limit())
+
+    async def _ready(self, search: Search) -> None:
+        """Have what a search looks at. Raises ``RestError`` if that takes long."""
+        index = self._store.index
+        patients = _patients(search)
+        if patients is not None:
+            await index.whole(patients)
+        elif search.type == PATIENT and not any(each.then for each in search.conditions):
+            await index.people()
+        elif {"patient", "subject"}.isdisjoint(parameters(search.type)):
+            await index.whole(())
+        else:
+            await index.everybody()
+
+    async def _page(self, token: str, at: int, base: str, reader: str) -> bytes:
+        found = self._open.get(token)
+        if found is None:
+            raise _over()
+        if found.reader != reader:
+            raise RestError(403, "_page: this search was somebody else's")
+        self._open.move_to_end(token)
+        return await self._written(found, token, at, base)
+
+    # --- one page -----------------------------------------------------------------------------
+
+    async def _written(self, found: Open, token: str, at: int, base: str) -> bytes:
+        search, is_count = found.search, _is_count(found.search)
+        numbers, beside_it = ((), []) if is_count else self._numbers(found, at)
+        rows = await self._store.rows(self._store.index.table.names(numbers))
+        matches = await self._store.open(rows)
+        entries = [_entry(each, base, "match", search) for each in matches]
+        beside = await self._beside(search, matches) if matches else []
+        entries += [_entry(each, base, "include", search) for each in beside]
+        if not at and search.ignored:
+            names = ", ".join(name[:64] for name in search.ignored)
+            text = f"{names}: not known here, so these narrow nothing"
+            told = outcome(text, severity="warning", code="not-supported")
+            entries.append(sets.entry(msgspec.json.encode(told), mode="outcome"))
+        if not at and found.warning:
+            told = outcome(found.warning, severity="warning", code="incomplete")
+            entries.append(sets.entry(msgspec.json.encode(told), mode="outcome"))
+        if not at and found.redacted and found.patients is not None and not is_count:
+            entries.append(sets.entry(sets.withheld(), mode="outcome"))
+        links = [("self", found.address or _link(f"{base}{search.type}", search.used))]
+        for relation, to in beside_it:
+            page = [(PAGE, token), (AT, str(to))]
+            links.append((relation, _link(f"{base}{search.type}", page)))
+        return sets.written(
+            "searchset", entries, total=found.total, links=links, redacted=found.redacted
+        )
+
+    def _numbers(self, opened: Open, at: int) -> tuple[Sequence[int], list[tuple[str, int]]]:
+        """The matches of a page, and where the pages beside it begin."""
+        found, count = opened.found, opened.search.count
+        if isinstance(found, Question):
+            numbers = self._store.index.table.page(found, at, count + 1)
+            if numbers is None:
+                raise _over()
+            return numbers[:count], [("next", numbers[count - 1])] if numbers[count:] else []
+        beside = [("previous", at - count)] if at >= count else []
+        return found[at : at + count], beside + [("next", at + count)] * (at + count < len(found))
+
+    async def _beside(self, search: Search, matches: Sequence[Given]) -> list[Given]:
+        """What the search includes beside its matches, each once."""
+        seen = {(each.type, each.id) for each in matches}
+        every: list[Given] = []
+        latest: Sequence[Given] = matches
+        for turn in range(ROUNDS_MAX):
+            asked = [each for each in search.include if not turn or each.again]
+            back = [each for each in search.revinclude if not turn or each.again]
+            if not latest or not (asked or back) or len(every) >= INCLUDED_MAX:
+                break
+            patients = {row.patient for each in latest if (row := self._row(each))} - {b""}
+            await self._store.index.whole(sorted(patients))
+            rows = [*self._referred(asked, latest), *self._referring(back, latest)]
+            new = {(row.type, row.id): row for row in rows if (row.type, row.id) not in seen}
+            seen |= new.keys()
+            latest = await self._store.open(list(new.values())[: INCLUDED_MAX - len(every)])
+            every += latest
+        return every
+
+    def _row(self, given: Given) -> Row | None:
+        return self._store.index.table.row(given.type, given.id)
+
+    def _referred(self, asked: Sequence[Include], sources: Iterable[Given]) -> Iterable[Row]:
+        for source in sources:
+            members = msgspec.json.decode(source.raw)
+            for include in asked:
+                if include.source not in ("*", source.type):
+                    continue
+                for parameter in _references(source.type, include.parameter):
+                    for path in parameter.paths:
+                        for value in values_at(members, path):
+                            name = value.get("reference") if isinstance(value, dict) else value
+                            kind, _, to = str(name).partition("/")
+                            row = self._store.index.table.row(kind, to)
+                            if row and include.target in ("", kind):
+                                yield row
+
+    def _referring(self, asked: Sequence[Include], targets: Iterable[Given]) -> Iterable[Row]:
+        for target in targets:
+            name = f"{target.type}/{target.id}"
+            for include in asked:
+                for source in types() if include.source == "*" else (include.source,):
+                    for parameter in _references(source, include.parameter):
+                        yield from self._store.index.table.referring(source, parameter.number, name)
+
+
+def _is_count(search: Search) -> bool:
+    """Whether nothing but the number of matches is asked for."""
+    return search.summary == "count" or not search.count
+
+
+def _over() -> RestError:
+    return RestError(410, "_page: this search is over", hint="search again", code="expired")
+
+
+def _references(kind: str, name: str) -> list[Parameter]:
+    known = parameters(kind).values()
+    return [each for each in known if each.kind == "reference" and name in ("*", each.name)]
+
+
+def _patients(search: Search) -> list[bytes] | None:
+    """The patients to whom a search is limited, if it says so by their ids."""
+    for each in search.conditions:
+        if each.modifier or each.then or not each.values:
+            continue
+        names = [value.removeprefix("Patient/") for value in each.values]
+        is_id = search.type == PATIENT and each.parameter.name == "_id"
+        if not is_id and not _leads_to_patients(each):
+            continue
+        if all(len(name) == 32 and set(name) <= set("0123456789abcdef") for name in names):
+            return [bytes.fromhex(name) for name in names]
+    return None
+
+
+def _leads_to_patients(asked: Condition) -> bool:
+    """Whether a resource with this reference stands in the record of the patient it names."""
+    return asked.parameter.name in ("patient", "subject")
+
+
+def _entry(given: Given, base: str, mode: str, search: Search) -> dict[str, object]:
+    raw = given.raw
+    if search.elements or search.summary:
+        raw = shortened(raw, search.elements, search.summary)
+    return sets.entry(raw, f"{base}{given.type}/{given.id}", mode)
+
+
+def _link(address: str, pairs: Iterable[tuple[str, str]]) -> str:
+    asked = urlencode(list(pairs))
+    return f"{address}?{asked}" if asked else address
+
+
+def _number(text: str) -> int:
+    if not text.isdecimal() or not text.isascii() or len(text) > 9:
+        raise RestError(400, f"{AT}: not a whole number")
+    return int(text)

@@ -1,0 +1,218 @@
+"""Resources read and written: what an id means, and what a node does for it.
+
+Rule of this file: what is given out was announced first, in the name of the requester; what is
+closed to them is as if it were not there. Every change is a transaction in the patient's record.
+Implements ``spec/fhir-rest.md``, clauses 1 to 8.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import Denied
+from p2pmed.medical.exchange.fhir_server.confined import is_given
+from p2pmed.medical.exchange.resources.index_table import Row
+from p2pmed.medical.exchange.resources.record import How, chains, marks_of
+from p2pmed.medical.fhir.rest.given import Version, as_withdrawn, given
+from p2pmed.medical.fhir.rest.naming import without_names
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.records import all_versions, record_row
+from p2pmed.values import Discreet
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+PATIENT: Final = "Patient"
+ROWS_A_SLICE: Final = 64
+
+
+class Given(Discreet, kw_only=True):
+    """A version of a resource, to be given out."""
+
+    type: str
+    id: str
+    version: str
+    updated_ms: int
+    raw: bytes
+    """The resource; empty for a version that says that it is deleted."""
+
+
+class Store:
+    """Finds and reads single resources and their versions."""
+
+    def __init__(self, node: Node) -> None:
+        self.index: Final = node.resources
+        self._node = node
+
+    # --- finding ------------------------------------------------------------------------------
+
+    def owner(self, kind: str, name: str) -> bytes | None:
+        """Whose record a resource is in, or ``None`` if there is none of that id."""
+        try:
+            key = bytes.fromhex(name)
+        except ValueError:
+            return None
+        if kind == PATIENT:
+            return key if len(key) == 16 and self._node.patients.is_known(key) else None
+        entry = self._node.find(key) if len(key) == 32 else None
+        return entry.envelope.subject or None if entry else None
+
+    async def row(self, kind: str, name: str) -> Row:
+        """Where a resource is kept. Raises ``RestError`` if there is none, or it is gone."""
+        patient = self.owner(kind, name)
+        if patient and not is_given(patient, kind):
+            raise RestError(404, f"{kind}: there is none of this id that you may read")
+        await self.index.whole([patient] if patient else [])
+        found = self.index.table.row(kind, name)
+        if found is None:
+            if patient and kind != PATIENT and self._was_erased(patient, name):
+                raise RestError(410, f"{kind}: this was erased")
+            raise RestError(404, f"{kind}: there is none of this id that you may read")
+        return found
+
+    async def rows(self, names: Iterable[tuple[str, str]]) -> list[Row]:
+        """Where resources are now that were found before, by type and id: what was written since
+        counts, and what is gone is left out.
+        """
+        names = list(names)
+        owners = dict.fromkeys(self.owner(*name) for name in names)
+        await self.index.follow(filter(None, owners))
+        return [row for name in names if (row := self.index.table.row(*name))]
+
+    def _was_erased(self, patient: bytes, name: str) -> bool:
+        """Whether a record was erased that the requester could read: nobody else is told."""
+        entry = self._node.find(bytes.fromhex(name))
+        if entry is None or not entry.is_blank:
+            return False
+        try:
+            return bool(len(self._node.patients.ring(patient)))
+        except Denied:
+            return False
+
+    # --- reading ------------------------------------------------------------------------------
+
+    async def read(self, kind: str, name: str) -> Given:
+        """The version that holds. Raises ``RestError``."""
+        row = await self.row(kind, name)
+        if row.how is How.DELETED:
+            raise RestError(410, f"{kind}: this was deleted")
+        found = await self.open([row])
+        if not found:  # a permission ended in between
+            raise RestError(404, f"{kind}: there is none of this id that you may read")
+        return found[0]
+
+    async def open(self, rows: Sequence[Row], *, found: bool = True) -> list[Given]:
+        """What is in ``rows``, as far as it can be opened now and was not deleted.
+
+        What was ``found`` among several patients is announced as a search is, which names none of
+        them to other members; else each patient is told of the reading.
+        """
+        rows = [
+            row for row in rows if is_given(row.patient, row.type) and row.how is not How.DELETED
+        ]
+        patients = list(dict.fromkeys(row.patient for row in rows if row.patient))
+        lives = self._node.people.lives(row.patient for row in rows if row.type == PATIENT)
+        entries = [entry for row in rows if (entry := self._node.find(row.record))]
+        reads = self._node.reads
+        announced = reads.searched if found and len(patients) > 1 else reads.announced
+        apart = {
+            entry.id: entry for entry in entries if entry.kind in self._node.timelines.apart.kinds
+        }
+        results = {
+            result.id: result.resource
+            for patient in patients if apart
+            for result in await self._node.timelines.apart.open(patient, list(apart.values()))
+        }  # fmt: skip
+        opened = []
+        async with announced([*entries_in(lives), *(e for e in entries if e.id not in apart)]):
+            for number, row in enumerate(rows, 1):
+                if number % ROWS_A_SLICE == 0:
+                    await asyncio.sleep(0)  # a long life must not hold the loop
+                if row.type == PATIENT:
+                    raw = self._node.people.read(lives[row.patient])
+                elif not row.patient:
+                    known = self.index.known.get((row.type, row.id))
+                    raw = known.raw if known else None
+                else:
+                    raw = results.get(row.record) or self._opened(row.record)
+                if raw is not None:
+                    opened.append(self._given(row, raw))
+        return opened
+
+    def _opened(self, record: bytes) -> bytes | None:
+        entry = self._node.find(record)
+        opened = self._node.patients.open(entry) if entry else None
+        return opened[1] if opened else None
+
+    def _given(self, row: Row, raw: bytes) -> Given:
+        if row.how is How.WITHDRAWN:
+            raw = as_withdrawn(raw, row.type) or raw
+        version = Version(
+            type=row.type,
+            id=row.id,
+            version=row.version,
+            updated_ms=row.updated_ms,
+            marks=row.marks,
+        )
+        return Given(
+            type=row.type,
+            id=row.id,
+            version=row.version,
+            updated_ms=row.updated_ms,
+            raw=given(self._as_sent(row, raw), version, self.index.table.led(row.type, row.id)),
+        )
+
+    def _as_sent(self, row: Row, raw: bytes) -> bytes:
+        """Without the names that this node added; elsewhere nothing else says what is meant."""
+        bare = without_names(raw)
+        kept = record_row(self._node.state(), row.record) if bare is not raw else None
+        return bare if kept and kept.author == self._node.key else raw
+
+    async def history(self, kind: str, name: str) -> list[Given]:
+        """All versions of a resource, the newest first. Raises ``RestError``."""
+        row = await self.row(kind, name)
+        if kind == PATIENT:
+            return await self._persons(row.patient)
+        if not row.patient:
+            return await self.open([row])
+        records = all_versions(self._node.state(), bytes.fromhex(name))
+        items = await self._node.timelines.of(row.patient, only=records)
+        versions = chains(self._node, items).get(bytes.fromhex(name), [])
+        told = [
+            (item.id.hex(), item.recorded_ms, item.resource or b"", marks_of(item))
+            for item in versions
+        ]
+        if row.version not in [version for version, *_ in told]:  # it was taken back
+            last = as_withdrawn(told[-1][2], kind) if row.how is How.WITHDRAWN else b""
+            told.append((row.version, row.updated_ms, last or b"", ()))
+        led, found = self.index.table.led(kind, name), []
+        for record, updated, raw, marks in told:
+            marks = row.marks if record == row.version else marks
+            version = Version(type=kind, id=name, version=record, updated_ms=updated, marks=marks)
+            raw = given(self._as_sent(row, raw), version, led) if raw else b""
+            found.append(Given(type=kind, id=name, version=record, updated_ms=updated, raw=raw))
+        return sorted(found, key=lambda each: each.updated_ms, reverse=True)
+
+    async def _persons(self, patient: bytes) -> list[Given]:
+        """A Patient after its registration and after each correction, the newest first."""
+        life = self._node.people.versions(patient)
+        name, found = patient.hex(), []
+        async with self._node.reads.announced(entry for _, entry in life):
+            for end, (each, entry) in enumerate(life, 1):
+                raw, updated = self._node.people.read(life[:end]), entry.envelope.hlc >> 16
+                if raw is not None:
+                    version = each.id.hex()
+                    told = Version(type=PATIENT, id=name, version=version, updated_ms=updated)
+                    found.append(
+                        Given(
+                            type=PATIENT,
+                            id=name,
+                            version=version,
+                            updated_ms=updated,
+                            raw=given(raw, told, self.index.table.led(PATIENT, name)),
+                        )
+                    )
+        return found[::-1]

@@ -1,0 +1,373 @@
+"""Programs that are told when something they wait for is written.
+
+Rule of this file: each subscription searches what arrives in the name of its person, while that
+person has the node unlocked, and catches up afterwards, also after the node was started again.
+It ends with its token. Implements ``spec/fhir-rest.md``, clause 25.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections import deque
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Final
+
+import aiohttp
+import msgspec
+from aiohttp import web
+
+from p2pmed.errors import InvalidTransaction, P2pmedError, counted
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.medical.exchange.fhir_server.requests import Answer, Asked, json_answer
+from p2pmed.medical.exchange.fhir_server.store import PATIENT
+from p2pmed.medical.fhir.rest import sets
+from p2pmed.medical.fhir.rest.asking import Condition
+from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
+from p2pmed.medical.fhir.rest.parameters import parameters
+from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.fhir.rest.subscribing import Wanted, as_resource, read_subscription
+from p2pmed.medical.record.records import first_version
+from p2pmed.values import Mutable, field, replace
+from p2pmed.web.kept import Kept, Lasting
+
+if TYPE_CHECKING:
+    from p2pmed.ledger.transaction import Entry
+    from p2pmed.medical.exchange.fhir_server.store import Store
+    from p2pmed.node.node import Node
+
+SUBSCRIPTION: Final = "Subscription"
+SUBSCRIPTIONS_MAX: Final = 64
+WAITING_MAX: Final = 1_000
+"""Names that are kept for one program; the oldest go first, and it is told that they went."""
+HEARD: Final = "Last-Event-ID"
+"""The header by which a program says up to where it has the names."""
+TOGETHER_S: Final = 0.2
+"""What is written within this time is told at once."""
+TIMEOUT_S: Final = 10
+TRIES: Final = 3
+BEAT_S: Final = 15.0
+TOLD_OF: Final = frozenset({"patient.register", "record.add", "record.amend", "record.retract"})
+
+log = logging.getLogger("p2pmed.web")
+
+
+class KeptSubscription(Lasting, kw_only=True):
+    """What outlasts the node."""
+
+    resource: bytes
+    person: bytes
+    frontier: tuple[tuple[bytes, int], ...]
+    count: int
+    heard: int
+    names: tuple[tuple[int, str], ...]
+
+
+class Subscription(Mutable):
+    """A subscription, and what it has not told yet."""
+
+    id: str
+    resource: bytes
+    """As its program sent it."""
+    wanted: Wanted
+    reader: str
+    person: bytes
+    frontier: dict[LaneKey, int]
+    """Up to where each author's log was searched for it."""
+    error: str = ""
+    count: int = 0
+    """Names that were found for it: the number of the last one."""
+    heard: int = 0
+    """Up to which number its program has them, by its own word."""
+    names: deque[tuple[int, str]] = field(default_factory=lambda: deque(maxlen=WAITING_MAX))
+    """The last names with their numbers: what is written to a connection may never arrive."""
+    news: asyncio.Event = field(default_factory=asyncio.Event)
+
+    def add(self, names: Iterable[str]) -> None:
+        """Keep ``names`` for its program."""
+        for name in names:
+            self.count += 1
+            self.names.append((self.count, name))
+        self.news.set()
+
+    def after(self, number: int) -> list[tuple[int, str]]:
+        """The names after this number that are kept."""
+        return [each for each in self.names if each[0] > number]
+
+    def lost(self, number: int) -> int:
+        """How many after this number are no longer kept."""
+        return max(0, self.count - len(self.names) - number)
+
+    def kept(self) -> KeptSubscription:
+        """For the home."""
+        return KeptSubscription(
+            resource=self.resource,
+            reader=self.reader,
+            person=self.person,
+            frontier=tuple((lane.to_bytes(), seq) for lane, seq in self.frontier.items()),
+            count=self.count,
+            heard=self.heard,
+            names=tuple(self.names),
+        )
+
+
+class Subscriptions:
+    """The subscriptions of all programs, and the task that tells them."""
+
+    def __init__(self, node: Node, store: Store) -> None:
+        self._node = node
+        self._store = store
+        self._known: dict[str, Subscription] = {}
+        self._kept = Kept(node, "fhir", KeptSubscription)
+        self._work: asyncio.Task[None] | None = None
+
+    async def begin(self, app: web.Application) -> None:
+        """Go on with those that the home has."""
+        over = []
+        for name, kept in (await self._kept.all()).items():
+            try:
+                wanted = read_subscription(kept.resource, self._hosts)
+            except InvalidTransaction:  # the settings no longer name its host
+                over.append(name)
+                continue
+            self._known[name] = Subscription(
+                id=name,
+                resource=kept.resource,
+                wanted=wanted,
+                reader=kept.reader,
+                person=kept.person,
+                frontier={LaneKey.from_bytes(lane): seq for lane, seq in kept.frontier},
+                count=kept.count,
+                heard=kept.heard,
+                names=deque(kept.names, maxlen=WAITING_MAX),
+            )
+        await self._kept.drop(over)
+        if self._known:
+            self._work = asyncio.create_task(self._follow())
+
+    @property
+    def _hosts(self) -> frozenset[str]:
+        return frozenset(self._node.desk.settings.hooks.split())
+
+    async def answer(self, asked: Asked) -> Answer:
+        """Make a subscription, tell of it, stream what it is told, or end it."""
+        match asked.method, asked.path[1:]:
+            case "POST", ():
+                return await self._create(asked)
+            case "GET", ():
+                own = [name for name, each in self._known.items() if each.reader == asked.reader]
+                entries = [sets.entry(self._told(name), mode="match") for name in own]
+                return json_answer(sets.written("searchset", entries, total=len(own)))
+            case "GET", (name,):
+                self._of(asked, name)
+                return json_answer(self._told(name))
+            case "GET", (name, "$events"):
+                subscription = self._of(asked, name)
+                if "text/event-stream" in asked.headers.get("Accept", ""):
+                    return await self._stream(asked, subscription)
+                return await self._waiting(asked, subscription)
+            case "DELETE", (name,):
+                self._of(asked, name)
+                del self._known[name]
+                await self._kept.drop([name])
+                return web.Response(status=204)
+        raise RestError(405, f"{SUBSCRIPTION}: nothing is done at this address in this way")
+
+    def _of(self, asked: Asked, name: str) -> Subscription:
+        found = self._known.get(name)
+        if found is None or found.reader != asked.reader:
+            raise RestError(404, f"{SUBSCRIPTION}: there is none of this id")
+        return found
+
+    def _told(self, name: str) -> bytes:
+        known = self._known[name]
+        status = "error" if known.error else "active"
+        return as_resource(name, known.wanted, status, known.error)
+
+    async def _create(self, asked: Asked) -> Answer:
+        wanted = read_subscription(asked.body, self._hosts)
+        await self._drop_ended()
+        if len(self._known) >= SUBSCRIPTIONS_MAX:
+            raise RestError(429, f"{SUBSCRIPTION}: there are {SUBSCRIPTIONS_MAX}", code="throttled")
+        name = self._node.inner.world.entropy.token(16).hex()
+        made = self._known[name] = Subscription(
+            id=name,
+            resource=asked.body,
+            wanted=wanted,
+            reader=asked.reader,
+            person=asked.person,
+            frontier=dict(self._node.inner.replica.logs.frontier()),
+        )
+        await self._kept.keep(name, made.kept())
+        if self._work is None or self._work.done():
+            self._work = asyncio.create_task(self._follow())
+        where = {"Location": f"{asked.base}{SUBSCRIPTION}/{name}"}
+        return json_answer(self._told(name), status=201, headers=where)
+
+    async def close(self, app: web.Application) -> None:
+        """End all streams; the home keeps the subscriptions."""
+        ended, self._known = self._known, {}
+        for subscription in ended.values():
+            subscription.news.set()
+        if self._work:
+            self._work.cancel()
+            await asyncio.gather(self._work, return_exceptions=True)
+
+    # --- telling ------------------------------------------------------------------------------
+
+    async def _follow(self) -> None:
+        async with aiohttp.ClientSession(
+            timeout=aiohttp.ClientTimeout(total=TIMEOUT_S), trust_env=False
+        ) as client:
+            while self._known:
+                heard = self._node.heard
+                await self._drop_ended()
+                for subscription in list(self._known.values()):
+                    if self._node.sessions.unlocked:
+                        await self._tell(subscription, client)
+                if not await self._node.news(heard):
+                    return
+                await asyncio.sleep(TOGETHER_S)
+
+    def _goes_on(self, subscription: Subscription) -> bool:
+        return subscription.id in self._known and self._node.tokens.holds(subscription.reader)
+
+    async def _drop_ended(self) -> None:
+        """Forget those whose token has ended."""
+        over = [name for name, each in self._known.items() if not self._goes_on(each)]
+        for name in over:
+            self._known.pop(name).news.set()
+        await self._kept.drop(over)
+
+    async def _keep(self, subscription: Subscription) -> None:
+        if subscription.id in self._known:  # it may have been ended meanwhile
+            await self._kept.keep(subscription.id, subscription.kept())
+
+    def _written(self, frontier: dict[LaneKey, int], ends: dict[LaneKey, int]) -> list[Entry]:
+        """Changes of records between two places in the logs."""
+        logs = self._node.inner.replica.logs
+        return [
+            entry
+            for lane, end in ends.items()
+            if (start := frontier.get(lane, 0)) < end
+            for entry in logs.entries(lane, start, end)
+            if entry.kind in TOLD_OF
+        ]
+
+    async def _tell(self, subscription: Subscription, client: aiohttp.ClientSession) -> None:
+        ends = dict(self._node.inner.replica.logs.frontier())
+        written = self._written(subscription.frontier, ends)
+        try:
+            with self._node.sessions.acting(subscription.person):
+                names = await self._matching(subscription.wanted, written) if written else []
+        except P2pmedError as error:  # it is caught up with, such as when its person unlocks
+            log.info("a subscription was not looked at: %s", type(error).__name__)
+            return
+        subscription.frontier = ends
+        if not names:
+            return
+        subscription.add(names)
+        await self._keep(subscription)
+        if not subscription.wanted.endpoint:
+            return
+        for _ in range(TRIES):
+            if not self._goes_on(subscription):
+                return
+            with contextlib.suppress(aiohttp.ClientError, TimeoutError):
+                async with client.post(
+                    subscription.wanted.endpoint,
+                    headers=subscription.wanted.headers,
+                    allow_redirects=False,
+                ) as answer:
+                    if answer.status < 300:
+                        subscription.error = ""
+                        return
+        subscription.error = "the endpoint did not take the last notification"
+
+    async def _matching(self, wanted: Wanted, written: Iterable[Entry]) -> list[str]:
+        """Names of the resources that were written and are what is waited for."""
+        state, search, index = self._node.state(), wanted.search, self._store.index
+        ids: dict[str, bytes] = {}
+        for entry in written:
+            patient = entry.envelope.subject
+            if search.type == PATIENT and self._node.people.is_about(entry):
+                ids[patient.hex()] = patient
+            elif search.type != PATIENT:
+                body = self._node.body(entry)
+                record = getattr(body, "record", entry.id)  # of a retraction: what it takes back
+                ids[first_version(state, record).hex()] = patient
+        if not ids:
+            return []
+        await index.whole(dict.fromkeys(ids.values()))
+        these = Condition(parameter=parameters(search.type)["_id"], values=tuple(ids))
+        narrowed = replace(search, conditions=(*search.conditions, these))
+        rows = index.table.rows(index.table.find(Question(narrowed, index.begins)) or ())
+        return [f"{row.type}/{row.id}" for row in rows]
+
+    def _heard(self, asked: Asked, subscription: Subscription) -> int:
+        """Up to where the program has the names: by its header, or by what it asked for before."""
+        said = asked.headers.get(HEARD, "")
+        if said.isdecimal() and said.isascii() and len(said) < 16:
+            subscription.heard = min(int(said), subscription.count)
+        return subscription.heard
+
+    async def _waiting(self, asked: Asked, subscription: Subscription) -> Answer:
+        """What was written since this was last asked."""
+        heard, last = self._heard(asked, subscription), subscription.count
+        names = dict.fromkeys(name for _, name in subscription.after(heard))
+        lost = subscription.lost(heard)
+        given = await self._store.open(
+            await self._store.rows(name.partition("/")[::2] for name in names)
+        )
+        subscription.heard = max(subscription.heard, last)
+        if names:
+            await self._keep(subscription)
+        entries = [sets.entry(each.raw, f"{asked.base}{each.type}/{each.id}") for each in given]
+        if lost:
+            entries.append(sets.entry(msgspec.json.encode(_lost(lost))))
+        return json_answer(sets.written("collection", entries), headers={HEARD: str(last)})
+
+    async def _stream(self, asked: Asked, subscription: Subscription) -> Answer:
+        """Names of what was written, as server-sent events; a program whose connection broke says
+        which it had last, and one that says nothing gets again what it never said it has.
+        """
+        if asked.request is None:
+            raise RestError(400, f"{SUBSCRIPTION}: a stream is not within a Bundle")
+        heard = self._heard(asked, subscription)
+        response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
+        ended = asyncio.ensure_future(self._node.tokens.ended(subscription.reader))
+        ended.add_done_callback(lambda _: subscription.news.set())
+        with contextlib.suppress(ConnectionResetError), contextlib.ExitStack() as stack:
+            stack.callback(ended.cancel)
+            await response.prepare(asked.request)
+            await response.write(_event(heard))
+            while self._goes_on(subscription):
+                if lost := subscription.lost(heard):
+                    heard += lost
+                    await response.write(_event(heard, "lost", _lost(lost)))
+                while (names := subscription.after(heard)) and self._goes_on(subscription):
+                    heard, name = names[0]
+                    await response.write(_event(heard, "notification", {"reference": name}))
+                subscription.news.clear()
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(subscription.news.wait(), BEAT_S)
+                    continue
+                await response.write(b": beat\n\n")
+        return response
+
+
+def _event(number: int, kind: str = "", told: Any = None) -> bytes:
+    """A server-sent event; without a kind it only says what number to go on from."""
+    if not kind:
+        return b"id: %d\n\n" % number
+    return b"id: %d\nevent: %s\ndata: %s\n\n" % (number, kind.encode(), msgspec.json.encode(told))
+
+
+def _lost(count: int) -> dict[str, Any]:
+    return outcome(
+        f"{counted(count, 'name was', 'names were')} not asked for in time and are not kept",
+        severity="warning",
+        code="incomplete",
+        hint="search by _lastUpdated for what was written meanwhile",
+    )

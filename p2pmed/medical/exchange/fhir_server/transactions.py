@@ -1,0 +1,366 @@
+"""A FHIR transaction: all of its changes in one submission to the ledger, or none.
+
+Rule of this file: everything is looked at before anything is written. References between entries
+stay as they were sent; a frame beside the resources says what each was called, as an import's
+does, and they are followed when a resource is given out. Implements ``spec/fhir-rest.md``, clauses
+19 to 22.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.exchange.fhir_server.store import PATIENT
+from p2pmed.medical.exchange.fhir_server.writing import CHANGED, Writing
+from p2pmed.medical.exchange.resources.index_table import Row
+from p2pmed.medical.exchange.resources.record import directory_of
+from p2pmed.medical.fhir.references import Links, Place, read_search
+from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
+from p2pmed.medical.fhir.rest.changes import Change, frame, in_order, refuse_doubles
+from p2pmed.medical.fhir.rest.given import instant, led_to, references
+from p2pmed.medical.fhir.rest.naming import THINGS
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.subject import subjects_of
+from p2pmed.medical.patient.importing.subjects import check_days, check_entries
+from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.records import RecordAdd, RecordDraft, seal_record
+from p2pmed.medical.record.retracting import amendment
+from p2pmed.values import Discreet, Mutable, field, replace
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.node.node import Node
+
+STEPS_A_SLICE: Final = 64
+FRAME_MAX: Final = 400
+"""Resources named by one frame: it then fits one transaction of the ledger."""
+STATUSES: Final = {200: "200 OK", 201: "201 Created", 204: "204 No Content"}
+
+
+class Step(Discreet, kw_only=True):
+    """What is done for one entry."""
+
+    change: Change
+    resource: Resource | None = None
+    """What is written."""
+    row: Row | None = None
+    """What is there already."""
+    subject: bytes = b""
+
+
+class Plan(Mutable):
+    """A submission being put together."""
+
+    steps: dict[int, Step]
+    """By the entry's number."""
+    links: Links
+    rings: dict[bytes, KeyRing] = field(default_factory=dict)
+    drafts: list[Draft] = field(default_factory=list)
+    ends: dict[int, int] = field(default_factory=dict)
+    """By the entry's number: the draft that is its version."""
+
+
+class Transactions:
+    """Carries out FHIR transactions."""
+
+    def __init__(self, node: Node, writing: Writing) -> None:
+        self._node = node
+        self._writing = writing
+
+    async def carry_out(self, changes: Sequence[Change], base: str) -> dict[int, dict[str, Any]]:
+        """Write all that ``changes`` say; what came of each, by its number.
+
+        Raises ``RestError`` or ``InvalidTransaction`` that names the entry; nothing is written
+        then.
+        """
+        refuse_doubles(changes)
+        written = [change for change in in_order(changes) if change.method not in ("GET", "HEAD")]
+        async with self._writing.one_by_one:
+            steps = {}
+            for change in written:
+                await asyncio.sleep(0)  # a long life must not hold the loop
+                steps[change.number] = await self._step(change, base)
+            _refuse_twice(steps)
+            steps = await self._named(await self._linked(steps, base))
+            plan = Plan(steps=steps, links=_links(steps))
+            await self._subjects(plan)
+            await self._draft(plan)
+            receipts = await self._node.submit_drafts(plan.drafts) if plan.drafts else []
+        await self._writing.must_hold(*receipts)
+        return {number: self._told(step, plan, receipts) for number, step in steps.items()}
+
+    # --- looking ------------------------------------------------------------------------------
+
+    async def _step(self, change: Change, base: str) -> Step:
+        kind, _, rest = change.url.partition("?")
+        kind, _, name = kind.strip("/").partition("/")
+        try:
+            if rest and (name or change.method == "DELETE"):
+                raise RestError(400, f"search: this condition is not known for {change.method}")
+            if change.method == "DELETE":
+                row = await self._writing.deletable(kind, name, change.match)
+                return Step(change=change, row=row)
+            unless, row, raw = change.unless or rest, None, change.raw
+            if unless:
+                row = await self._writing.found(kind, unless, base, change.match)
+            if change.method == "POST" and row:
+                return Step(change=change, row=row)
+            if meant := row.id if row else name:
+                row = await self._writing.changeable(kind, meant, change.match)
+            if change.method == "PATCH":
+                if row is None:
+                    raise RestError(404, f"{kind}: there is none that fits")
+                raw = await self._writing.patched(row, raw)
+            resource = self._writing.checked(kind, raw, base, f"{change.path}.resource")
+            if name and resource.id != name:
+                raise InvalidTransaction("resource.id: not the id of the address")
+            if row:
+                if (said := await self._writing.changed(row, resource)) is None:
+                    return Step(change=change, row=row)
+                resource = said
+            check_days(self._node, resource, {}, f"{change.path}.resource")
+        except (RestError, InvalidTransaction) as error:
+            if str(error).startswith("entry["):
+                raise
+            status = error.status if isinstance(error, RestError) else 400
+            raise RestError(status, f"{change.path}.{error}", hint=error.hint) from None
+        return Step(change=change, resource=resource, row=row)
+
+    async def _linked(self, steps: Mapping[int, Step], base: str) -> dict[int, Step]:
+        """The same, references led to what is there already: by a search, or by an entry that found
+        what it would have written.
+        """
+        known = {
+            step.change.name: f"{step.row.type}/{step.row.id}"
+            for step in steps.values()
+            if step.row and step.change.name
+        }
+        found = {}
+        for number, step in steps.items():
+            if step.resource is None:
+                found[number] = step
+                continue
+            written = references(step.resource.raw)
+            led = {name: known[name] for name in written if name in known}
+            for name in written:
+                if asked := read_search(name):
+                    if name not in known:
+                        row = await self._writing.only(asked[0], name, base, withdrawn=False)
+                        if row is None:
+                            text = f"{step.change.path}.resource: a reference finds nothing"
+                            raise RestError(412, text, hint="write what it refers to first")
+                        known[name] = f"{row.type}/{row.id}"
+                    led[name] = known[name]
+            resource = step.resource
+            if led:
+                resource = replace(resource, raw=led_to(resource.raw, led))
+            found[number] = replace(step, resource=resource)
+        return found
+
+    async def _named(self, steps: dict[int, Step]) -> dict[int, Step]:
+        """The same, with the names of the drugs and devices that resources refer to."""
+        links, listed = _links(steps), list(steps.values())
+        changed = {f"{step.row.type}/{step.row.id}": step for step in listed if step.row}
+
+        def beside(index: int, reference: str) -> bytes | None:
+            to = links.find(reference, index)
+            step = listed[to] if isinstance(to, int) else changed.get(reference)
+            thing = step.resource if step else None
+            return thing.raw if thing and thing.type in THINGS else None
+
+        found = dict(steps)
+        for index, step in enumerate(listed):
+            if index % STEPS_A_SLICE == 0:
+                await asyncio.sleep(0)
+            if step.resource:
+                resource = await self._writing.named(step.resource, partial(beside, index))
+                found[step.change.number] = replace(step, resource=resource)
+        return found
+
+    async def _subjects(self, plan: Plan) -> None:
+        """Whose record each resource goes to; keys of patients who are new.
+
+        Raises ``InvalidTransaction`` if one is in the record of another than its patient.
+        """
+        numbers = list(plan.steps)
+        patients = self._node.patients
+        for number, step in plan.steps.items():
+            if step.row:
+                plan.steps[number] = replace(step, subject=step.row.patient)
+            elif step.resource and step.resource.type == PATIENT:
+                pseudonym = patients.new_pseudonym()
+                plan.rings[pseudonym] = patients.new_ring(pseudonym)
+                plan.steps[number] = replace(step, subject=pseudonym)
+        for index, number in enumerate(numbers):
+            step = plan.steps[number]
+            if step.resource is None or step.resource.type == PATIENT:
+                continue
+            named = subjects_of(msgspec.json.decode(step.resource.raw))
+            to = plan.links.find(named[0].reference, index) if named else ""
+            beside = plan.steps[numbers[to]] if isinstance(to, int) else None
+            if step.row:
+                if beside and beside.subject in plan.rings:
+                    raise InvalidTransaction(
+                        f"{step.change.path}.resource.{named[0].path}: it is in another patient's "
+                        "record",
+                        hint="write it as a new resource",
+                    )
+                continue
+            if beside and beside.change.type == PATIENT:
+                subject: bytes | None = beside.subject
+            elif beside:
+                subject = None
+            else:
+                subject = await self._writing.subject(step.resource)
+            subject = subject or await self._writing.directory()
+            plan.steps[number] = replace(step, subject=subject)
+        await self._compare(plan)
+
+    async def _compare(self, plan: Plan) -> None:
+        """Refuse what does not fit the known patient in whose record it would be."""
+        written: dict[bytes, list[BundleEntry]] = {}
+        for number, step in plan.steps.items():
+            if step.resource and step.resource.type != PATIENT and step.subject not in plan.rings:
+                path = f"{step.change.path}.resource"
+                entry = BundleEntry(index=number, path=path, full_url="", resource=step.resource)
+                written.setdefault(step.subject, []).append(entry)
+        written.pop(directory_of(self._node) or b"", None)
+        for patient, entries in written.items():
+            await check_entries(self._node, patient, entries, {})
+
+    # --- writing ------------------------------------------------------------------------------
+
+    async def _draft(self, plan: Plan) -> None:
+        """What is to be submitted: what is deleted, new patients, the rest, and the frames."""
+        patients = self._node.patients
+        people = [n for n, step in plan.steps.items() if step.subject in plan.rings]
+        people = [n for n in people if plan.steps[n].change.type == PATIENT]
+        for number, step in plan.steps.items():
+            if step.change.method == "DELETE" and step.row:
+                plan.drafts += await self._writing.deletion(step.row)
+                plan.ends[number] = len(plan.drafts) - 1
+        for number in people:
+            step = plan.steps[number]
+            assert step.resource is not None  # a new patient
+            before, ring = len(plan.drafts), plan.rings[step.subject]
+            plan.drafts += patients.registration(
+                step.resource, step.subject, ring=ring, before=before
+            )
+            plan.ends[number] = len(plan.drafts) - 1
+        new = {n: s for n, s in plan.steps.items() if s.resource and not s.row and n not in people}
+        for step in new.values():
+            if step.subject not in plan.rings:
+                plan.rings[step.subject] = patients.ring(step.subject)
+        sealed = await asyncio.to_thread(lambda: [self._sealed(plan, s) for s in new.values()])
+        for (number, step), draft in zip(new.items(), sealed, strict=True):
+            refs, before = patients.refs(step.subject), len(plan.drafts)
+            plan.drafts += record_drafts(draft, step.subject, refs, before=before)
+            plan.ends[number] = len(plan.drafts) - 1
+        for number, step in plan.steps.items():
+            if step.resource and step.row:
+                plan.drafts += amendment(
+                    self._node,
+                    step.row.record,
+                    step.resource,
+                    step.subject,
+                    reason=CHANGED,
+                    before=len(plan.drafts),
+                )
+                plan.ends[number] = len(plan.drafts) - 1
+        plan.drafts += self._frames(plan)
+
+    def _sealed(self, plan: Plan, step: Step) -> RecordDraft:
+        assert step.resource is not None  # nothing else is sealed
+        return self._seal(step.resource, step.subject, plan.rings[step.subject])
+
+    def _seal(self, resource: Resource, subject: bytes, ring: KeyRing) -> RecordDraft:
+        place, entropy = self._node.patients.place(subject), self._node.inner.world.entropy
+        return seal_record(resource, ring=ring, place=place, entropy=entropy)
+
+    def _frames(self, plan: Plan) -> Iterator[Draft]:
+        """For each record: what its resources, and those that they lead to, were called."""
+        numbers = list(plan.steps)
+        led: dict[bytes, dict[int, None]] = {}
+        for index, step in enumerate(plan.steps.values()):
+            if step.resource is None:
+                continue
+            for name in references(step.resource.raw):
+                to = plan.links.find(name, index)
+                if isinstance(to, int):
+                    beside = led.setdefault(step.subject, {})
+                    beside.update(dict.fromkeys((numbers[index], numbers[to])))
+        for subject, named in led.items():
+            called = [n for n in named if n in plan.ends and plan.steps[n].resource]
+            for at in range(0, len(called), FRAME_MAX):
+                yield self._frame(plan, subject, called[at : at + FRAME_MAX])
+
+    def _frame(self, plan: Plan, subject: bytes, named: Sequence[int]) -> Draft:
+        steps = [plan.steps[number] for number in named]
+        bundle = Bundle(
+            type="collection",
+            entries=tuple(
+                BundleEntry(index=n, path="", full_url=step.change.name, resource=step.resource)
+                for n, step in enumerate(steps)
+                if step.resource
+            ),
+            pieces=frame([step.change.name for step in steps]),
+        )
+        ring = plan.rings.get(subject) or self._node.patients.ring(subject)
+
+        def body(ids: Sequence[bytes]) -> RecordAdd:
+            skeleton = bundle.skeleton([ids[plan.ends[number]] for number in named])
+            return self._seal(skeleton, subject, ring).added()
+
+        return Draft(body=body, subject=subject, refs=self._node.patients.refs(subject))
+
+    def _told(self, step: Step, plan: Plan, receipts: Sequence[Receipt]) -> dict[str, Any]:
+        """The response to an entry."""
+        kind, row = step.change.type, step.row
+        end = plan.ends.get(step.change.number)
+        if step.change.method == "DELETE":
+            return {"status": STATUSES[204]}
+        if end is None:
+            assert row is not None  # it was found
+            name, version, updated = row.id, row.version, row.updated_ms
+        else:
+            entry = receipts[end].entry
+            version, updated = entry.id.hex(), entry.envelope.hlc >> 16
+            name = row.id if row else step.subject.hex() if kind == PATIENT else version
+        return {
+            "status": STATUSES[200 if row else 201],
+            "location": f"{kind}/{name}/_history/{version}",
+            "etag": f'W/"{version}"',
+            "lastModified": instant(updated),
+        }
+
+
+def _refuse_twice(steps: Mapping[int, Step]) -> None:
+    """Refuse entries whose different conditions found the same resource to change."""
+    seen: dict[str, Change] = {}
+    for step in steps.values():
+        if step.row and step.change.method != "POST":
+            change, other = step.change, seen.setdefault(step.row.id, step.change)
+            if other is not change:
+                raise InvalidTransaction(f"{change.path}: it writes what {other.path} writes")
+
+
+def _links(steps: Mapping[int, Step]) -> Links:
+    """Entries as references between them see them."""
+    return Links(
+        [
+            Place(
+                url=step.change.name,
+                type=step.change.type,
+                id=(step.resource.id if step.resource else None) or "",
+            )
+            for step in steps.values()
+        ]
+    )

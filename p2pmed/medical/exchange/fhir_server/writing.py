@@ -1,0 +1,344 @@
+"""Resources written over FHIR: each a signed transaction in a patient's sealed record.
+
+Rule of this file: a resource goes into the record of the patient whom it names as its subject, or
+is refused; what is about no patient goes to the node's directory. A condition is checked and the
+change written under one lock. Implements ``spec/fhir-rest.md``, clauses 9 to 12.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import urlencode
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.exchange.fhir_server.requests import version_of
+from p2pmed.medical.exchange.fhir_server.searching import Searching
+from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store
+from p2pmed.medical.exchange.resources.index_table import Row
+from p2pmed.medical.exchange.resources.record import AND_DELETED, DELETED, How, directory_of
+from p2pmed.medical.fhir.json import canonical_json, parse, spelled
+from p2pmed.medical.fhir.references import names_of, read_pointer
+from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.fhir.rest.asking import escaped
+from p2pmed.medical.fhir.rest.changes import check_size
+from p2pmed.medical.fhir.rest.given import led_to, references, taken
+from p2pmed.medical.fhir.rest.naming import THINGS, nameless, with_names, without_names
+from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.medical.fhir.rest.parameters import types
+from p2pmed.medical.fhir.rest.patching import patched, unwrapped
+from p2pmed.medical.fhir.subject import subjects_of
+from p2pmed.medical.fhir.versions import is_partial
+from p2pmed.medical.patient.importing.journal import Journal, journal_key
+from p2pmed.medical.patient.importing.plan import directory
+from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
+from p2pmed.medical.record.retracting import amendment
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.aio.receipts import Receipt
+    from p2pmed.node.node import Node
+
+CHANGED: Final = "corrected"
+"""The reason of an amendment by PUT."""
+
+
+class Writing:
+    """Writes, changes and deletes single resources."""
+
+    def __init__(self, node: Node, store: Store, searching: Searching) -> None:
+        self._node = node
+        self._store = store
+        self._find = searching.find
+        self.one_by_one: Final = asyncio.Lock()
+        """Held from checking a condition until the change is written."""
+
+    async def create(
+        self, kind: str, raw: bytes, base: str, unless: str = ""
+    ) -> tuple[Given, bool]:
+        """Write a new resource, and whether it is new.
+
+        ``unless`` is a search: what it finds is given instead. Raises ``RestError`` (412 if it
+        finds several) or ``InvalidTransaction`` that names the element.
+        """
+        resource = self.checked(kind, raw, base)
+        async with self.one_by_one:
+            if unless and (row := await self.only(kind, unless, base)):
+                return await self._store.read(kind, row.id), False
+            name, receipt = await self._written(resource)
+        await self.must_hold(receipt)
+        return await self._store.read(kind, name), True
+
+    async def _written(self, resource: Resource) -> tuple[str, Receipt]:
+        """The id of a resource that was written as a new one."""
+        if resource.type == PATIENT:
+            patient, receipt = await self._node.patients.register(resource.raw)
+            return patient.hex(), receipt
+        receipt = await self._add(resource)
+        return receipt.id.hex(), receipt
+
+    async def only(self, kind: str, asked: str, base: str, *, withdrawn: bool = True) -> Row | None:
+        """The one resource that a search finds, if any. Raises ``RestError`` if there are more.
+
+        What was entered in error counts: else a message that is sent again would bring it back.
+        """
+        rows = await self._find(kind, asked, base, withdrawn=withdrawn)
+        if len(rows) > 1:
+            raise RestError(412, f"{kind}: {len(rows)} fit", code="multiple-matches")
+        return rows[0] if rows else None
+
+    def checked(self, kind: str, raw: bytes, base: str, path: str = "") -> Resource:
+        """What a client sent, if it can be kept; ``path`` is where it stands in a larger document.
+
+        Raises ``RestError`` or ``InvalidTransaction`` that names the element.
+        """
+        check_size(raw)
+        resource = read_resource(raw, path)
+        if resource.type != kind:
+            raise InvalidTransaction(f"resourceType: it is a {resource.type}, sent as a {kind}")
+        if kind not in types():
+            raise RestError(405, f"{kind}: this type is not kept here")
+        if is_partial(raw):
+            raise RestError(
+                422, "meta.tag: elements were left out of this copy", hint="read the whole resource"
+            )
+        # The server's own address may be another tomorrow.
+        own = {name: name.removeprefix(base) for name in references(raw) if name.startswith(base)}
+        return read_resource(led_to(raw, own)) if own else resource
+
+    async def named(
+        self, resource: Resource, beside: Callable[[str], bytes | None] = lambda _: None
+    ) -> Resource:
+        """A resource with the name of the drug or device that it refers to; ``beside`` gives what
+        is written together with it.
+        """
+        raw = without_names(resource.raw, only_stale=True)
+        things = {
+            to: thing for to in nameless(raw) if (thing := beside(to) or await self._thing(to))
+        }
+        raw = with_names(raw, things)
+        return resource if raw is resource.raw else read_resource(raw)
+
+    async def _thing(self, reference: str) -> bytes | None:
+        """The drug or device of this server that a reference means, even if it was deleted."""
+        pointer = read_pointer(reference)
+        if pointer is None or pointer.base or pointer.type not in THINGS:
+            return None
+        try:
+            versions = await self._store.history(pointer.type, pointer.id)
+        except RestError:
+            return None
+        meant = reference.partition("/_history/")[2]
+        return next((e.raw for e in versions if e.raw and meant in ("", e.version)), None)
+
+    async def _add(self, resource: Resource) -> Receipt:
+        resource = await self.named(resource)
+        patient = await self.subject(resource)
+        if patient is not None:
+            return await self._node.patients.add(resource.raw, patient=patient)
+        drafts = self._node.patients.addition(resource, await self.directory())
+        return (await self._node.submit_drafts(drafts))[-1]
+
+    async def subject(self, resource: Resource) -> bytes | None:
+        """The patient that a resource is about; ``None`` if it is about none.
+
+        Raises ``RestError`` if nobody here is called so.
+        """
+        named = subjects_of(parse(resource.raw, "document"))
+        if not named or named[0].type not in ("", PATIENT):
+            return None
+        one = named[0]
+        pointer = read_pointer(one.reference)
+        found = pointer and not pointer.base and self._store.owner(PATIENT, pointer.id)
+        if found:
+            return found
+        journal = Journal(self._node.inner.world.disk, journal_key(self._node.keys.signing_seed))
+        people = {who for name in names_of(one.reference) for who in journal.referred(name)}
+        if not people and one.number:
+            system, _, value = one.number.partition("|")
+            number = urlencode({"identifier": f"{escaped(system)}|{escaped(value)}"})
+            people = {row.patient for row in await self._find(PATIENT, number)}
+        if len(people) != 1:
+            raise RestError(
+                422,
+                f"{resource.type}.{one.path}: nobody who is registered here is called so",
+                hint='write the Patient first, and refer to it: {"reference": "Patient/..."}',
+            )
+        return people.pop()
+
+    async def directory(self) -> bytes:
+        """Where what is about no patient is kept; it is opened with the first such resource."""
+        known = directory_of(self._node)
+        if known is not None:
+            return known
+        pseudonym = self._node.patients.new_pseudonym()
+        journal = Journal(self._node.inner.world.disk, journal_key(self._node.keys.signing_seed))
+        row = journal.opened_directory(pseudonym)
+        drafts = self._node.patients.registration(directory(), pseudonym)
+        await self._node.submit_drafts(drafts, local=lambda ids: [row])
+        return pseudonym
+
+    # --- changing -----------------------------------------------------------------------------
+
+    async def update(
+        self, kind: str, name: str, raw: bytes, base: str, match: str = "", *, patch: bool = False
+    ) -> Given:
+        """Write a new version in the place of the one that holds; nothing if it says the same.
+
+        ``raw`` is the resource, or a ``patch`` of it; ``match`` is the version that it was made
+        from. Raises ``RestError``.
+        """
+        async with self.one_by_one:
+            receipt = await self._updated(kind, name, raw, base, match, patch=patch)
+        return await self._now(kind, name, receipt)
+
+    async def _now(self, kind: str, name: str, receipt: Receipt | None) -> Given:
+        """A resource after a change, if any. Raises ``RestError`` if a rule refused that."""
+        if receipt is not None:
+            await self.must_hold(receipt)
+        return await self._store.read(kind, name)
+
+    async def _updated(
+        self, kind: str, name: str, raw: bytes, base: str, match: str = "", *, patch: bool
+    ) -> Receipt | None:
+        """The change itself, under the lock; ``None`` if nothing would change."""
+        row = await self.changeable(kind, name, match)
+        before = await self._store.read(kind, name)
+        if patch:
+            raw = await self.patched(row, raw)
+        resource = self.checked(kind, raw, base)
+        if resource.id != name:
+            raise InvalidTransaction(f"{kind}.id: not the id that it is sent to")
+        if (said := _changed(before, resource)) is None:
+            return None
+        said = await self.named(said)
+        if kind == PATIENT:
+            return await self._node.patients.correct(row.patient, said.raw)
+        if row.patient == directory_of(self._node):  # it is compared with no patient
+            drafts = amendment(self._node, row.record, said, row.patient, reason=CHANGED)
+            return (await self._node.submit_drafts(drafts))[-1]
+        return await self._node.patients.amend(row.record, said.raw, reason=CHANGED)
+
+    async def patched(self, row: Row, raw: bytes) -> bytes:
+        """What holds, with a patch applied. Raises ``InvalidTransaction``."""
+        check_size(raw)
+        patch, before = parse(raw, "document"), await self._store.read(row.type, row.id)
+        if (inner := unwrapped(patch)) is not None:
+            check_size(inner)
+            patch = parse(inner, "document")
+        return spelled(patched(parse(before.raw, row.type), patch))
+
+    async def found(self, kind: str, asked: str, base: str, match: str) -> Row | None:
+        """The one resource that a change by a search is for. Raises ``RestError`` (412) if there
+        are more, or if there is none though ``match`` names a version.
+        """
+        row = await self.only(kind, asked, base)
+        if row is None and match:
+            raise RestError(412, f"{kind}: there is none that fits")
+        return row
+
+    async def changed(self, row: Row, resource: Resource) -> Resource | None:
+        """What ``resource`` would put in the place of what holds; ``None`` if it says the same."""
+        return _changed(await self._store.read(row.type, row.id), resource)
+
+    async def update_found(
+        self, kind: str, raw: bytes, base: str, asked: str, match: str = "", *, patch: bool = False
+    ) -> tuple[Given, bool]:
+        """Update the one resource that a search finds, or write a new one, and whether it is new.
+
+        Raises ``RestError`` (412 if it finds several).
+        """
+        resource = None if patch else self.checked(kind, raw, base)
+        async with self.one_by_one:
+            row = await self.found(kind, asked, base, match)
+            name, receipt = row.id if row else "", None
+            if row is None:
+                if resource is None:
+                    raise RestError(404, f"{kind}: there is none that fits")
+                name, receipt = await self._written(resource)
+            else:
+                if resource is not None:
+                    if resource.id not in (None, name):
+                        raise RestError(400, f"{kind}.id: the search finds one of another id")
+                    raw = spelled({**parse(resource.raw, kind), "id": name})
+                receipt = await self._updated(kind, name, raw, base, match, patch=patch)
+        return await self._now(kind, name, receipt), row is None
+
+    async def delete(self, kind: str, name: str, match: str = "") -> None:
+        """Retract a resource, unless that was done already. Raises ``RestError``."""
+        async with self.one_by_one:
+            if row := await self.deletable(kind, name, match):
+                receipts = await self._node.submit_drafts(await self.deletion(row))
+                await self.must_hold(*receipts)
+
+    async def deletable(self, kind: str, name: str, match: str) -> Row | None:
+        """The row of a resource to be deleted; ``None`` if it was deleted. Raises ``RestError``."""
+        if kind == PATIENT:
+            raise RestError(
+                405,
+                "Patient: a patient is not deleted over FHIR",
+                hint="`p2pmed patient erase` destroys what a patient wants destroyed",
+            )
+        row = await self._store.row(kind, name)
+        return None if row.how is How.DELETED else await self.changeable(kind, name, match)
+
+    async def deletion(self, row: Row) -> list[Draft]:
+        """Drafts that retract every version of a resource: else an older one would hold again. A
+        certificate is withdrawn, too.
+        """
+        state, refs, reason = self._node.state(), self._node.consent.refs, DELETED
+        if row.type == "DocumentReference":
+            withdrawn = await self._node.certificates.withdrawal(row.record)
+            reason = f"{withdrawn}{AND_DELETED}" if withdrawn else DELETED
+        return [
+            Draft(
+                body=RecordRetract(record=record, reason=reason),
+                subject=row.patient,
+                refs=refs(row.patient, record),
+            )
+            for record in all_versions(state, bytes.fromhex(row.id))
+            if (kept := record_row(state, record)) and not kept.retracted
+        ]
+
+    async def changeable(self, kind: str, name: str, match: str) -> Row:
+        """The row of a resource that may be changed from here. Raises ``RestError``."""
+        if self._store.owner(kind, name) is None:
+            raise RestError(
+                405, f"{kind}.id: ids are given here", hint=f"POST {kind} writes a new one"
+            )
+        row = await self._store.row(kind, name)
+        if row.how is How.DELETED:
+            raise RestError(410, f"{kind}: this was deleted")
+        if match and not _matches(match, row.version):
+            raise RestError(412, f"{kind}: another version holds now", hint="read it again")
+        kept = record_row(self._node.state(), row.record)
+        me = member(self._node.state(), self._node.key)
+        at_home = (
+            kept is not None and bool(kept.place) and me is not None and kept.place == me.place
+        )
+        if kind != PATIENT and not at_home and (kept is None or kept.author != self._node.key):
+            raise RestError(
+                403, f"{kind}: another facility wrote this", hint="write what you found as your own"
+            )
+        return row
+
+    async def must_hold(self, *receipts: Receipt) -> None:
+        """Raise ``RestError`` if a rule of the ledger refused what was written."""
+        await self._node.catch_up()
+        refused: Sequence[Any] = [each for each in receipts if not each.verdict.applied]
+        if refused:
+            raise RestError(422, refused[0].meaning, code="business-rule")
+
+
+def _matches(tags: str, version: str) -> bool:
+    """Whether ``If-Match`` allows a version: it is a list of entity tags, or ``*``."""
+    return tags.strip() == "*" or version in map(version_of, tags.split(","))
+
+
+def _changed(before: Given, resource: Resource) -> Resource | None:
+    """A resource without what the server had added; ``None`` if it says what ``before`` did."""
+    said = taken(resource.raw)
+    same = canonical_json(said) == canonical_json(taken(before.raw))
+    return None if same else read_resource(said)

@@ -1,0 +1,138 @@
+"""Claim what was done for a patient: ``/p/HANDLE/claim``.
+
+Rule: what the contract gives, and why it cuts a line, is shown as soon as the claim is written, and
+the clinic can take it back until it is settled.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.columns import money
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical import ClaimLine
+from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
+from p2pmed.medical.supply.prices.table_file import minor_units
+from p2pmed.web.pages.person import GONE, Person
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.story import moment_of
+
+LINES: Final = 4
+VISITS_MAX: Final = 8
+RECENT_MS: Final = 90 * DAY_MS
+
+
+def add_claiming(site: Site) -> None:
+    """The form, what the contract gives, and the patient's claims."""
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return await _page(site, request, {})
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        form = {name: str(value).strip() for name, value in (await request.post()).items()}
+        try:
+            if form.get("withdraw"):
+                claim = site.handles.patient(form["withdraw"])
+                known = site.node.claims.show(claim)
+                if isinstance(known, Claim) and known.withdrawn:
+                    raise ConfigError("this claim was taken back before")
+                receipt = (await site.node.claims.withdraw(claim, "typing-error")).receipt
+                if not receipt.verdict.applied:
+                    raise ConfigError(receipt.meaning)
+                return await _page(site, request, {})
+            made = await _claim(site, request, form)
+        except P2pmedError as error:
+            return await _page(site, request, form, fault=error)
+        return await _page(site, request, {}, made=made)
+
+    site.add("/p/{handle}/claim", shown, changes=pressed)
+
+
+async def _claim(site: Site, request: web.Request, form: Mapping[str, str]) -> Claim:
+    """Write it; the claim with what the contract gives. Raises ``ConfigError``."""
+    claims, patient = site.node.claims, site.handles.patient(request.match_info["handle"])
+    policies = {each.policy.hex(): each for each in claims.cover(patient).policies}
+    policy = policies.get(form.get("policy", ""))
+    if policy is None or not form.get("visit"):
+        raise ConfigError("which policy, and which visit?", hint="choose one of each")
+    lines = tuple(filter(None, (_line(form, number, policy) for number in range(LINES))))
+    if not lines:
+        raise ConfigError("what is claimed?", hint="write what was done, and what it costs")
+    visit = site.handles.patient(form["visit"])
+    receipt = (
+        await claims.submit(patient, policy.policy, encounters=(visit,), lines=lines)
+    ).receipt
+    if not receipt.verdict.applied:
+        raise ConfigError(receipt.meaning)
+    made = claims.show(receipt.id)
+    assert isinstance(made, Claim)
+    return made
+
+
+def _line(form: Mapping[str, str], number: int, policy: InsurancePolicy) -> ClaimLine | None:
+    """One line as it was typed: amounts as people write them, 15.00 for 1500 fen.
+
+    1,500 is asked about: it is fifteen hundred to some people.
+    """
+    item, count, price = (form.get(f"{name}{number}", "") for name in ("item", "count", "price"))
+    if not item and not price:
+        return None
+    minor = minor_units(price, policy.currency)
+    if not item or not (count or "1").isdecimal():
+        raise ConfigError(f"line {number + 1} is not whole", hint="what, how many, and the sum")
+    code = "-".join(item.split())
+    return ClaimLine(item=code, quantity=int(count or 1), amount=minor)
+
+
+async def _page(
+    site: Site,
+    request: web.Request,
+    typed: Mapping[str, str],
+    *,
+    made: Claim | None = None,
+    fault: P2pmedError | None = None,
+) -> web.StreamResponse:
+    with site.node.reads.unnamed():  # a claim under a name of its own stands beside this reading
+        person = await site.person(request)
+    cover = site.node.claims.cover(person.patient)
+    names = {each.product: each.name for each in cover.products}
+    blank = {
+        f"{name}{number}": "" for name in ("item", "count", "price") for number in range(LINES)
+    }
+    return site.show(
+        request,
+        "claim.html",
+        400 if fault else 200,
+        person=person,
+        policies=[(each, names.get(each.product, "")) for each in cover.policies],
+        claims=cover.claims,
+        visits=_visits(site, person),
+        lines=range(LINES),
+        typed={"policy": "", "visit": ""} | blank | dict(typed),
+        made=made,
+        money=money,
+        handle=site.handles.handle,
+        fault=fault,
+    )
+
+
+def _visits(site: Site, person: Person) -> list[tuple[str, str, str]]:
+    """Visits of the last months, the newest first: handle, day, and why."""
+    since = site.node.desk.now_ms() - RECENT_MS
+    found = [
+        (item, person.said[item.id])
+        for item in reversed(person.items)
+        if item.kind == "Encounter"
+        and item.id in person.said
+        and not GONE.intersection(item.marks)
+        and moment_of(item) > since
+    ]
+    return [
+        (site.handles.handle(item.id), occurred_day(members), described.what)
+        for item, (described, members) in found[:VISITS_MAX]
+    ]

@@ -1,0 +1,127 @@
+"""Who a patient is, put right; and the patient's card: ``/p/HANDLE/who``."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import segno
+from aiohttp import web
+from markupsafe import Markup
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.calendars import calendar_day, lived_date
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.names import is_former_name
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.record.cards import fallback_number
+from p2pmed.medical.record.person import Correction
+from p2pmed.medical.record.typed_fields import DIED
+from p2pmed.web.pages.person import Person
+from p2pmed.web.pages.site import Site
+
+FIELDS: Final = ("name", "born", "sex", "phone", "address", "died")
+ABOUT: Final = {"birth": "born", "death": "died", "name": "name"}
+"""Which field a fault is about, by a word of its sentence."""
+
+
+def add_identity(site: Site) -> None:
+    """The page and its forms."""
+
+    async def asked(request: web.Request) -> web.StreamResponse:
+        person = await site.person(request, strip=True)
+        return site.show(
+            request, "who.html", person=person, fields=_fields(site, person), faults={}
+        )
+
+    async def changed(request: web.Request) -> web.StreamResponse:
+        person, form = await site.person(request, strip=True), await request.post()
+        typed = {name: str(form.get(name, "")).strip() for name in FIELDS}
+        before = _fields(site, person)
+        change = {name: text for name, text in typed.items() if text != before[name]}
+        try:  # what was typed comes back with the reason
+            if not change:
+                raise ConfigError("nothing would change", hint="correct a field, then save")
+            raw = await site.node.people.known(person.patient) or b"{}"
+            raw = _corrected(site, raw, change, renamed="renamed" in form)
+            reason = "renamed" if "renamed" in form else "corrected"
+            await site.node.patients.correct(person.patient, raw, reason=reason)
+        except (ConfigError, InvalidTransaction) as error:
+            field = next((name for what, name in ABOUT.items() if what in str(error)), "")
+            faults = {field: f"{error}. {error.hint}".strip()}
+            fields = typed | {"renamed": "yes" if "renamed" in form else ""}
+            return site.show(request, "who.html", 400, person=person, fields=fields, faults=faults)
+        raise web.HTTPSeeOther(f"/p/{person.handle}")
+
+    async def card(request: web.Request) -> web.StreamResponse:
+        return await _card(site, request)
+
+    async def lead(request: web.Request) -> web.StreamResponse:
+        raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/who")
+
+    site.add("/p/{handle}/who", asked, changes=changed)
+    site.add("/p/{handle}/card", lead, changes=card)
+
+
+def _fields(site: Site, person: Person) -> dict[str, str]:
+    """What is known, as it would be typed."""
+    calendar = site.node.desk.settings.calendar
+    return {
+        "name": person.name,
+        "born": calendar_day(person.birth_date, calendar),
+        "sex": person.gender or "unknown",
+        "phone": next(iter(person.phones), ""),
+        "address": next(iter(person.addresses), ""),
+        "died": calendar_day(person.died, calendar),
+    }
+
+
+def _corrected(site: Site, raw: bytes, change: dict[str, str], *, renamed: bool) -> bytes:
+    """The FHIR Patient ``raw`` with what was typed. Raises ``ConfigError``."""
+    if "name" in change:
+        raw = _renamed(raw, change.pop("name"), renamed=renamed)
+    if not change:
+        return raw
+    calendar, day = site.node.desk.settings.calendar, today(site.node)
+    words: dict[str, Any] = {
+        {"born": "birth_date", "sex": "gender"}.get(name, name): text
+        for name, text in change.items()
+    }
+    for name, what in (("birth_date", "birth date"), ("died", "date of death")):
+        if words.get(name) not in (None, "", DIED):
+            words[name] = lived_date(words[name], calendar, day, what)
+    return Correction(**words).applied(raw)
+
+
+def _renamed(raw: bytes, text: str, *, renamed: bool) -> bytes:
+    """With another name by which people know the patient; ``renamed``: the one before was right
+    until now, and goes on finding.
+    """
+    if not text:
+        raise ConfigError("a patient needs a name", hint="or a word for who it is")
+    patient = parse(raw, "Patient")
+    names = objects(patient.get("name"))
+    before = next((name for name in names if not is_former_name(name)), None)
+    others = [name for name in names if name is not before]
+    old = [{**before, "use": "old"}] if renamed and before else []
+    return spelled({**patient, "name": [{"text": text}, *old, *others]})
+
+
+async def _card(site: Site, request: web.Request) -> web.StreamResponse:
+    """Make the patient's first card, or say that the one there is was lost."""
+    person, form = await site.person(request, strip=True), await request.post()
+    cards = site.node.cards
+    if "lost" in form:
+        for name, row in cards.known(person.patient).items():
+            if fallback_number(name) == form["lost"] and not row.revoked:
+                await cards.revoke(name)
+        raise web.HTTPSeeOther(f"/p/{person.handle}/who")
+    made = await cards.first(person.patient, pin=str(form.get("pin", "")).strip())
+    code = segno.make_qr(made.text, error="m").svg_inline(omitsize=True)
+    return site.show(
+        request,
+        "card.html",
+        person=person,
+        number=made.number,
+        code=Markup(code),  # noqa: S704
+    )

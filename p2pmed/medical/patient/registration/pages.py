@@ -1,0 +1,101 @@
+"""Register a person: ``/register``. Who may be the same is shown before a second record is made."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.calendars import age_date, lived_date
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.search.namesakes import namesakes
+from p2pmed.web.pages.people import rows_of
+from p2pmed.web.pages.site import Site
+
+FIELDS: Final = ("name", "landmark", "sex", "years", "day", "month", "year", "phone", "same")
+REFUSED: Final = {
+    "PatientName.text": "name",
+    "Demographics.address": "landmark",
+    "Demographics.phone": "phone",
+    "Demographics.gender": "sex",
+    "Demographics.birth_date": "year",
+}
+"""Which field a refusal is about."""
+ALIKE_MAX: Final = 5
+"""Shown before a new record is made: whoever reads more of them reads none."""
+Fields = Mapping[str, str]
+
+
+def blank(**known: str) -> Fields:
+    """The fields of the form as it opens."""
+    return dict.fromkeys(FIELDS, "") | known
+
+
+def add_registration(site: Site) -> None:
+    """``/register``."""
+
+    async def asked(request: web.Request) -> web.StreamResponse:
+        return site.show(request, "register.html", fields=blank(), faults={}, alike=[])
+
+    async def done(request: web.Request) -> web.StreamResponse:
+        form = await request.post()
+        fields = {name: str(form.get(name, "")).strip() for name in FIELDS}
+        born, faults = _born(site, fields)
+        if not fields["name"]:
+            faults["name"] = ""
+        if faults:
+            return site.show(request, "register.html", 400, fields=fields, faults=faults, alike=[])
+        try:
+            who = _demographics(site, fields, born)
+        except InvalidTransaction as error:
+            field, _, fault = str(error).partition(": ")
+            faults[REFUSED[field]] = fault
+            return site.show(request, "register.html", 400, fields=fields, faults=faults, alike=[])
+        found = [] if fields["same"] else await namesakes(site.node, who.to_fhir())
+        alike = await rows_of(site, [(one.patient, one.demographics) for one in found[:ALIKE_MAX]])
+        if alike:
+            return site.show(request, "register.html", fields=fields, faults={}, alike=alike)
+        patient, _ = await site.node.patients.register(who)
+        raise web.HTTPSeeOther(f"/p/{site.handles.handle(patient)}")
+
+    site.add("/register", asked, changes=done)
+
+
+def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
+    """The birth date as FHIR has it, as exact as it was told; and what is wrong with it: in words,
+    or a code of the template.
+    """
+    node, day = site.node, today(site.node)
+    parts = [fields[name] for name in ("year", "month", "day")]
+    told = parts[: next((at for at, part in enumerate(parts) if not part), len(parts))]
+    if any(parts[len(told) :]):
+        return "", {"year": "gap"}
+    try:
+        aged = age_date(fields["years"], day) if fields["years"] else ""
+    except ConfigError as error:
+        return "", {"years": f"{error}. {error.hint}".strip()}
+    if not told:
+        return aged, {}
+    try:
+        born = lived_date("-".join(told), node.desk.settings.calendar, day, "birth date")
+    except ConfigError as error:
+        if str(error).endswith("not a date"):  # its hint is about one field, and here are three
+            return "", {"year": "no-day"}
+        return "", {"year": f"{error}. {error.hint}".strip()}
+    if aged and abs(int(aged[:4]) - int(born[:4])) > 1:
+        return "", {"years": "unfit"}
+    return born, {}
+
+
+def _demographics(site: Site, fields: Fields, born: str) -> Demographics:
+    return Demographics(
+        patient=site.node.patients.new_pseudonym(),
+        names=(PatientName(text=fields["name"]),),
+        gender=fields["sex"] or "unknown",
+        birth_date=born,
+        phone=fields["phone"],
+        address=fields["landmark"],
+    )

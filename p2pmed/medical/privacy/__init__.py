@@ -1,1 +1,0 @@
-"""Earlier names; see ``p2pmed.medical.record``."""

@@ -1,0 +1,252 @@
+"""Medicines: a pack is checked and given, packs come in, a lot is recalled: ``/medicines``.
+
+Rule: a pack is good only if the ledger knows it and somebody has compared its print. What is not to
+be given has no button to go on. The page ``?for=HANDLE`` is about one patient.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.answers import plain
+from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.care.prescriptions.precautions import Against, speaks_against
+from p2pmed.medical.supply.drugs import words
+from p2pmed.medical.supply.drugs.alerts import CallOutcome
+from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
+from p2pmed.medical.supply.drugs.asked import find_shipment
+from p2pmed.medical.supply.drugs.questions import read_code
+from p2pmed.node.node import Node
+from p2pmed.sentences import say
+from p2pmed.values import Discreet, replace
+from p2pmed.web.pages.person import Person, person_of
+from p2pmed.web.pages.photos import posted
+from p2pmed.web.pages.recalls import recalled_here
+from p2pmed.web.pages.rights import may_write
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.today import choice
+
+FIELDS: Final = (
+    "pack",
+    "serial",
+    "lot",
+    "expiry",
+    "drug",
+    "why",
+    "count",
+    "shipment",
+    "reason",
+    "one",
+)
+PREFIX_MAX: Final = 15
+"""Of a serial's 20 characters, what is left beside the number."""
+Form = Mapping[str, str]
+
+
+class Told(Discreet, kw_only=True):
+    """What came of the last press of a button."""
+
+    done: str = ""
+    """What was done, as a code of the template."""
+    lines: tuple[str, ...] = ()
+    """Words of the ledger: why it was refused, and of what to be careful."""
+    fault: P2pmedError | None = None
+    checked: CheckedPack | None = None
+    instead: tuple[ShelfLot, ...] = ()
+    """Lots of the same medicine that may be given."""
+    clash: tuple[str, ...] = ()
+    """Allergies whose words are in the medicine's name."""
+    numbered: tuple[str, ...] = ()
+    """Numbers to be written on packs that were taken in."""
+    redate: TakenIn | None = None
+    """Packs whose lot is known with another date."""
+    calls: tuple[Any, ...] = ()
+    """Who got packs of a lot that was recalled."""
+    reached: int = 0
+    lot: tuple[str, str] = ("", "")
+    """GTIN and lot of the recall."""
+
+
+def add_medicines(site: Site) -> None:
+    """The page and its forms."""
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return await _shown(site, request, Told(), {})
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        typed = dict.fromkeys(FIELDS, "") | {"act": "check"}
+        try:
+            typed |= await posted(request, "pack")
+            told = await ACTS.get(typed["act"], _check)(site, request, typed)
+        except P2pmedError as error:
+            told = Told(fault=error)
+        return await _shown(site, request, told, typed)
+
+    site.add("/medicines", shown, changes=pressed, of="drugs")
+
+
+async def _person(site: Site, request: web.Request) -> Person | None:
+    handle = request.query.get("for", "")
+    if not handle:
+        return None
+    return await person_of(site.node, site.handles.patient(handle), handle, strip=True)
+
+
+async def _shown(site: Site, request: web.Request, told: Told, typed: Form) -> web.StreamResponse:
+    return site.show(
+        request,
+        "medicines.html",
+        400 if told.fault else 200,
+        person=await _person(site, request),
+        told=told,
+        typed=dict.fromkeys(FIELDS, "") | dict(typed),
+        stock=site.node.drugs.stock(),
+        recalled=recalled_here(site.node),
+        may_recall=may_write(site.node, "drug.recall"),
+        handle=site.handles.handle,
+    )
+
+
+async def _check(site: Site, request: web.Request, typed: Form) -> Told:
+    """Is this pack genuine, and may it be given: to this patient, if it is for one?"""
+    drugs = site.node.drugs
+    found = await drugs.scan(
+        typed["pack"], serial=typed["serial"], lot=typed["lot"], expiry=typed["expiry"]
+    )
+    if not found.verified:
+        return Told(checked=found, instead=_instead(site.node, typed))
+    person, named = await _person(site, request), typed["drug"] or found.name
+    if person is None or not named:
+        return Told(checked=found)
+    clash, _ = await speaks_against(site.node, person.patient, named)
+    return Told(checked=found, clash=clash)
+
+
+def _instead(node: Node, typed: Form) -> tuple[ShelfLot, ...]:
+    gtin = read_code(node.desk, typed["pack"], serial=typed["serial"]).gtin
+    good = [
+        lot
+        for lot in node.drugs.stock().lots
+        if not (lot.recalled or lot.expired or lot.unreleased) and lot.set_aside < lot.packs
+    ]
+    return tuple(lot for lot in good if lot.gtin == gtin and lot.lot != typed["lot"])
+
+
+async def _give(site: Site, request: web.Request, typed: Form) -> Told:
+    """Hand the pack to the patient, unless an allergy is named like it and nobody said why."""
+    person = await _person(site, request)
+    if person is None:
+        raise ConfigError("for whom is it?", hint="find the patient, then press “Give medicine”")
+    checked = await _check(site, request, typed)
+    if checked.checked is None or not checked.checked.verified:
+        return checked
+    try:
+        given = await site.node.drugs.dispense(
+            typed["pack"],
+            typed["serial"] or None,
+            person.patient,
+            lot=typed["lot"],
+            drug=typed["drug"],
+            quantity=_whole(typed["count"]),
+            because=typed["why"],
+        )
+    except Against as against:
+        return Told(checked=checked.checked, clash=(str(against).removeprefix("CHECK FIRST: "),))
+    return _outcome("given", given)
+
+
+async def _take_in(site: Site, request: web.Request, typed: Form) -> Told:
+    """Packs that came without a shipment in the ledger."""
+    lot = read_code(site.node.desk, typed["pack"], lot=typed["lot"]).lot
+    taken = await site.node.drugs.commission(
+        typed["pack"],
+        typed["lot"],
+        typed["expiry"],
+        tuple(typed["serial"].split()),
+        count=_whole(typed["count"]),
+        prefix=f"{lot[:PREFIX_MAX]}-",  # so that the numbers of two lots differ
+    )
+    told, known = _outcome("taken", taken), taken.known
+    if told.done:
+        return replace(told, numbered=taken.numbered)
+    mismatch = taken.receipt.verdict.code == "reference_mismatch"
+    if mismatch and known is not None and known.expiry != taken.expiry:
+        return replace(told, redate=taken)
+    return told
+
+
+def _whole(text: str) -> int:
+    number = whole_number(text or "0", "quantity")
+    if number is None:
+        raise ConfigError("how many?", hint="write a whole number")
+    return number
+
+
+async def _redate(site: Site, request: web.Request, typed: Form) -> Told:
+    """The packs show another date than the one that was typed first."""
+    drugs = site.node.drugs
+    return _outcome("redated", await drugs.redate(typed["pack"], typed["lot"], typed["expiry"]))
+
+
+async def _come(site: Site, request: web.Request, typed: Form) -> Told:
+    """A shipment has come, whole or without some packs."""
+    shipment = site.handles.patient(typed["shipment"])
+    came = await site.node.drugs.receive(shipment, missing=tuple(typed["serial"].split()))
+    return _outcome("came", came)
+
+
+async def _scan(site: Site, request: web.Request, typed: Form) -> Told:
+    """A box, or one pack of it, was scanned: all of its shipment has come."""
+    shipment = find_shipment(site.node.desk, typed["shipment"] or typed["pack"])
+    return _outcome("came", await site.node.drugs.receive(shipment))
+
+
+async def _called(site: Site, request: web.Request, typed: Form) -> Told:
+    """Somebody on the list was called."""
+    outcome = choice(CallOutcome, typed["reason"])
+    handed = site.handles.patient(typed["one"]) if typed["one"] else b""
+    await site.node.drugs.called(
+        typed["pack"], typed["lot"], typed["serial"], outcome, handed=handed
+    )
+    return await _calls(site, request, typed)
+
+
+async def _recall(site: Site, request: web.Request, typed: Form) -> Told:
+    """Stop a lot, and say whom to call."""
+    reason = typed["reason"] or "other"
+    told = _outcome("recalled", await site.node.drugs.recall(typed["pack"], typed["lot"], reason))
+    calls = await _calls(site, request, typed) if told.done else told
+    return replace(calls, done="recalled") if told.done else told
+
+
+async def _calls(site: Site, request: web.Request, typed: Form) -> Told:
+    """Who got packs of a lot, with their telephones."""
+    got = await site.node.drugs.patients(typed["pack"], typed["lot"])
+    return Told(
+        done="calls", calls=got.patients, reached=got.reached, lot=(typed["pack"], typed["lot"])
+    )
+
+
+def _outcome(done: str, answer: Any) -> Told:
+    """What became of a transaction: the ledger's words only where it refused or warns."""
+    lines = words.written(plain(answer))
+    if answer.receipt.verdict.code != "applied":
+        return Told(lines=(say(answer.receipt.meaning),))
+    return Told(done=done, lines=tuple(line for line in lines if line.startswith("CAREFUL")))
+
+
+ACTS: Final[Mapping[str, Callable[[Site, web.Request, Form], Awaitable[Told]]]] = {
+    "check": _check,
+    "give": _give,
+    "take": _take_in,
+    "redate": _redate,
+    "come": _come,
+    "scan": _scan,
+    "called": _called,
+    "recall": _recall,
+    "calls": _calls,
+}

@@ -1,0 +1,127 @@
+"""The shelf and the refrigerators: what to order, what ends, counts, alerts; what is set aside.
+
+``/shelf`` and ``/cold``. Packs are checked and given on ``/medicines``.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.supply.coldchain import words as cold_words
+from p2pmed.medical.supply.coldchain.answers import ReadOut
+from p2pmed.medical.supply.coldchain.service import SensorEnding
+from p2pmed.medical.supply.drugs import shelf_words
+from p2pmed.medical.supply.drugs.alerting import CopyFinding
+from p2pmed.values import replace
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
+from p2pmed.web.pages.today import choice
+
+SOON_DAYS: Final = 90
+
+
+def add_shelf(site: Site) -> None:
+    """Both pages and their forms."""
+
+    async def shelf(request: web.Request) -> dict[str, Any]:
+        drugs = site.node.drugs
+        return {
+            "orders": drugs.order().products,
+            "ending": drugs.expiring(days=SOON_DAYS),
+            "alerts": drugs.alerts().packs,
+            "handle": site.handles.handle,
+        }
+
+    async def cold(request: web.Request) -> dict[str, Any]:
+        return {"found": site.node.cold.overview(), "handle": site.handles.handle}
+
+    acts = {"count": _count, "left": _left, "settle": _settle, "back": _back}
+    add_room(site, "/shelf", "shelf.html", acts, shelf, "scan")
+    acts = {"read": _read, "load": _load, "release": _release, "discard": _discard, "close": _close}
+    add_room(site, "/cold", "cold.html", acts, cold, "scan")
+
+
+# --- the shelf -----------------------------------------------------------------------------
+
+
+async def _count(site: Site, typed: Form) -> Told:
+    """By scanning: one line for each pack."""
+    scans = tuple(filter(None, map(str.strip, typed["packs"].splitlines())))
+    if not scans:
+        raise ConfigError("scan the packs that are there", hint="one line for each")
+    answer = await site.node.drugs.stocktake(scans, reason=typed["reason"])
+    return told_of(answer, shelf_words.counted_shelf)
+
+
+async def _left(site: Site, typed: Form) -> Told:
+    left = _number(typed["left"])
+    answer = await site.node.drugs.count_opened(typed["scan"], "", left, typed["reason"])
+    return told_of(answer, shelf_words.counted_shelf)
+
+
+async def _back(site: Site, typed: Form) -> Told:
+    on_counter = typed["where"] == "counter"
+    reason = "never-left" if on_counter else "given-back"
+    answer = await site.node.drugs.take_back(typed["scan"], None, reason, on_counter=on_counter)
+    return told_of(answer, shelf_words.moved_packs)
+
+
+async def _settle(site: Site, typed: Form) -> Told:
+    alert, finding = site.handles.patient(typed["alert"]), choice(CopyFinding, typed["finding"])
+    return told_of(await site.node.drugs.settle(alert, finding))
+
+
+def _number(text: str) -> int:
+    number = whole_number(text, "quantity")
+    if number is None:
+        raise ConfigError("how many?", hint="write a whole number")
+    return number
+
+
+# --- refrigerators -------------------------------------------------------------------------
+
+
+async def _read(site: Site, typed: Form) -> Told:
+    cold = site.node.cold
+    degrees, lowest, highest = (
+        cold.degrees(typed[name]) if typed[name] else None for name in ("now", "lowest", "highest")
+    )
+    if degrees is None:
+        raise ConfigError("what does the thermometer show?", hint="such as 4.5")
+    sensor, at = cold.sensor(typed["sensor"]), cold.moment(typed["at"])
+    answer = await cold.read(sensor, degrees, lowest=lowest, highest=highest, at=at)
+    return _read_out(answer)
+
+
+def _read_out(answer: ReadOut) -> Told:
+    """What a reading came to; that no limits are published stands on the page anyway."""
+    told = told_of(answer, cold_words.read_out)
+    return replace(told, lines=tuple(each for each in told.lines if each != cold_words.NO_LIMITS))
+
+
+async def _load(site: Site, typed: Form) -> Told:
+    cold = site.node.cold
+    sensor = cold.sensor(typed["sensor"])
+    answer = await cold.load(sensor, typed["log"], shipment="shipment" in typed)
+    return _read_out(answer)
+
+
+async def _release(site: Site, typed: Form) -> Told:
+    hold, lots = site.handles.patient(typed["hold"]), (typed["lot"],)
+    answer = await site.node.cold.release(hold, typed["evidence"], lots=lots)
+    return told_of(answer, cold_words.released)
+
+
+async def _discard(site: Site, typed: Form) -> Told:
+    hold, lots = site.handles.patient(typed["hold"]), (typed["lot"],)
+    answer = await site.node.cold.discard(hold, "spoilt", lots=lots)
+    return told_of(answer, cold_words.discarded)
+
+
+async def _close(site: Site, typed: Form) -> Told:
+    answer = await site.node.cold.close(typed["sensor"], choice(SensorEnding, typed["why"]))
+    return told_of(answer)

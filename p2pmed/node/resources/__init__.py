@@ -1,5 +1,0 @@
-"""Patients' records as FHIR resources with versions, and an index over those that may be read.
-
-The FHIR interface (``web/fhir``) answers searches from it, and ``node.pathways`` finds who is on
-one.
-"""
