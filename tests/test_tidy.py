@@ -251,7 +251,7 @@ def of_every_module(rule: Callable[[Path], None]) -> Callable[[], None]:
 def test_every_package_has_a_layer() -> None:
     """No package stands outside the table."""
     known = {package for line in LAYERS for package in line} - {"services"}
-    there = {package_of(path) for path in modules()} - {"__init__", "__main__"}
+    there = {package_of(path) for path in modules()} - {"__init__", "__main__", "_moved"}
     assert there == known
 
 
@@ -260,7 +260,7 @@ def test_imports_go_downwards_only(path: Path) -> None:
     """A package imports from lines below its own; from its own line, only the seams."""
     rank = {package: row for row, line in enumerate(LAYERS) for package in line}
     own = layer_of(path)
-    if own in ("__init__", "__main__"):
+    if own in ("__init__", "__main__", "_moved"):
         return
     for name in imports(path):
         parts = name.split(".")
@@ -287,7 +287,7 @@ def test_rules_know_no_service(path: Path) -> None:
 @of_every_module
 def test_pure_modules_import_nothing_of_the_world(path: Path) -> None:
     """From medical and sync down there is no clock, dice, file, socket or loop to be had."""
-    if layer_of(path) not in PURE or path.name == "_moved.py":  # it is an import hook
+    if layer_of(path) not in PURE:
         return
     worldly = sorted({name.partition(".")[0] for name in imports(path)} & IMPURE)
     assert not worldly, f"{name_of(path)} imports {worldly}"

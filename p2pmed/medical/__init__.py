@@ -11,8 +11,8 @@ from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed import _moved  # noqa: F401
 from p2pmed.exports import on_demand
-from p2pmed.medical import _moved  # noqa: F401
 
 if TYPE_CHECKING:
     from p2pmed.identity.persons import Signer
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from p2pmed.kinds.registry import Act, Kind, Member, Refusal, Registry
     from p2pmed.kinds.tables import Table
     from p2pmed.medical.care.certificates.papers import Fitness
-    from p2pmed.medical.care.consultations.rules import Attachment as ConsultAttachment
-    from p2pmed.medical.care.referrals.rules import Urgency
     from p2pmed.medical.care.surgery.checklist import Phase, TeamRole
     from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
     from p2pmed.medical.care.vaccines.events import SeriousReaction
@@ -40,6 +38,7 @@ if TYPE_CHECKING:
         ProductPublish,
     )
     from p2pmed.medical.insurance.claims.late_claims import ClaimWithdraw, DatedClaim
+    from p2pmed.medical.record.case_keys import Attachment as ConsultAttachment
     from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, AccessRotate, Purpose
     from p2pmed.medical.record.disputes import DisputeAnswer, RecordDispute
     from p2pmed.medical.record.emergency import Finding, Reason
@@ -48,6 +47,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.person import Correction
     from p2pmed.medical.record.policy import Audience
     from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordRetract
+    from p2pmed.medical.record.referrals import Urgency
     from p2pmed.medical.record.shredding import ShredReason
     from p2pmed.medical.record.typed import (
         Coding,
@@ -217,7 +217,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.membership",
     "p2pmed.mesh.held_logs",
     "p2pmed.medical.record.records",
-    "p2pmed.medical.record.files",
+    "p2pmed.mesh.files",
     "p2pmed.medical.record.disputes",
     "p2pmed.medical.record.consent",
     "p2pmed.medical.record.delegation",

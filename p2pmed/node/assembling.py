@@ -29,6 +29,7 @@ from p2pmed.node.home.kinds import discovered_kinds, each_once
 from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.shell import Shell
+from p2pmed.node.shredding import medical_rules
 from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import Home, HomeFile
 from p2pmed.storage.shelf import FOLDER, Shelf
@@ -124,7 +125,7 @@ async def _parts(
             policy=settings.mesh,
             files=shelf,
             attachments=settings.attachments,
-            forget=partial(forget, (*all_functions(), *functions)),
+            records=medical_rules(partial(forget, (*all_functions(), *functions))),
         )
 
     opened.disk.mark()

@@ -58,7 +58,7 @@ from p2pmed.node.core.proven_blocks import WAITING_BLOCKS_MAX
 from p2pmed.node.core.rewriting import EARLY_MAX
 from p2pmed.node.core.scrubbing import AWAITED_MAX
 from p2pmed.node.core.shared_logs import PATIENTS_MAX
-from p2pmed.node.core.shredding import HEARD_MAX
+from p2pmed.node.shredding import HEARD_MAX
 from p2pmed.sync.attachments import neighbours as shelves
 from p2pmed.sync.attachments.engine import ROOM_REQUESTS_MAX
 from p2pmed.sync.attachments.fetching import FETCHES_MAX
@@ -309,7 +309,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (AWAITED_MAX, "node.core.scrubbing.Scrubbing _awaited"),
     (6 * LEDGERS_MAX, "node.core.scrubbing.Scrubbing _parts"),
     (PEERS_MAX + 1, "node.core.seating.Seating _told_at"),
-    (HEARD_MAX, "node.core.shredding.Shredding _erased _heard _heard[]"),
+    (HEARD_MAX, "node.shredding.Shredding _erased _heard _heard[]"),
     (urgent.AHEAD_MAX, "node.core.urgent.Urgent _ahead"),
     (urgent.KNOWN_MAX, "node.core.urgent.Urgent _given[] _known"),
     (PEERS_MAX * urgent.NAMES_MAX, "node.core.urgent.Urgent _wishes"),

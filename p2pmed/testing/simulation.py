@@ -48,6 +48,7 @@ from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.replica import Identity, Replica
 from p2pmed.node.core.snapshots import BLOCKS_BEHIND
+from p2pmed.node.shredding import medical_rules
 from p2pmed.sync.attachments.events import Done, Work
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy, Propose
@@ -371,6 +372,7 @@ class Simulation:
                 world=world,
                 identity=node.identity,
                 registry=node.registry or self._registry,
+                records=medical_rules(),
                 policy=node.policy,
                 verify=self.verify,
                 engines=self._plant.engines,

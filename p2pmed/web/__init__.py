@@ -1,1 +1,5 @@
 """The local HTTP face: operations over a socket that only this machine's user reaches."""
+
+from __future__ import annotations
+
+from p2pmed import _moved  # noqa: F401 (earlier paths of modules)

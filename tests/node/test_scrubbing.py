@@ -9,7 +9,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.lane import place_of
 from p2pmed.ledger.stubs import Why, make_stub
 from p2pmed.medical import Demographics, PatientName
-from p2pmed.medical.record.files import AttachmentAdd
+from p2pmed.mesh.files import AttachmentAdd
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import open_node
 from p2pmed.sync.attachments.placement import AttachmentPolicy

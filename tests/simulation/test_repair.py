@@ -9,7 +9,7 @@ import pytest
 from p2pmed.errors import RottenRow
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock
-from p2pmed.medical.record.files import AttachmentAdd
+from p2pmed.mesh.files import AttachmentAdd
 from p2pmed.node.core import events
 from p2pmed.node.core.identity import MUTED
 from p2pmed.node.core.ledgers import HOME

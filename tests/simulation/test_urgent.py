@@ -10,8 +10,8 @@ from p2pmed.errors import CredentialError
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.kinds.registry import Kind
 from p2pmed.ledger.drafts import Draft
-from p2pmed.medical.care.referrals.rules import ReferralSend, Urgency
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.referrals import ReferralSend, Urgency
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.core import events

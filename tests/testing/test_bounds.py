@@ -10,7 +10,7 @@ from typing import Literal
 import pytest
 
 from p2pmed.engine import Instant
-from p2pmed.medical.record.files import AttachmentAdd
+from p2pmed.mesh.files import AttachmentAdd
 from p2pmed.node.core.events import AboutFiles, Draft
 from p2pmed.sync.attachments.events import Added
 from p2pmed.sync.attachments.placement import AttachmentPolicy

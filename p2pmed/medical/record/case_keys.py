@@ -127,3 +127,12 @@ def open_case(
         )
         return CaseKeys(key=key, records=content.records)
     raise Denied("this case is not addressed to this device or its facility")
+
+
+class Attachment(Wire):
+    """A file sent with a consultation, such as a picture or a copy of a record."""
+
+    name: Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
+    type: Annotated[str, msgspec.Meta(min_length=1, max_length=128)]
+    """MIME type; ``application/fhir+json`` for a record's copy."""
+    content: bytes

@@ -39,7 +39,7 @@ from p2pmed.node.core.comparing import Comparing
 from p2pmed.node.core.ledgers import Ledgers
 from p2pmed.node.core.missing_keys import LooseAsk, LooseKeys
 from p2pmed.node.core.own_log import OwnLog
-from p2pmed.node.core.shredding import Shredding
+from p2pmed.node.core.record_rules import Erasures
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.trust import Linked, Trust
 from p2pmed.node.core.urgent import Urgent
@@ -67,7 +67,7 @@ class Admission:
         anchoring: Anchoring,
         ledgers: Ledgers,
         links: Linked,
-        shredding: Shredding,
+        shredding: Erasures,
         alarms: Mapping[str, str],
         spread: Callable[[Turn, gossip.GossipEvent], None],
         note: Callable[[Turn, Sequence[Entry]], None],

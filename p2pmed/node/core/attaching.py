@@ -17,7 +17,7 @@ from p2pmed.gossip import events as gossip
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.files import FILES, AttachmentAdd, AttachmentDrop
+from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
 from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
 from p2pmed.sync.attachments import events as attached

@@ -13,7 +13,6 @@ from p2pmed.engine import Instant
 from p2pmed.gossip.messages import LaneRange
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.patient.search.index_table import CURSOR
 from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Verify
@@ -35,6 +34,7 @@ class Missing:
         self._disk = disk
         self._links = replica.links
         self._shredding = replica.shredding
+        self._cursors = replica.records.cursors
         self._anchoring = replica.anchoring
         self._anchoring.fetch_back = self.fetch_back
         self._filling = Filling(gaps, replica.identity.network, verify)
@@ -83,7 +83,8 @@ class Missing:
     def _note_closed(self, turn: Turn) -> None:
         """Logs are whole again: who searches reads them from their beginning."""
         for lane in self._filling.closed:
-            self._disk.stage(Space.LOCAL, CURSOR + lane.to_bytes(), None)
+            for cursor in self._cursors:
+                self._disk.stage(Space.LOCAL, cursor + lane.to_bytes(), None)
             turn.staged = True
         self._filling.closed.clear()
 

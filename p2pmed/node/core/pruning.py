@@ -34,7 +34,6 @@ from p2pmed.ledger.ordering import ordering_of
 from p2pmed.ledger.thinning import spare_proofs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BATCH_ENTRIES_MAX, BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical.record.shredding import leads_on
 from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
@@ -89,6 +88,7 @@ class Pruning:
         self._chains = replica.chains
         self._anchoring = replica.anchoring
         self._links = replica.links
+        self._must_keep = replica.records.must_keep
         self._mending = replica.shredding.mending
         self._registry = replica.registry
         self._pass: _Pass | None = None
@@ -205,7 +205,7 @@ class Pruning:
             return False
         if self._me in keepers(home.epoch, entry.id, work.command.copies):
             return False
-        if leads_on(self._registry.body(entry)):
+        if self._must_keep(self._registry.body(entry)):
             return False
         return not self._anchoring.watches or self._anchoring.is_anchored(entry)
 

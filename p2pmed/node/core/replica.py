@@ -9,7 +9,6 @@ Here events find their part, and each part owns what it decides:
 ``anchoring.py``   what a county writes, and a village learns, of anchors
 ``ledgers.py``     known ledgers, the home, the overlay
 ``admission.py``   entries: signed, checked, forked, stored
-``shredding.py``   what was erased: its keys destroyed, and answered for
 ``spreading.py``   gossip: what is told and heard
 ``meeting.py``     who is in sight, and foundings
 ``attaching.py``   attachments: copies of files, beside the ledger
@@ -36,11 +35,9 @@ its link; the disk's fault stops the node; a rule's "no" is a verdict.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, ClassVar
 
 from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest
-from p2pmed.functions.hooks import Erased
 from p2pmed.gossip import events as gossip
 from p2pmed.gossip.engine import GossipEngine
 from p2pmed.kinds.registry import Registry
@@ -64,10 +61,10 @@ from p2pmed.node.core.identity import MUTED, Identity
 from p2pmed.node.core.ledgers import Ledgers
 from p2pmed.node.core.meeting import Meeting
 from p2pmed.node.core.own_log import OwnLog, last_hlc
+from p2pmed.node.core.record_rules import ErasureContext, RecordRules
 from p2pmed.node.core.scope import Scope
 from p2pmed.node.core.scrubbing import Scrubbing
 from p2pmed.node.core.shared_logs import Openings
-from p2pmed.node.core.shredding import Shredding
 from p2pmed.node.core.snapshots import Snapshots
 from p2pmed.node.core.spreading import Spreading
 from p2pmed.node.core.step import Flushes, Turn
@@ -97,14 +94,14 @@ class Replica:
         world: World,
         identity: Identity,
         registry: Registry,
+        records: RecordRules,
         policy: MeshPolicy,
         verify: Verify = cose.verify,
         engines: dict[str, Any] | None = None,
         files: Files | None = None,
         attachments: AttachmentPolicy = DEFAULTS,
-        forget: Callable[[Erased], bool] = lambda erased: True,
     ) -> None:
-        self._forget_copies = forget
+        self.records = records
         self.registry = registry
         self.policy = policy
         self.me = identity.keys.node_id
@@ -215,15 +212,15 @@ class Replica:
         )
 
     def _make_gates(self, identity: Identity, verify: Verify) -> None:
-        self.shredding = Shredding(
+        context = ErasureContext(
             disk=self._world.disk,
             logs=self.logs,
             own=self.own,
             registry=self.registry,
             state=self._provisional,
             write=self._write,
-            forget=self._forget_copies,
         )
+        self.shredding = self.records.erasures(context)
         self.admission = self.admission_type(
             world=self._world,
             network=identity.network,

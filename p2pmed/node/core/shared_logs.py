@@ -34,7 +34,6 @@ from p2pmed.identity.credentials import covers
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.medical.record.facilities import facility_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Value
@@ -201,7 +200,9 @@ class Openings:
 
     def _place(self, state: Readable, who: str | bytes) -> str:
         """A place, or that of the facility or device whose key this is; or empty."""
-        return who if isinstance(who, str) else self._home(who) or facility_of(state, who) or ""
+        if isinstance(who, str):
+            return who
+        return self._home(who) or self._node.records.facility_of(state, who) or ""
 
     def _home(self, key: bytes) -> str:
         if key not in self._homes and self._homes_of != len(self._node.logs):

@@ -16,7 +16,7 @@ from p2pmed.discovery.records import parse_address
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar
 from p2pmed.kinds.retention import DAYS_MAX, KEEPERS_MAX, Retention
-from p2pmed.medical.record.files import COPIES_MAX
+from p2pmed.mesh.files import COPIES_MAX
 from p2pmed.sync.attachments.placement import DEFAULTS, AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.values import Value, field

@@ -14,9 +14,9 @@ from aiohttp import web
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.kinds.roles import CARERS
-from p2pmed.medical.care.consultations.rules import Attachment
 from p2pmed.medical.care.consultations.service import Answered, Consultation
 from p2pmed.medical.record.access.files import FHIR_TYPE, SHORT_BYTES_MAX
+from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet

@@ -23,7 +23,7 @@ from p2pmed.kinds.registry import Act, Kind, Opening
 from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.case_keys import PARTIES_MAX
+from p2pmed.medical.record.case_keys import PARTIES_MAX, Attachment
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, said
@@ -38,15 +38,6 @@ ATTACHMENTS_MAX: Final = 64
 WORDS_MAX: Final = 64 * 1024
 
 Words = Annotated[str, msgspec.Meta(min_length=1, max_length=WORDS_MAX)]
-
-
-class Attachment(Wire):
-    """A file sent with a consultation, such as a picture or a copy of a record."""
-
-    name: Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
-    type: Annotated[str, msgspec.Meta(min_length=1, max_length=128)]
-    """MIME type; ``application/fhir+json`` for a record's copy."""
-    content: bytes
 
 
 class Question(Wire):

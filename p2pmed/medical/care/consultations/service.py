@@ -39,7 +39,6 @@ from p2pmed.medical.care.consultations.rules import (
     REPLIES,
     REPLY_TYPE,
     WORDS_MAX,
-    Attachment,
     ConsultClose,
     ConsultReply,
     ConsultRequest,
@@ -66,7 +65,7 @@ from p2pmed.medical.record.access.files import (
     write_attached,
 )
 from p2pmed.medical.record.access.patient_keys import Hand
-from p2pmed.medical.record.case_keys import CaseKeys, new_case_key, wrap_case
+from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.proofs import said
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Discreet

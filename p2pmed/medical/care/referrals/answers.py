@@ -8,8 +8,8 @@ from typing import ClassVar
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.medical.care.referrals.exams import Warned
-from p2pmed.medical.care.referrals.rules import Urgency
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.referrals import Urgency
 from p2pmed.values import Discreet, Value, field
 
 __all__ = [

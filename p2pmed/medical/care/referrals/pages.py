@@ -16,7 +16,6 @@ from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import CARERS, roles
 from p2pmed.medical import DiagnosticReport
-from p2pmed.medical.care.referrals.rules import Urgency
 from p2pmed.medical.care.referrals.service import Referral
 from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
@@ -24,6 +23,7 @@ from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, secti
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.referrals import Urgency
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
 from p2pmed.sentences import say

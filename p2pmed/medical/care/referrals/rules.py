@@ -12,7 +12,6 @@ two acceptances made apart are one. Implements
 from __future__ import annotations
 
 from collections.abc import Iterator
-from enum import IntEnum
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -23,27 +22,21 @@ from p2pmed.kinds.registry import Act, Kind, Opening, always
 from p2pmed.kinds.roles import CARERS
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
-from p2pmed.medical.record.case_keys import PARTIES_MAX, RECORDS_MAX
-from p2pmed.medical.record.keyring import Category, Wrapped
+from p2pmed.medical.record.case_keys import RECORDS_MAX
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import about_patient, wraps_fault
-from p2pmed.medical.record.sealed import Sealed
-from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, TimeMs, Wire
+from p2pmed.medical.record.referrals import (
+    REFERRALS,
+    ReferralRow,
+    ReferralSend,
+    ResultReturn,
+)
+from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
 
-REFERRAL_PURPOSE: Final = "referral"
-"""What a referral's wraps are bound to."""
 LETTER_TYPE: Final = "p2pmed/referral"
 ORDERS_MAX: Final = 64
 
 ReasonCode = Annotated[str, msgspec.Meta(pattern=r"\A[a-z][a-z0-9-]{1,31}\Z")]
-FacilityPlace = Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
-
-
-class Urgency(IntEnum):
-    """How urgent a referral is; the receiving facility's list is sorted by it."""
-
-    ROUTINE = 0
-    URGENT = 1
-    EMERGENCY = 2
 
 
 class Letter(Wire):
@@ -60,20 +53,6 @@ class Letter(Wire):
     """Examinations asked for, as LOINC codes."""
 
 
-class ReferralSend(Wire):
-    """``referral.send``: the subject is sent to another facility."""
-
-    to: FacilityPlace
-    """The receiving facility's place."""
-    urgency: Urgency
-    until: TimeMs
-    """When the leave to read ends; 0: when the referral is closed."""
-    wraps: Annotated[tuple[Wrapped, ...], msgspec.Meta(min_length=1, max_length=PARTIES_MAX)]
-    """The case's key and the single records' keys, to each party."""
-    sealed: Sealed
-    """A ``Letter``."""
-
-
 class ReferralAccept(Wire):
     """``referral.accept``: the receiving facility takes the patient."""
 
@@ -87,35 +66,12 @@ class ReferralClose(Wire):
     reason: ReasonCode
 
 
-class ResultReturn(Wire):
-    """``result.return``: a FHIR resource of the receiving facility, under the case's key."""
-
-    referral: Bytes32
-    sealed: Sealed
-
-
-class ReferralRow(Wire):
-    """State of a referral: the row of the pseudonym and its id."""
-
-    author: Bytes32
-    place: Text
-    """The sender's."""
-    to: Text
-    urgency: Urgency
-    until: TimeMs
-    accepted: OptionalId
-    """The smallest id of what accepts it, or empty."""
-    closed: OptionalId
-
-
 class ResultRow(Wire):
     """That a result belongs to a referral."""
 
     patient: Bytes16
 
 
-REFERRALS: Final = Table("referral", ReferralRow, b"rl")
-"""Key: pseudonym (16) + id of the send transaction (32)."""
 RESULTS: Final = Table("result", ResultRow, b"rt")
 """Key: referral (32) + id of the return transaction (32)."""
 

@@ -46,16 +46,10 @@ from p2pmed.medical.care.referrals.exams import Warned
 from p2pmed.medical.care.referrals.lending import lend
 from p2pmed.medical.care.referrals.rules import (
     LETTER_TYPE,
-    REFERRAL_PURPOSE,
-    REFERRALS,
     RESULTS,
     Letter,
     ReferralAccept,
     ReferralClose,
-    ReferralRow,
-    ReferralSend,
-    ResultReturn,
-    Urgency,
     referral_row,
 )
 from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
@@ -86,6 +80,14 @@ from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
+from p2pmed.medical.record.referrals import (
+    REFERRAL_PURPOSE,
+    REFERRALS,
+    ReferralRow,
+    ReferralSend,
+    ResultReturn,
+    Urgency,
+)
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
 

@@ -65,8 +65,8 @@ from p2pmed.medical.record.attachments import (
     plain_count,
     sealed_size,
 )
-from p2pmed.medical.record.files import FILES, AttachmentAdd, AttachmentDrop
 from p2pmed.medical.record.typed_fields import Code
+from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
 from p2pmed.storage.files import read_file
 from p2pmed.storage.fragments import FragmentWriter, read_chunk, remake
 from p2pmed.storage.new_file import NewFile

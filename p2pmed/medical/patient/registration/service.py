@@ -24,7 +24,6 @@ from p2pmed.medical.asked import (
     ReaderKey,
     ReasonCode,
 )
-from p2pmed.medical.care.referrals.rules import ResultReturn
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import canonical_json
@@ -67,6 +66,7 @@ from p2pmed.medical.record.records import (
     record_row,
     seal_record,
 )
+from p2pmed.medical.record.referrals import ResultReturn
 from p2pmed.medical.record.retracting import amendment, retraction
 from p2pmed.medical.record.scopes import seal_told
 from p2pmed.medical.record.timeline import rivals_of

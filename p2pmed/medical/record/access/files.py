@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says
-from p2pmed.medical.care.consultations.rules import Attachment
 from p2pmed.medical.record.attachments import attached_in
+from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.storage.new_file import NewFile
 
 if TYPE_CHECKING:

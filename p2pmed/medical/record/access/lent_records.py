@@ -16,15 +16,10 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.care.referrals.rules import (
-    REFERRAL_PURPOSE,
-    REFERRALS,
-    ReferralRow,
-    ReferralSend,
-)
 from p2pmed.medical.record.case_keys import RecordKey, open_case, record_key
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
+from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS, ReferralRow, ReferralSend
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import member
 

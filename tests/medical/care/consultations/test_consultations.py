@@ -11,7 +11,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.medical import Demographics, Observation, PatientName, Quantity
-from p2pmed.medical.care.consultations.rules import Attachment
+from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.node.node import Node
 
 Meet = Callable[..., Awaitable[None]]

@@ -18,11 +18,11 @@ from p2pmed.medical import (
     Quantity,
 )
 from p2pmed.medical.care.referrals.exams import DUPLICATE
-from p2pmed.medical.care.referrals.rules import Urgency
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.person import Correction
+from p2pmed.medical.record.referrals import Urgency
 from p2pmed.node.node import Node
 
 Meet = Callable[..., Awaitable[None]]

@@ -24,16 +24,16 @@ Implements ``spec/erasure.md``, clauses 10 to 13.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import Final
 
 from p2pmed.errors import LocalProtocolError
 from p2pmed.functions.hooks import Erased
 from p2pmed.kinds.erasable import has_erasable
-from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.logs import Logs
-from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.patient.search.index_table import CURSOR
+from p2pmed.medical.record.facilities import facility_of
 from p2pmed.medical.record.name_shredding import NAMES, NameShred
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import (
@@ -41,16 +41,16 @@ from p2pmed.medical.record.shredding import (
     ShredRow,
     covered,
     is_erased,
+    leads_on,
     receipts,
     shreds,
 )
 from p2pmed.medical.record.telling import SECRET_BYTES, name_of
 from p2pmed.node.core import events
-from p2pmed.node.core.missing_keys import Mending
-from p2pmed.node.core.own_log import OwnLog
+from p2pmed.node.core.record_rules import ErasureContext, Erasures, RecordRules
 from p2pmed.node.core.step import Turn
 from p2pmed.wire.codec import Wire
-from p2pmed.world import Disk, Space
+from p2pmed.world import Space
 
 SHRED: Final = "record.shred"
 SHREDDING: Final = frozenset({SHRED, "name.shred"})
@@ -60,38 +60,36 @@ ANSWERED: Final = b"\x01"
 HEARD_MAX: Final = 1_000_000
 
 
-class Shredding:
+def medical_rules(forget: Callable[[Erased], bool] = lambda erased: True) -> RecordRules:
+    """For the replica of a medical node; ``forget`` is as for ``Shredding``."""
+    return RecordRules(
+        erasures=partial(Shredding, forget=forget),
+        must_keep=leads_on,
+        facility_of=facility_of,
+        cursors=(CURSOR,),
+    )
+
+
+class Shredding(Erasures):
     """Carries out erasures on one node.
 
-    ``state`` is the provisional one; ``write`` signs drafts of the node's own; ``forget`` runs the
-    functions' erasure hooks, and says whether all of them succeeded.
+    ``forget`` runs the functions' erasure hooks, and says whether all of them succeeded.
     """
 
-    def __init__(
-        self,
-        *,
-        disk: Disk,
-        logs: Logs,
-        own: OwnLog,
-        registry: Registry,
-        state: Callable[[], Readable],
-        write: Callable[[Turn, tuple[Draft, ...]], list[Entry]],
-        forget: Callable[[Erased], bool],
-    ) -> None:
+    def __init__(self, context: ErasureContext, *, forget: Callable[[Erased], bool]) -> None:
+        super().__init__(context)
         self._forget_copies = forget
-        self._disk = disk
-        self._logs = logs
-        self._own = own
-        self._registry = registry
-        self._state = state
-        self._write = write
+        self._disk = context.disk
+        self._logs = context.logs
+        self._own = context.own
+        self._registry = context.registry
+        self._state = context.state
+        self._write = context.write
         self._heard: dict[bytes, dict[bytes, bool]] = {}
         """By patient: shreds that are stored here, and whether they were answered."""
-        self.mending = Mending(disk, logs, self.covers)
-        """What lacks though nobody erased it."""
         self._erased: dict[bytes, None] = {}
         """Patients of whom nothing is kept."""
-        rows = disk.scan(Space.LOCAL, HEARD, HEARD + b"\xff" * 49, limit=HEARD_MAX)
+        rows = self._disk.scan(Space.LOCAL, HEARD, HEARD + b"\xff" * 49, limit=HEARD_MAX)
         for key, value in rows:
             patient, shred = key[len(HEARD) : len(HEARD) + 16], key[len(HEARD) + 16 :]
             self._heard.setdefault(patient, {})[shred] = value == ANSWERED
@@ -113,23 +111,20 @@ class Shredding:
         gone = covered(shreds(self._state(), patient).values(), self._life(patient))
         return any(each.id == entry.id for each in gone)
 
-    def coming(self, entries: Iterable[Entry]) -> None:
+    def coming(self, entries: Sequence[Entry]) -> None:
         """Entries are being stored: note, in the same commit, what is to be erased and lacks."""
         for entry in entries:
             patient = entry.envelope.subject
             if entry.kind in SHREDDING and len(patient) == 16:
                 self._heard.setdefault(patient, {}).setdefault(entry.id, False)
                 self._disk.stage(Space.LOCAL, HEARD + patient + entry.id, b"")
-            if entry.is_blank and not self.covers(entry):
-                self.mending.note(entry)
+        super().coming(entries)
 
     def stored(self, turn: Turn, entries: Sequence[Entry], peers: Iterable[bytes]) -> None:
         """They are durable: erase whom it concerns, and ask ``peers`` for loose keys that lack."""
         subjects = dict.fromkeys(entry.envelope.subject for entry in entries)
         self._look(turn, [patient for patient in subjects if patient in self._heard])
-        if any(entry.is_blank for entry in entries):
-            for peer in peers:
-                self.mending.met(turn, peer)
+        super().stored(turn, entries, peers)
 
     def review(self, turn: Turn) -> None:
         """A block may have put in force what provisionally was not, or refused it for good."""

@@ -68,6 +68,7 @@ MOVED: Final = {
     "medical.typed_dates": "functions.typed_dates",
     "medical.typed_numbers": "functions.typed_numbers",
     "medical.record.calendars": "functions.calendars",
+    "medical.record.files": "mesh.files",
     "medical.pack_codes": "medical.supply.drugs.codes",
     "medical.privacy": "medical.record",
     "node.fhir": "medical.exchange.fhir_files",

@@ -1,0 +1,66 @@
+"""What in a referral decides who may read a record; ``care/referrals`` has the rest."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Annotated, Final
+
+import msgspec
+
+from p2pmed.kinds.tables import Table
+from p2pmed.medical.record.case_keys import PARTIES_MAX
+from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.sealed import Sealed
+from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
+
+REFERRAL_PURPOSE: Final = "referral"
+"""What a referral's wraps are bound to."""
+
+FacilityPlace = Annotated[str, msgspec.Meta(min_length=1, max_length=256)]
+
+
+class Urgency(IntEnum):
+    """How urgent a referral is; the receiving facility's list is sorted by it."""
+
+    ROUTINE = 0
+    URGENT = 1
+    EMERGENCY = 2
+
+
+class ReferralSend(Wire):
+    """``referral.send``: the subject is sent to another facility."""
+
+    to: FacilityPlace
+    """The receiving facility's place."""
+    urgency: Urgency
+    until: TimeMs
+    """When the leave to read ends; 0: when the referral is closed."""
+    wraps: Annotated[tuple[Wrapped, ...], msgspec.Meta(min_length=1, max_length=PARTIES_MAX)]
+    """The case's key and the single records' keys, to each party."""
+    sealed: Sealed
+    """A ``Letter``."""
+
+
+class ResultReturn(Wire):
+    """``result.return``: a FHIR resource of the receiving facility, under the case's key."""
+
+    referral: Bytes32
+    sealed: Sealed
+
+
+class ReferralRow(Wire):
+    """State of a referral: the row of the pseudonym and its id."""
+
+    author: Bytes32
+    place: Text
+    """The sender's."""
+    to: Text
+    urgency: Urgency
+    until: TimeMs
+    accepted: OptionalId
+    """The smallest id of what accepts it, or empty."""
+    closed: OptionalId
+
+
+REFERRALS: Final = Table("referral", ReferralRow, b"rl")
+"""Key: pseudonym (16) + id of the send transaction (32)."""

@@ -1,0 +1,79 @@
+"""What the core must know about patients' records, though it imports nothing medical.
+
+These classes are the answers of a node without patients: nothing is erased, and no key belongs to
+a facility. ``node/shredding.py`` has those of a medical node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from p2pmed.kinds.registry import Registry
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.logs import Logs
+from p2pmed.ledger.state import Readable
+from p2pmed.ledger.transaction import Entry
+from p2pmed.node.core.missing_keys import Mending
+from p2pmed.node.core.own_log import OwnLog
+from p2pmed.node.core.step import Turn
+from p2pmed.values import Value
+from p2pmed.wire.codec import Wire
+from p2pmed.world import Disk
+
+
+class ErasureContext(Value, kw_only=True):
+    """The parts of a replica that erasure works on."""
+
+    disk: Disk
+    logs: Logs
+    own: OwnLog
+    registry: Registry
+    state: Callable[[], Readable]
+    """The provisional one."""
+    write: Callable[[Turn, tuple[Draft, ...]], list[Entry]]
+    """Signs drafts of the node's own."""
+
+
+class Erasures:
+    """Sees every entry that is stored, and asks peers for per-record keys that are missing."""
+
+    def __init__(self, context: ErasureContext) -> None:
+        self.mending = Mending(context.disk, context.logs, self.covers)
+
+    def kept(self, entry: Entry) -> Entry:
+        """``entry`` as it is to be stored."""
+        return entry
+
+    def covers(self, entry: Entry) -> bool:
+        """Whether what ``entry`` says was erased."""
+        return False
+
+    def coming(self, entries: Sequence[Entry]) -> None:
+        """Entries are being stored: note, in the same commit, which of them lack their key."""
+        for entry in entries:
+            if entry.is_blank and not self.covers(entry):
+                self.mending.note(entry)
+
+    def stored(self, turn: Turn, entries: Sequence[Entry], peers: Iterable[bytes]) -> None:
+        """They are durable: ask ``peers`` for the missing keys."""
+        if any(entry.is_blank for entry in entries):
+            for peer in peers:
+                self.mending.met(turn, peer)
+
+    def review(self, turn: Turn) -> None:
+        """Called after each step, in which blocks may have become final."""
+
+    def resume(self, turn: Turn) -> None:
+        """Called before anything is served."""
+
+
+class RecordRules(Value, kw_only=True):
+    """Given to a ``Replica`` by whoever chooses its transaction types."""
+
+    erasures: Callable[[ErasureContext], Erasures] = Erasures
+    must_keep: Callable[[Wire | None], bool] = lambda body: False
+    """Whether a body is never pruned, because an erasure finds other transactions by it."""
+    facility_of: Callable[[Readable, bytes], str | None] = lambda state, key: None
+    """The place of the facility that has this encryption key."""
+    cursors: tuple[bytes, ...] = ()
+    """Prefixes of local rows that say how far a log is indexed; deleted when its gaps close."""
