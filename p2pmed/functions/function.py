@@ -30,6 +30,7 @@ from __future__ import annotations
 import inspect
 import typing
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import cache
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
@@ -93,6 +94,8 @@ class _Said(Value, kw_only=True):
     answer says who that is."""
     does: str = ""
     """What its page's button says instead of Save, where a transaction is written, or else Show."""
+    within: Callable[..., AbstractContextManager[Any]] | None = None
+    """The act runs inside what this returns; its keyword arguments are asked for with the act's."""
     typed: bool = True
     """Whether it has a command of its own."""
     ignored: tuple[str, ...] = ()
@@ -170,9 +173,11 @@ class Act(_Said, kw_only=True):
             given[self.progress] = lambda done, total, what="bytes", **more: report(
                 {"what": what, "done": done, "of": total or None, **more}
             )
-        answer = getattr(service, self.method)(**given)
-        if isinstance(answer, Awaitable):
-            answer = await answer
+        around = {each.argument: given.pop(each.argument) for each in _asked(self.within)}
+        with self.within(**around) if self.within else nullcontext():
+            answer = getattr(service, self.method)(**given)
+            if isinstance(answer, Awaitable):
+                answer = await answer
         return Wrote(receipt=answer, name=self.wrote) if self._is_receipt else answer
 
     def request(self) -> Json:
@@ -267,13 +272,17 @@ def _acts(function: Function) -> Sequence[Act]:
     )
 
 
-def _declared(function: str, method: str, value: Any, marked: act) -> Act:
+@cache
+def _asked(value: Callable[..., Any] | None, first: int = 0) -> tuple[Parameter, ...]:
+    if value is None:
+        return ()
     hints = typing.get_type_hints(value, include_extras=True)
-    given = [
-        found
-        for each in list(inspect.signature(value).parameters.values())[1:]
-        for found in parameters_of(each, hints[each.name])
-    ]
+    declared = list(inspect.signature(value).parameters.values())[first:]
+    return tuple(found for each in declared for found in parameters_of(each, hints[each.name]))
+
+
+def _declared(function: str, method: str, value: Any, marked: act) -> Act:
+    given = (*_asked(value, 1), *_asked(marked.within))
     text = inspect.getdoc(value) or ""
     first = text.partition("\n")[0].rstrip(".")
     name = marked.name or method
@@ -285,5 +294,5 @@ def _declared(function: str, method: str, value: Any, marked: act) -> Act:
         text=text,
         method=method,
         parameters=tuple(each for each in given if not each.says.hidden),
-        answer=hints["return"],
+        answer=typing.get_type_hints(value, include_extras=True)["return"],
     )

@@ -17,6 +17,7 @@ FOLDERS: Final = (
     "patient.timelines",
     "patient.chart",
     "patient.consent",
+    "patient.closing",
     "patient.summaries",
     "patient.disputes",
     "patient.cards",

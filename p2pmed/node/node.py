@@ -105,6 +105,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.audit.service import Reads
     from p2pmed.medical.patient.cards.service import CardDesk
     from p2pmed.medical.patient.chart.service import Charts
+    from p2pmed.medical.patient.closing.service import Closing
     from p2pmed.medical.patient.consent.service import Sharing
     from p2pmed.medical.patient.disputes.service import Disputes
     from p2pmed.medical.patient.emergencies.service import Emergencies
@@ -174,6 +175,7 @@ class Node:
     consent: Sharing
     consultations: Consultations
     contradictions: Contradictions
+    closing: Closing
     disputes: Disputes
     drugs: Drugs
     emergency: Emergencies

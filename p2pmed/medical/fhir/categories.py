@@ -2,8 +2,8 @@
 
 Rule of this file: what the resource says of itself comes first, a sensitivity label before all
 else. Many laboratories and most old programs send results without a ``category``; those are
-judged by what is there: a specimen, a LOINC code, the words of the code. How sensitive something
-is, is never guessed: a label says it, or whoever files it. Implements
+judged by what is there: a specimen, a LOINC code, the words of the code. Without a label,
+``secrecy.py`` says whether its codes or words name a secret. Implements
 ``spec/records.md``, clauses 29 and 29.1.
 """
 
@@ -17,6 +17,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import as_objects, as_text
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
+from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.fhir.types import CATEGORY_CODES, CATEGORY_OF, SENSITIVE_CODES
 
 FINDINGS: Final = frozenset({"Observation", "DiagnosticReport"})
@@ -90,8 +91,9 @@ MEMBERS: Final = {"specimen": Category.LABORATORY, "imagingStudy": Category.IMAG
 """Elements that only one department's findings have."""
 
 
-def category_of(name: str, members: Mapping[str, Any], dot: str) -> Category:
+def category_of(name: str, members: Mapping[str, Any], dot: str, *, words: bool = True) -> Category:
     """The category of a resource of the type ``name``; ``dot`` is the path before its members.
+    Without ``words``, only a label closes it.
 
     Raises ``InvalidTransaction`` if a label or ``category`` is not as FHIR has it.
     """
@@ -103,7 +105,7 @@ def category_of(name: str, members: Mapping[str, Any], dot: str) -> Category:
     if labelled := labelled_category(labels_in(members), named=usual is Category.DEMOGRAPHICS):
         return labelled
     found = _told(members, dot) or _judged(members) if name in FINDINGS else None
-    return found or usual
+    return (secret_in(members) if words else None) or found or usual
 
 
 def amended_category(before: Category | None, now: Category) -> Category:

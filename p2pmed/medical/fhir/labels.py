@@ -114,6 +114,17 @@ def as_written(members: Mapping[str, Any]) -> dict[str, Any]:
     return made
 
 
+def without_secrecy(members: Mapping[str, Any]) -> dict[str, Any]:
+    """``members`` without the labels that would close it."""
+    made = dict(members)
+    if not labelled_category(labels_in(members)):
+        return made
+    made.pop("securityLabel", None)
+    made.pop("confidentiality", None)
+    meta = {name: each for name, each in made.pop("meta", {}).items() if name != "security"}
+    return {**made, "meta": meta} if meta else made
+
+
 def _restricts(label: Label) -> bool:
     system, code = label
     return bool(code) and code not in _HARMLESS and not system.endswith(_NO_SECRETS)

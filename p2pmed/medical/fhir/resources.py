@@ -179,7 +179,7 @@ def _read(raw: bytes, path: str, *, checked: bool) -> Resource:
         raw=raw,
         type=head.resourceType,
         id=None if head.id is _UNSET else head.id,
-        category=category_of(head.resourceType, members, dot),
+        category=category_of(head.resourceType, members, dot, words=checked),
         occurred_ms=_occurred(members, dot),
         patient=_patient(members, dot),
     )

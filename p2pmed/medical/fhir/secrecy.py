@@ -1,20 +1,25 @@
 """How secret a text is: the one place that decides it, by code first and then by words.
 
-Rule: pure. A code can close an entry and never opens one that its words close. A pregnancy that
-goes on is no secret here, because whoever treats the patient must know it. The codes and words are
-in ``secrecy_lists.py``; words that are not there are not found.
+A code can close an entry and never opens one that its words close. What the writer chose for a
+text (``choosing``) comes before both. A pregnancy that goes on is no secret here, because whoever
+treats the patient must know it. The codes and words are in ``secrecy_lists.py``; words that are
+not there are not found.
 """
 
 from __future__ import annotations
 
+import base64
 import re
 import unicodedata
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from functools import cache
-from typing import Final
+from typing import Any, Final
 
 from p2pmed.medical.fhir import secrecy_lists as lists
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.labels import NARROWEST
 
 _UNWRITTEN: Final = re.compile(
     "[\u00ad\u0300-\u036f\u0640\u064b-\u065f\u0670\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]"
@@ -31,26 +36,164 @@ _ICD: Final = re.compile(
 """Where a letter and two digits are a code, and no size of a catheter or number of a room."""
 _LOINC: Final = re.compile(r"(?<![\d-])\d{4,6}-\d(?![\d-])")
 _HEAD: Final = re.compile(r"[^:,;(]*")
+_BETWEEN: Final = " 0 ("
+"""Joins texts so that no phrase spans two, and a code at the beginning of each is found."""
+
+STAY_OPEN: Final = frozenset({"AllergyIntolerance", "Immunization"})
+"""Resource types that no words close: the next clinic could do harm without them."""
+_PEOPLE_AND_PLACES: Final = frozenset(
+    {"Patient", "Person", "RelatedPerson", "Practitioner", "PractitionerRole", "Organization"}
+    | {"Location", "Bundle"}
+)
+_DANGER_SYSTEMS: Final = ("urn:p2pmed:danger", "urn:p2pmed:sign")
+"""Of a visit's marks and signs, which the visit labels itself."""
+_TEXTS: Final = re.compile(
+    r"text|display|title|description|summary|conclusion|comment|detail|div|disposition"
+    r"|.*(?:nstruction|String|Markdown)"
+)
+_NAMING: Final = frozenset(
+    {"meta", "identifier", "name", "address", "telecom", "subject", "patient", "beneficiary"}
+    | {"performer", "requester", "recorder", "asserter", "author", "authorString", "participant"}
+    | {"actor", "agent", "provider", "serviceProvider", "custodian", "facility", "location"}
+)
+"""Members that name people and places: Ms Sida has no illness."""
+_CODE_SYSTEMS: Final = re.compile("icd-?10|loinc|snomed|^$", re.IGNORECASE)
+
+
+class _Choices:
+    """What a writer has closed, as words, and opened, as whole texts."""
+
+    def __init__(self) -> None:
+        self.closed: list[str] = []
+        self.opened: list[str] = []
+
+
+_CHOICES: Final[ContextVar[_Choices | None]] = ContextVar("choices", default=None)
+
+
+@contextmanager
+def choosing(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> Iterator[None]:
+    """While the block runs, entries with a text of ``close`` are closed, and the texts of
+    ``leave_open`` close nothing. Closing wins.
+    """
+    choices = _Choices()
+    token = _CHOICES.set(choices)
+    try:
+        choose(close=close, leave_open=leave_open)
+        yield
+    finally:
+        choices.closed, choices.opened = [], []  # tasks that began in the block outlive it
+        _CHOICES.reset(token)
+
+
+def choose(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> None:
+    """Add to the choices of the ``choosing`` block that is running, if one is."""
+    if choices := _CHOICES.get():
+        choices.closed += filter(str.strip, (_words(_plain(each)) for each in close))
+        choices.opened += filter(None, (" ".join(_plain(each).split()) for each in leave_open))
 
 
 def secret_of(text: str, codes: Iterable[str] = ()) -> Category | None:
     """The closed category in which ``text`` belongs; ``None`` if it names no secret.
 
-    ``codes`` are of ICD-10 or LOINC; those that stand in the text are found too.
+    ``codes`` are of ICD-10, LOINC or SNOMED CT; the first two are also found in the text.
     """
-    plain = _plain(text)
-    written = ["".join(groups) for groups in _ICD.findall(plain)] + _LOINC.findall(plain)
-    every = [code.upper().replace(".", "") for code in (*codes, *written)]
-    for category, beginnings in lists.CODES.items():
-        if any(code.startswith(tuple(beginnings.split())) for code in every):
-            return category
-    head = _HEAD.match(plain)
-    return _named(_words(plain), lists.WORDS) or lists.ALONE.get(head[0].strip() if head else "")
+    return _judged(text, codes, medicines=False)
 
 
 def hints_at(text: str, codes: Iterable[str] = ()) -> Category | None:
     """As ``secret_of``, and also by a medicine that is given for little else."""
-    return secret_of(text, codes) or _named(_words(_plain(text)), lists.MEDICINES)
+    return _judged(text, codes, medicines=True)
+
+
+def secret_in(members: Mapping[str, Any]) -> Category | None:
+    """The closed category in which a FHIR resource belongs by its codes and texts."""
+    kind, code = str(members.get("resourceType")), members.get("code")
+    if kind in STAY_OPEN or kind in _PEOPLE_AND_PLACES:
+        return None
+    if kind in ("Flag", "Observation") and any(each in str(code) for each in _DANGER_SYSTEMS):
+        return None
+    name = code.get("text") if isinstance(code, dict) else None
+    texts, codes = _said(members)
+    if isinstance(name, str) and name in texts:
+        texts.insert(0, name)  # some words are secrets only as the whole name of a test
+    return _judged(_BETWEEN.join(texts), codes, medicines=not kind.startswith("Medication"))
+
+
+def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:
+    """The texts and the codes of a resource, without what its writer left open."""
+    texts: list[str] = []
+    codes: list[str] = []
+    waiting: list[Any] = [members]
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, list):
+            waiting += part
+        elif isinstance(part, dict) and not ("coding" in part and _is_opened(part.get("text"))):
+            for name, value in part.items():
+                if name in _NAMING:
+                    continue
+                if not isinstance(value, str):
+                    waiting.append(value)
+                elif _TEXTS.fullmatch(name):
+                    texts += () if _is_opened(value) else (value,)
+                elif name == "code" and _CODE_SYSTEMS.search(str(part.get("system", ""))):
+                    codes.append(value)
+                elif name == "data" and str(part.get("contentType")).startswith("text/"):
+                    with suppress(ValueError):
+                        texts.append(base64.b64decode(value).decode("utf-8", "replace"))
+    return texts, codes
+
+
+def _is_opened(text: Any) -> bool:
+    """Whether the writer left it open, or a longer text of which it is a part."""
+    choices = _CHOICES.get()
+    if not choices or not choices.opened or not isinstance(text, str):
+        return False
+    words = _words(_plain(text))
+    is_part = any(words in _words(each) for each in choices.opened)
+    return is_part and bool(words.strip()) and not _is_shut(words)
+
+
+def _is_shut(words: str) -> bool:
+    choices = _CHOICES.get()
+    return choices is not None and any(each in words for each in choices.closed)
+
+
+def _judged(text: str, codes: Iterable[str], *, medicines: bool) -> Category | None:
+    plain, choices = _plain(text), _CHOICES.get()
+    words = _words(plain)
+    is_shut = _is_shut(words)
+    if choices and choices.opened and not is_shut:
+        rest = f"; {' '.join(plain.split())}; "  # callers join several texts so
+        for each in choices.opened:
+            rest = rest.replace(f"; {each}; ", "; ").replace(f"; {each};; ", "; ")
+        if plain and not (plain := rest.strip("; ")):
+            return None
+        words = _words(plain)
+    written = ["".join(groups) for groups in _ICD.findall(plain)] + _LOINC.findall(plain)
+    head = _HEAD.match(plain.partition(_BETWEEN)[0])
+    return (
+        _coded({code.upper().replace(".", "") for code in (*codes, *written)})
+        or _named(words, lists.WORDS)
+        or lists.ALONE.get(head[0].strip() if head else "")
+        or (_named(words, lists.MEDICINES) if medicines else None)
+        or (NARROWEST if is_shut else None)
+    )
+
+
+def _coded(codes: set[str]) -> Category | None:
+    for category, beginnings in lists.CODES.items() if codes else ():
+        if any(code.startswith(_split(beginnings)) for code in codes):
+            return category
+        if not codes.isdisjoint(_split(lists.SNOMED[category])):
+            return category
+    return None
+
+
+@cache
+def _split(listed: str) -> tuple[str, ...]:
+    return tuple(listed.split())
 
 
 def is_of_pregnancy(text: str) -> bool:
@@ -79,8 +222,21 @@ def _words(plain: str) -> str:
 
 
 def _named(words: str, table: Mapping[Category, str]) -> Category | None:
-    found = (kind for kind, listed in table.items() if any(t in words for t in _terms(listed)))
-    return next(found, None)
+    beginnings = {word[:3] for word in set(words.split())} | (set() if words.isascii() else {""})
+    for category, listed in table.items():
+        terms = _by_beginning(listed)
+        if any(term in words for each in beginnings & terms.keys() for term in terms[each]):
+            return category
+    return None
+
+
+@cache
+def _by_beginning(listed: str) -> dict[str, list[str]]:
+    """Latin terms by their first three letters, so that few are looked for; others under ``""``."""
+    found: dict[str, list[str]] = {}
+    for term in _terms(listed):
+        found.setdefault(term.split()[0][:3] if term.isascii() else "", []).append(term)
+    return found
 
 
 @cache

@@ -34,6 +34,14 @@ CODES: Final = {
 }
 """Beginnings of ICD-10 codes, without the point; then codes of LOINC."""
 
+SNOMED: Final = {
+    Category.HIV_STI: "86406008 62479008 165816005 76272004 15628003 105629000 8098009",
+    Category.SUBSTANCE_USE: "7200002 66590003 15167005 75544000 5602001 66214007 191816009",
+    Category.MENTAL_HEALTH: "58214004 35489007 370143000 13746004 47505003 21897009 6471006",
+    Category.REPRODUCTIVE: "17369002 19169002 57797005 13197004 8619003",
+}
+"""The commonest concepts of SNOMED CT; others are found by their words."""
+
 WORDS: Final = {
     Category.HIV_STI: (
         "hiv, h i v, hivab, plhiv, plwha, aids, human immunodeficiency, "

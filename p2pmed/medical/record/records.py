@@ -210,18 +210,19 @@ def all_versions(view: Readable, record_id: bytes) -> list[bytes]:
     Taking a record back takes back all of it: without the last alone, the one before would hold
     again.
     """
-    return _later(view, first_version(view, record_id))
+    return later_versions(view, first_version(view, record_id))
 
 
 def own_versions(view: Readable, record_id: bytes) -> list[bytes]:
     """The versions that led to this one or followed from it, the first one first: without the
     amendments that others made apart.
     """
-    later = {each: _later(view, each) for each in all_versions(view, record_id)}
+    later = {each: later_versions(view, each) for each in all_versions(view, record_id)}
     return [each for each in later if record_id in later[each] or each in later[record_id]]
 
 
-def _later(view: Readable, record_id: bytes) -> list[bytes]:
+def later_versions(view: Readable, record_id: bytes) -> list[bytes]:
+    """This version and all that followed from it."""
     found = [record_id]
     for record in found:  # it grows meanwhile
         found += (each for each in amendments(view, record) if each not in found)

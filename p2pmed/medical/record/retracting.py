@@ -27,9 +27,11 @@ def amendment(
     reason: str,
     answers: bytes = b"",
     before: int = 0,
+    refiled: bool = False,
 ) -> list[Draft]:
     """Drafts by which ``resource`` supersedes ``target``, with ``before`` others before them in a
-    submission. ``answers`` is the dispute that it settles.
+    submission. ``answers`` is the dispute that it settles. ``refiled``: it is kept in its own
+    category, also where that is more open than the one before.
 
     Raises ``InvalidTransaction`` if only one of the two says who the patient is.
     """
@@ -39,6 +41,8 @@ def amendment(
             raise InvalidTransaction(f"a Patient is amended by a Patient, not {resource.type}")
         category = node.people.category(patient)
         standing = node.consent.standing(patient)  # it counts by the author's leave
+    elif refiled:
+        category = resource.category
     else:
         category = amended_category(node.patients.category_of(node.find(target)), resource.category)
     sealed = seal_record(

@@ -30,7 +30,7 @@ ACTS: Final = {
 }
 OPEN: Final = frozenset(
     {"/find", "/codes", "/certificate", "/p/{handle}", "/patients", "/smart/authorize"}
-    | {"/acts/{operation}"}
+    | {"/p/{handle}/audience", "/acts/{operation}"}
 )
 """Forms that only look something up; the last is held against its own act."""
 

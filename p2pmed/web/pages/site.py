@@ -22,6 +22,7 @@ from p2pmed.extras import Extra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.function import Function
 from p2pmed.medical.fhir.display.elements import spaced
+from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import require
@@ -32,6 +33,7 @@ from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import Once, SentBefore, with_tokens
 from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desk_of, place_named
+from p2pmed.web.pages.uploads import take_choices
 from p2pmed.web.pages.visitors import Visitors
 
 HERE: Final = Path(__file__).parent
@@ -174,6 +176,7 @@ class Site:
             "path": request.path,
             "works_with": offered,
             "menu": [link for each in self.functions if each.name in offered for link in each.menu],
+            "closing": self.node.closing,
             "desk": desk_of(self.node),
             "place_named": partial(place_named, self.node),
         }
@@ -227,7 +230,9 @@ class Site:
 
     async def _served_once(self, request: web.Request, page: Page) -> web.StreamResponse:
         try:
-            return await self._once.serve(request, page)
+            with choosing():
+                await take_choices(request)
+                return await self._once.serve(request, page)
         except SentBefore as again:
             if again.led_to:
                 raise web.HTTPSeeOther(again.led_to) from None

@@ -17,6 +17,7 @@ from aiohttp import BodyPartReader, web
 from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.fhir.secrecy import choose
 from p2pmed.values import Discreet
 from p2pmed.web.pages.once import FIELD, claim
 
@@ -31,6 +32,26 @@ class Sent(Discreet, kw_only=True):
 
     texts: MultiDict[str]
     files: MultiDict[Path]
+
+
+CLOSE: Final = "close_text"
+LEAVE_OPEN: Final = "open_text"
+"""Fields of any form: texts that its writer closes or opens by hand."""
+
+
+async def take_choices(request: web.Request) -> None:
+    """Heed what a form without files closes or opens; ``parts`` does it for the others."""
+    if request.method == "POST" and not request.content_type.startswith("multipart/"):
+        for name, text in (await request.post()).items():
+            if name in (CLOSE, LEAVE_OPEN):
+                _choose(name, str(text))
+
+
+def _choose(field: str, text: str) -> None:
+    if field == CLOSE:
+        choose(close=[text])
+    else:
+        choose(leave_open=[text])
 
 
 async def parts(request: web.Request, bytes_max: int) -> AsyncIterator[tuple[str, str, bytes]]:
@@ -54,6 +75,8 @@ async def parts(request: web.Request, bytes_max: int) -> AsyncIterator[tuple[str
         contents.update(raw)
         if part.name == FIELD:
             has_token = True
+        elif part.name in (CLOSE, LEAVE_OPEN):
+            _choose(part.name, raw.decode("utf-8", "replace"))
         else:
             yield part.name or "", part.filename or "", bytes(raw)
     if has_token:

@@ -64,6 +64,7 @@ from p2pmed.medical.care.appointments.slip import PREFIX, Slip, print_slip
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.sealed import Place
@@ -320,7 +321,11 @@ class Appointments:
     ) -> Receipt:
         return await self._desk.submit(SlotNote(slot=slot, what=what, about=about, reason=reason))
 
-    @act(example="3f2a 91c7e0d2 --why 'Sees badly with the left eye'", words=words.booked)
+    @act(
+        example="3f2a 91c7e0d2 --why 'Sees badly with the left eye'",
+        words=words.booked,
+        within=by_hand,
+    )
     async def book(
         self,
         patient: Patient,

@@ -144,10 +144,11 @@ class Consultations:
         files = await attached(node, patient, attachments)
         asked = Question(words=question, attachments=(*files, *copies))
         check_body(asked)
+        closed = self._island.is_closed("; ".join([question, *(f.name for f in files)]), copied)
         case = CaseKeys(key=new_case_key(node.desk.entropy), records=())
         wraps = wrap_case(
             case,
-            [specialist, *self._island.own_parties(patient)],
+            [specialist, *self._island.own_parties(patient, closed=closed)],
             network=node.network,
             patient=patient,
             purpose=CONSULT_PURPOSE,

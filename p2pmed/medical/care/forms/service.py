@@ -51,6 +51,9 @@ from p2pmed.medical.care.terminology import (
     works,
 )
 from p2pmed.medical.fhir.json import spelled, typed
+from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import reference
 
@@ -216,7 +219,7 @@ class Forms:
             fill, form, answers, offers, clock, seen=seen, patient=person
         )
 
-    @act(example="3f2a 'Antenatal contact' answers.json", words=words.filled)
+    @act(example="3f2a 'Antenatal contact' answers.json", words=words.filled, within=by_hand)
     async def fill(self, patient: Patient, form: FormName, answers: Answers) -> FilledIn:
         """Fill in a form for a patient.
 
@@ -240,6 +243,8 @@ class Forms:
             "authored": self._moment().isoformat(timespec="seconds"),
         }
         labels = [{"system": e.system, "code": e.code} for e in filled.form.meta.security]
+        if not labels and (meta := meta_of(hints_at(filled.form.called))):
+            labels = meta["security"]  # what is made of a secret form is as closed as the form
         together, types = Together(self._node, patient), []
         for resource in (*extracted(filled, response), response):
             together.add(spelled(resource | ({"meta": {"security": labels}} if labels else {})))

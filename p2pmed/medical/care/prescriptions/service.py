@@ -77,6 +77,7 @@ from p2pmed.medical.care.prescriptions.writing import Wanted, dose_of, terms_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
+from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.medicine_names import (
     free_name,
     medicine_keys,
@@ -337,7 +338,9 @@ class Prescriptions:
         if held is not None and held.by == self._desk.key:
             await self._write(found.name, PrescriptionRelease(prescription=found.id))
 
-    @act(example='3f2a "Amoxicillin 250 mg" 2 --times 2 --days 5', words=words.issued)
+    @act(
+        example='3f2a "Amoxicillin 250 mg" 2 --times 2 --days 5', words=words.issued, within=by_hand
+    )
     async def issue(
         self,
         patient: Patient,

@@ -293,7 +293,9 @@ class Referrals:
         check_body(letter)
         person = person_keys(node, patient, room=RECORDS_MAX - len(lent))
         case = self._new_case(lent, person)
-        wraps = self._wrapped(case, parties, patient)
+        wraps = self._wrapped(
+            case, parties, patient, closed=self._island.is_closed(f"{reason}; {text}", names)
+        )
         given = [
             node.consent.grant_draft(patient, key, categories=chosen, period=(0, until_ms))
             for key in (parties if chosen else ())
@@ -319,11 +321,11 @@ class Referrals:
         )
 
     def _wrapped(
-        self, case: CaseKeys, parties: Iterable[bytes], patient: bytes
+        self, case: CaseKeys, parties: Iterable[bytes], patient: bytes, *, closed: bool = False
     ) -> tuple[Wrapped, ...]:
         return wrap_case(
             case,
-            [*parties, *self._island.own_parties(patient)],
+            [*parties, *self._island.own_parties(patient, closed=closed)],
             network=self._node.network,
             patient=patient,
             purpose=REFERRAL_PURPOSE,

@@ -80,6 +80,7 @@ from p2pmed.medical.patient.chart import (
     could_bear,
 )
 from p2pmed.medical.patient.timelines.wording import describe_items
+from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.values import Discreet, asdict, replace
 
@@ -355,12 +356,12 @@ class Visits:
         days = self._node.desk.days
         return local_time(days.begins_ms(day)), local_time(days.begins_ms(day + 1) - 1_000)
 
-    @act(example="3f2a 'May I take the tablets before food?'")
+    @act(example="3f2a 'May I take the tablets before food?'", within=by_hand)
     async def question(self, patient: Patient, words: Words) -> Receipt:
         """Leave a question of a patient's for the clinic, under Today until somebody answers."""
         return await self._tell(patient, words)
 
-    @act(example="77c0 'Yes, with a glass of water.'")
+    @act(example="77c0 'Yes, with a glass of water.'", within=by_hand)
     async def answer(self, question: Record, words: Words) -> Receipt:
         """Answer a question that a patient left; both stand in the record."""
         entry = self._node.find(question)
@@ -394,7 +395,7 @@ class Visits:
         if not words.strip():
             raise ConfigError("words: nothing is written", hint="in your own words")
         now, written = await self._standing(patient, None), Together(self._node, patient)
-        written.add(message(now.about, words.strip(), answers=answers))
+        written.add(message(now.about, words.strip(), answers=answers), about=answers)
         return (await written.write())[-1]
 
     withheld = delegate("_withheld", WithheldEntries.withheld)
@@ -403,7 +404,7 @@ class Visits:
 
     # --- the waiting list -------------------------------------------------------------------
 
-    @act(example="3f2a --reason Fever --sign 'Breathes fast'")
+    @act(example="3f2a --reason Fever --sign 'Breathes fast'", within=by_hand)
     async def arrive(
         self,
         patient: Patient,
@@ -474,6 +475,7 @@ class Visits:
     @act(
         example="3f2a --upper 138 --lower 84 --give 'Amlodipine 5 mg, 30 tablets' --next 4w",
         words=words.recorded,
+        within=by_hand,
     )
     async def record(
         self,

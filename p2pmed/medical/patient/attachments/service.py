@@ -52,6 +52,7 @@ from p2pmed.medical.patient.attachments.streams import (
     type_of,
 )
 from p2pmed.medical.patient.attachments.words import listed
+from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.files import local_path
 from p2pmed.medical.record.attachments import (
     ATTACHMENT_BYTES_MAX,
@@ -427,7 +428,7 @@ class PatientFiles:
             "rotten_since_start": engine.rotten,
         }
 
-    @act(name="add", example="3f2a wound.jpg", words=field_lines, progress="report")
+    @act(name="add", example="3f2a wound.jpg", words=field_lines, progress="report", within=by_hand)
     async def attach_file(
         self,
         patient: Patient,

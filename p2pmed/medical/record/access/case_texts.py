@@ -8,7 +8,7 @@ handed out; what this device itself wrote since it was opened is not told again.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import Denied, LocalProtocolError
@@ -16,11 +16,13 @@ from p2pmed.functions.desk import Desk
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.case_keys import CaseKeys, open_case
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.keyring import Category, CategoryKey, Wrapped
 from p2pmed.medical.record.patients import patient_keys
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.reads import READS_MAX, make_read
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, SealedDraft, open_body, seal_body
 from p2pmed.mesh.membership import MEMBERS, member
@@ -106,12 +108,21 @@ class Islands:
                 "`p2pmed network answer --role hospital`",
             )
 
-    def own_parties(self, patient: bytes) -> list[bytes]:
-        """Keys that every case is wrapped to: this facility's (or device's), and the patient's."""
+    def own_parties(self, patient: bytes, *, closed: bool = False) -> list[bytes]:
+        """Keys that every case is wrapped to: this facility's (or device's), and the patient's.
+
+        A ``closed`` case is for this device, and not for the others of its facility.
+        """
         patients = patient_keys(self._node.state(), patient)
         if not patients:
             raise LocalProtocolError("no such patient is known here")
-        return [self._node.consent.own_key(), patients[-1].patient_key]
+        own = self._node.keys.box_public if closed else self._node.consent.own_key()
+        return [own, patients[-1].patient_key]
+
+    def is_closed(self, words: str, records: Iterable[bytes]) -> bool:
+        """Whether a case names a secret, or brings a closed record along."""
+        kept = (self._node.patients.category_of(self._node.find(each)) for each in records)
+        return bool(hints_at(words)) or not SENSITIVE.isdisjoint(kept)
 
     def seal(self, content: bytes, *, kind: str, key: CategoryKey, patient: bytes) -> SealedDraft:
         """``content`` under the case's key, for a transaction of this device."""

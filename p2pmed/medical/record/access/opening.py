@@ -35,7 +35,17 @@ from p2pmed.medical.record.holding import PatientSecrets
 from p2pmed.medical.record.keyring import CACHE_PATIENTS_MAX, Category, KeyRing
 from p2pmed.medical.record.patients import patient_keys, patient_row
 from p2pmed.medical.record.reads import Gate
-from p2pmed.medical.record.records import OpenedBody, Part, Place, RecordReseal, Sealed, reseals
+from p2pmed.medical.record.records import (
+    OpenedBody,
+    Part,
+    Place,
+    RecordAmend,
+    RecordReseal,
+    Sealed,
+    later_versions,
+    record_row,
+    reseals,
+)
 from p2pmed.medical.record.sealed import body_key, open_body_with
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.standing import MANAGING
@@ -49,6 +59,8 @@ if TYPE_CHECKING:
 __all__ = ["Opener", "Opening"]
 
 UNLOCKED_MAX: Final = 64
+REFILED: Final = "refiled"
+"""The reason of an amendment that closes or opens a record."""
 Stamp = tuple[object, ...]
 _cards: ContextVar[tuple[PatientSecrets, ...]] = ContextVar("cards")
 
@@ -289,12 +301,24 @@ class Opener:
     def category_of(self, entry: Entry, ring: KeyRing) -> Category | None:
         """The category of a sealed body that ``ring`` opens; ``None`` if it opens none."""
         sealed = getattr(self.bodies.of(entry), "sealed", None)
-        if not isinstance(sealed, Sealed) or entry.is_blank:
+        if not isinstance(sealed, Sealed) or entry.is_blank or self._was_closed(entry, ring):
             return None
         if category := ring.category_of(sealed.key_id):
             return category
         again = (ring.category_of(body.sealed.key_id) for _, body in self._again(entry))
         return next(filter(None, again), None)
+
+    def _was_closed(self, entry: Entry, ring: KeyRing) -> bool:
+        """Whether a later version was refiled under a key that ``ring`` lacks."""
+        state = self._node.state()
+        if (row := record_row(state, entry.id)) is None or not row.superseded_by:
+            return False
+        for later in filter(None, map(self._node.find, later_versions(state, entry.id)[1:])):
+            body = self.bodies.of(later)
+            is_refiled = isinstance(body, RecordAmend) and body.reason == REFILED
+            if is_refiled and self.category_of(later, ring) is None:
+                return True
+        return False
 
     def read(
         self, entry: Entry, *, ring: KeyRing | None = None, key: bytes = b""
@@ -311,6 +335,9 @@ class Opener:
             return None
         try:
             ring = self.admit(entry, entry.envelope.subject, ring)
+            if self._was_closed(entry, ring):
+                ring = None
+                raise Denied("no key of this patient for that category")
             return self._open(body.sealed, entry, ring, entry.id, key)
         except Denied as denied:
             again = self._resealed(entry, body.sealed, ring) if ring else None

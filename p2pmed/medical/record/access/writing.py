@@ -32,13 +32,15 @@ class Together:
     def __len__(self) -> int:
         return len(self._ends)
 
-    def add(self, raw: bytes, *, instead: bytes = b"", reason: str = "") -> int:
+    def add(self, raw: bytes, *, instead: bytes = b"", reason: str = "", about: bytes = b"") -> int:
         """Add a FHIR resource; its number among the receipts. ``instead`` of an earlier record, for
-        a ``reason``. Raises ``InvalidTransaction`` or ``Denied``.
+        a ``reason``; or ``about`` one, and as closed as that.
+
+        Raises ``InvalidTransaction`` or ``Denied``.
         """
         node, patient, resource = self._node, self._patient, read_resource(raw)
-        if instead:
-            before = node.patients.category_of(node.find(instead))
+        if instead or about:
+            before = node.patients.category_of(node.find(instead or about))
             resource = replace(resource, category=amended_category(before, resource.category))
         sealed = seal_record(
             resource,

@@ -1,0 +1,21 @@
+"""Who will read an entry, and closing or opening it by hand.
+
+Its commands stand among those of patients. ``medical/fhir/secrecy.py`` says what is a secret.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="patient",
+    help="who will read an entry; close or open one",
+    service="p2pmed.medical.patient.closing.service:Closing",
+    attribute="closing",
+    takes_node=True,
+    pages=("p2pmed.medical.patient.closing.pages:add_closing",),
+)

@@ -1,0 +1,49 @@
+"""The preview beside a patient's forms (``audience.html``), and the button that closes an entry."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.medical.fhir.secrecy import choosing
+from p2pmed.medical.patient.closing.service import TEXTS_MAX
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.uploads import CLOSE, LEAVE_OPEN
+
+MEDICINES: Final = frozenset({"give", "take", "medicine", "directions", "because"})
+"""Fields in which a medicine's mere name closes nothing."""
+
+
+def add_closing(site: Site) -> None:
+    """``/p/HANDLE/audience``, which ``page.js`` asks while somebody types; and closing an entry."""
+
+    async def lead(request: web.Request) -> web.StreamResponse:
+        raise web.HTTPSeeOther(request.path.rpartition("/")[0])
+
+    async def preview(request: web.Request) -> web.StreamResponse:
+        patient, form = site.handles.patient(request.match_info["handle"]), await request.post()
+        typed = {
+            str(text).strip(): name
+            for name, text in list(form.items())[:TEXTS_MAX]
+            if name not in (CLOSE, LEAVE_OPEN) and re.search(r"[^\W\d]", str(text))
+        }
+        with choosing():  # by the words alone: the ticks show what the writer chose
+            found = site.node.closing.audience(
+                patient,
+                tuple(text for text, name in typed.items() if name not in MEDICINES),
+                medicines=tuple(text for text, name in typed.items() if name in MEDICINES),
+            )
+        chosen = {name: form.getall(name, []) for name in (CLOSE, LEAVE_OPEN)}
+        return site.show(request, "audience_texts.html", texts=found.texts, **chosen)
+
+    async def refile(request: web.Request) -> web.StreamResponse:
+        handle, closing = request.match_info["handle"], site.node.closing
+        record = site.handles.patient(request.match_info["entry"])
+        change = closing.open if (await request.post()).get("act") == "open" else closing.close
+        done = await change(site.handles.patient(handle), record)
+        raise web.HTTPSeeOther(f"/p/{handle}/e/{site.handles.handle(done.receipt.id)}")
+
+    site.add("/p/{handle}/audience", lead, changes=preview)
+    site.add("/p/{handle}/e/{entry}/readers", lead, changes=refile)

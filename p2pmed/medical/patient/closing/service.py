@@ -1,0 +1,225 @@
+"""``node.closing``: who will read an entry, and closing or opening one that is written.
+
+An entry is closed by a new version under another key. The earlier ciphertext stays in the ledger:
+p2pmed shows it no longer to whoever lacks the new key, and only an erasure destroys it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.asked import Card, Patient, PatientRecord
+from p2pmed.functions.function import Says, act
+from p2pmed.medical.asked import CategoryName
+from p2pmed.medical.fhir.categories import category_of
+from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
+from p2pmed.medical.fhir.resources import reread_resource
+from p2pmed.medical.fhir.secrecy import hints_at, secret_in, secret_of
+from p2pmed.medical.patient.closing import words
+from p2pmed.medical.patient.closing.answers import (
+    Audiences,
+    Exposed,
+    ExposedEntry,
+    Refiled,
+    TextAudience,
+)
+from p2pmed.medical.record.access.medicine_names import open_keys
+from p2pmed.medical.record.access.opening import REFILED
+from p2pmed.medical.record.access.patient_keys import at_hand
+from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import RecordAmend, later_versions, record_row
+from p2pmed.medical.record.retracting import amendment
+from p2pmed.mesh.membership import member
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.timeline import TimelineItem
+    from p2pmed.medical.ports import Clinic
+
+TEXTS_MAX: Final = 200
+
+Texts: TypeAlias = Annotated[
+    tuple[str, ...],
+    Says(help="a reason, diagnosis, test or note", limit=10_000, items=TEXTS_MAX),
+]
+Medicines: TypeAlias = Annotated[
+    tuple[str, ...], Says(option="medicine", help="a medicine, or its directions", items=TEXTS_MAX)
+]
+
+
+class Closing:
+    """``node.closing``: who will read an entry; close or open one."""
+
+    def __init__(self, node: Clinic) -> None:
+        self._node = node
+
+    @act(example="3f2a 'HIV test: negative' Cough", reads=True, words=words.audience)
+    def audience(
+        self, patient: Patient, texts: Texts = (), *, medicines: Medicines = ()
+    ) -> Audiences:
+        """Who would read these texts, if they were written now; nothing is saved."""
+        judged = [
+            *((text, hints_at(text), Category.GENERAL) for text in texts),
+            *((text, secret_of(text), Category.MEDICATION) for text in medicines),
+        ]
+        needed = {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
+        readers = {each: self.readers(patient, each) for each in needed}
+        held = {each for each in needed if any(open_keys(self._node, patient, each))}
+        return Audiences(
+            open_to=readers[Category.GENERAL],
+            closed_to=readers[NARROWEST],
+            texts=tuple(
+                TextAudience(
+                    text=text,
+                    category=secret or usual,
+                    closed=secret is not None,
+                    readers=readers[secret or usual],
+                    can_write=(secret or usual) in held,
+                )
+                for text, secret, usual in judged
+            ),
+        )
+
+    def readers(self, patient: bytes, category: Category) -> tuple[str, ...]:
+        """Names of those who can read a category now, besides the patient."""
+        rows = self._node.consent.overview(patient, category=category).readers
+        return tuple(dict.fromkeys(row.name or row.grant.hex()[:12] for row in rows))
+
+    @act(example="3f2a 77c0", words=words.refiled, does="Close")
+    async def close(
+        self,
+        patient: Patient,
+        record: PatientRecord,
+        *,
+        category: Annotated[
+            CategoryName | None, Says(help="else by its words, or as mental health is")
+        ] = None,
+        card: Card | None = None,
+    ) -> Refiled:
+        """Close an entry to all who may not read secrets."""
+        if category is not None and category not in SENSITIVE:
+            raise ConfigError(
+                "category: no such choice", hint=f"one of {', '.join(sorted(SENSITIVE))}"
+            )
+        with at_hand(self._node, patient, card):
+            raw = await self._resource(patient, record)
+            chosen = category or secret_in(parse(raw, "record")) or NARROWEST
+            return await self._refile(patient, record, raw, chosen)
+
+    @act(example="3f2a 77c0", words=words.refiled, does="Open")
+    async def open(
+        self, patient: Patient, record: PatientRecord, *, card: Card | None = None
+    ) -> Refiled:
+        """Open a closed entry to all readers of the record."""
+        with at_hand(self._node, patient, card):
+            raw = await self._resource(patient, record)
+            members = parse(raw, "record")
+            bare = without_secrecy(members)
+            usual = category_of(bare["resourceType"], bare, "", words=False)
+            raw = raw if bare == members else spelled(bare)
+            return await self._refile(patient, record, raw, usual)
+
+    @act(example="--close", words=words.exposed, does="Look")
+    async def exposed(
+        self,
+        *,
+        patient: Patient | None = None,
+        close: Annotated[bool, Says(help="close those that are found")] = False,
+    ) -> Exposed:
+        """Find entries that name a secret and are open, as earlier versions filed them."""
+        self._node.sessions.must_be_open()
+        found = []
+        for each in [patient] if patient else self._node.patients.known():
+            ours = {entry.id for entry in self._node.timelines.entries(each)}
+            only = {name for name in ours if self._is_open(name)}
+            items = await self._node.timelines.of(each, only=only, purpose=Purpose.UPKEEP)
+            for record, (item, secret) in dict(self._exposed(items)).items():
+                why_not = self._why_not(record) or self._lacks_key(each, secret)
+                closed = close and not why_not
+                if closed:
+                    await self.close(each, record, category=secret)
+                found.append(
+                    ExposedEntry(
+                        patient=each,
+                        record=record,
+                        kind=item.kind,
+                        category=secret,
+                        closed=closed,
+                        why_not=why_not,
+                    )
+                )
+            await asyncio.sleep(0)
+        return Exposed(tuple(found))
+
+    def is_closed(self, record: bytes) -> bool:
+        """Whether a record that this device reads is kept under the key of a secret."""
+        return self._node.patients.category_of(self._node.find(record)) in SENSITIVE
+
+    def readers_of(self, record: bytes) -> tuple[str, ...]:
+        """Names of those who can read a record that this device reads."""
+        entry = self._node.find(record)
+        category = self._node.patients.category_of(entry)
+        return self.readers(entry.envelope.subject, category) if entry and category else ()
+
+    def can_refile(self, record: bytes) -> bool:
+        """Whether this device may close or open a record."""
+        return not self._why_not(record)
+
+    def _is_open(self, record: bytes) -> bool:
+        """Whether it is a record in an open category that nobody has closed or opened by hand."""
+        state = self._node.state()
+        if record_row(state, record) is None:
+            return False
+        if self._node.patients.category_of(self._node.find(record)) in (None, *SENSITIVE):
+            return False
+        versions = filter(None, map(self._node.find, later_versions(state, record)))
+        bodies = map(self._node.body, versions)
+        return not any(isinstance(each, RecordAmend) and each.reason == REFILED for each in bodies)
+
+    def _exposed(
+        self, items: list[TimelineItem]
+    ) -> Iterator[tuple[bytes, tuple[TimelineItem, Category]]]:
+        """By the newest version: closing that one closes those before it too."""
+        for item in items:
+            members: Any = parse(item.resource, "record") if item.resource else {}
+            if secret := secret_in(members):
+                yield later_versions(self._node.state(), item.id)[-1], (item, secret)
+
+    def _lacks_key(self, patient: bytes, category: Category) -> str:
+        held = any(open_keys(self._node, patient, category))
+        return "" if held else "no key of this patient for that category"
+
+    def _why_not(self, record: bytes) -> str:
+        state = self._node.state()
+        row, me = record_row(state, record), member(state, self._node.key)
+        if row is None or self._node.people.is_about(self._node.find(record)):
+            return "this kind of entry keeps its readers"
+        if row.retracted:
+            return "it was taken back: only an erasure ends its readers"
+        if row.superseded_by:
+            return "a newer version took its place"
+        if row.author != self._node.key and not (me and row.place and row.place == me.place):
+            return "only the place that wrote it can close or open it"
+        return ""
+
+    async def _resource(self, patient: bytes, record: bytes) -> bytes:
+        if why_not := self._why_not(record):
+            raise ConfigError(why_not)
+        for item in await self._node.timelines.of(patient, person=True, only=(record,)):
+            if item.resource is not None:
+                return item.resource
+        raise Denied("this entry is closed to this device", hint="ask the patient for a grant")
+
+    async def _refile(self, patient: bytes, record: bytes, raw: bytes, to: Category) -> Refiled:
+        entry = self._node.find(record)
+        assert entry is not None  # it was just read
+        owner, resource = entry.envelope.subject, replace(reread_resource(raw), category=to)
+        drafts = amendment(self._node, record, resource, owner, reason=REFILED, refiled=True)
+        receipt = (await self._node.submit_drafts(drafts))[-1]
+        return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))

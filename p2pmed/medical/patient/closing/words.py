@@ -1,0 +1,43 @@
+"""Answers about closed and open entries as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.functions.columns import columns
+from p2pmed.sentences import say, say_code
+
+
+def audience(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each text."""
+    rows = [
+        (
+            row["text"],
+            say("closed") if row["closed"] else say("open"),
+            say("read by {0}", ", ".join(row["readers"])),
+            "" if row["can_write"] else say("this device needs the patient's card to write it"),
+        )
+        for row in answer["texts"]
+    ]
+    return columns(rows, empty=say("read by {0}", ", ".join(answer["open_to"])))
+
+
+def refiled(answer: Mapping[str, Any]) -> list[str]:
+    """Who reads the entry now."""
+    return [say("read by {0}", ", ".join(answer["readers"]))]
+
+
+def exposed(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each entry."""
+    rows = [
+        (
+            row["patient"][:12],
+            row["record"][:12],
+            row["kind"],
+            say_code(row["category"]),
+            say("closed") if row["closed"] else row["why_not"] or say("open"),
+        )
+        for row in answer["entries"]
+    ]
+    return columns(rows, empty=say("no entry that this device reads is filed too openly"))

@@ -1,0 +1,163 @@
+"""A writer sees who will read an entry, and closes or opens it, before saving or afterwards."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from typing import Any
+
+import pytest
+from served_pages import PHONE, signed_in
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical import Category, Demographics, PatientName
+from p2pmed.medical.fhir.resources import read_resource
+
+
+async def registered(node: Any, *readers: Any) -> bytes:
+    who = Demographics(
+        patient=node.patients.new_pseudonym(),
+        names=(PatientName(family="Htun"),),
+        birth_date="1980-01-01",
+    )
+    keys = [each.keys.box_public for each in readers]
+    return bytes((await node.patients.register(who, readers=keys))[0])
+
+
+@pytest.fixture
+async def places(opened_at: Any, meet: Any) -> tuple[Any, Any, bytes]:
+    clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(clinic, north)
+    return clinic, north, await registered(clinic, north)
+
+
+async def read(node: Any, patient: bytes) -> str:
+    return b" ".join(each.resource or b"" for each in await node.timelines.of(patient)).decode()
+
+
+def condition(**members: Any) -> bytes:
+    subject = {"display": "Htun"}
+    return json.dumps({"resourceType": "Condition", "subject": subject, **members}).encode()
+
+
+def coded(system: str, code: str) -> dict[str, Any]:
+    return {"coding": [{"system": system, "code": code}]}
+
+
+NOTE = {"contentType": "text/plain", "data": base64.b64encode(b"Takes heroin.").decode()}
+
+
+@pytest.mark.parametrize(
+    ("members", "category"),
+    [
+        ({"code": coded("http://hl7.org/fhir/sid/icd-10-cm", "B20.1")}, "hiv_sti"),
+        ({"code": coded("http://snomed.info/sct", "58214004")}, "mental_health"),
+        ({"code": coded("urn:ward:beds", "F20")}, "general"),
+        ({"note": [{"text": "患者有抑郁症"}]}, "mental_health"),
+        ({"extension": [{"url": "urn:x", "valueAttachment": NOTE}]}, "substance_use"),
+        ({"code": {"text": "Needs hearing aids"}, "asserter": {"display": "Dr Sida"}}, "general"),
+    ],
+)
+def test_any_resource_is_filed_by_its_codes_and_words(members: Any, category: str) -> None:
+    """Imports, forms and programs need no label for it; a name or a local code is no illness."""
+    assert read_resource(condition(**members)).category == category
+
+
+async def test_the_writer_sees_the_readers_and_overrules_the_words(
+    places: Any, meet: Any, ask: Any
+) -> None:
+    """Opening one text opens no other that has the same word."""
+    clinic, north, patient = places
+    told = clinic.closing.audience(patient, ("Cough", "HIV test: negative"), medicines=("TLD",))
+    assert [sorted(each.readers) for each in told.texts] == [
+        ["clinic", "north"],
+        ["clinic"],
+        ["clinic", "north"],
+    ]
+    await ask(
+        clinic,
+        "visits.record",
+        patient=patient.hex(),
+        reasons=["Cough", "Beaten at home"],
+        tests=["HIV test: negative"],
+        diagnoses=["HIV"],
+        note="Her HIV test was a worry",
+        close=["Beaten at home"],
+        leave_open=["HIV test: negative"],
+    )
+    await meet(clinic, north)
+    here, there = await read(clinic, patient), await read(north, patient)
+    assert "Beaten" in here
+    assert "Beaten" not in there
+    assert "Cough" in there
+    assert re.findall('"[^"]*HIV[^"]*"', there) == ['"HIV test"']
+
+
+async def test_what_was_filed_too_openly_is_found_and_closed(
+    places: Any, meet: Any, ask: Any
+) -> None:
+    """With its earlier versions; and it can be opened again, by the place that wrote it alone."""
+    clinic, north, patient = places
+    raw = condition(code={"text": "Syphilis"})
+    first = await clinic.patients.add(raw, patient=patient, category=Category.GENERAL)
+    await clinic.patients.amend(first.id, condition(code={"text": "Rash"}), reason="mistake")
+    await clinic.patients.add(condition(code={"text": "Gout"}), patient=patient)
+    await meet(clinic, north)
+    assert "Syphilis" in await read(north, patient)
+    (theirs,) = (await north.closing.exposed(close=True)).entries
+    assert not theirs.closed
+    with pytest.raises(ConfigError, match="only the place"):
+        await north.closing.close(patient, theirs.record)
+    assert [each["closed"] for each in (await ask(clinic, "patient.exposed"))["entries"]] == [False]
+    assert [each.closed for each in (await clinic.closing.exposed(close=True)).entries] == [True]
+    await meet(clinic, north)
+    assert re.findall("Syphilis|Rash|Gout", await read(north, patient)) == ["Gout"]
+    assert "Syphilis" in await read(clinic, patient)
+    assert not (await clinic.closing.exposed()).entries
+    newest = (await clinic.timelines.of(patient))[-1].id
+    assert "north" in (await clinic.closing.open(patient, newest)).readers
+    await meet(clinic, north)
+    assert re.findall("Syphilis|Rash|Gout", await read(north, patient)) == ["Gout", "Rash"]
+
+
+async def test_an_answer_is_as_closed_as_its_question(places: Any, meet: Any) -> None:
+    """Though its own words name nothing."""
+    clinic, north, patient = places
+    asked = await clinic.visits.question(patient, "Is my HIV result back?")
+    await clinic.visits.answer(asked.id, "Yes, it is positive.")
+    await meet(clinic, north)
+    assert not re.search("HIV|positive", await read(north, patient))
+
+
+async def test_pages_close_before_saving_and_open_afterwards(clinic: Any) -> None:
+    """Without a script too."""
+    patient = await registered(clinic.node)
+    path = await clinic.find("Htun")
+    assert "Who will read this:" in await clinic.get(f"{path}/visit")
+    preview = (await clinic.post(f"{path}/audience", note="HIV", take="Efavirenz"))[2]
+    assert re.findall(r'name="(\w+)_text" value="(\w+)"', preview) == [
+        ("open", "HIV"),
+        ("close", "Efavirenz"),
+    ]
+    await clinic.post(f"{path}/visit", note="Beaten at home", close_text="Beaten at home")
+    items = await clinic.node.timelines.of(patient)
+    (note,) = (each for each in items if b"Beaten" in each.resource)
+    assert clinic.node.closing.is_closed(note.id)
+    for entry in re.findall(r'href="(/p/\w+/e/\w+)"', await clinic.get(path)):
+        if "Open it to all readers" in await clinic.get(entry):
+            assert "Close it to other" in (await clinic.post(f"{entry}/readers", act="open"))[2]
+    assert not clinic.node.closing.is_closed((await clinic.node.timelines.of(patient))[-1].id)
+    assert len(await clinic.node.timelines.of(patient)) == len(items) + 1
+
+
+async def test_the_preview_follows_what_is_typed(clinic: Any, browser: Any) -> None:
+    """In Chromium, on a phone."""
+    await registered(clinic.node)
+    await signed_in(browser, clinic, PHONE, "/find")
+    await browser.enter("#who", "Htun")
+    await browser.go(f"{await browser.address()}/visit")
+    await browser.run("document.querySelectorAll('details').forEach((each) => each.open = true)")
+    await browser.type("[name=note]", "HIV positive")
+    await browser.find("[data-audience] .note")
+    assert "Closed. Read only by: Mu" in await browser.text("[data-audience]")
