@@ -8,7 +8,7 @@ charts, nothing is converted, and a table tells the digits as they were written.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime
+from datetime import date
 from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in
@@ -17,13 +17,14 @@ from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summar
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart import age_of, days_of
+from p2pmed.medical.patient.chart.weight import CODES as WEIGHTS
 from p2pmed.values import Discreet, Value
 
 CODES: Final[Mapping[str, tuple[str, int]]] = {
     "8480-6": ("pressure", 0),
     "8462-4": ("pressure", 1),
-    "29463-7": ("weight", 0),
-    "3141-9": ("weight", 0),
+    **dict.fromkeys(sorted(WEIGHTS), ("weight", 0)),
     "8302-2": ("height", 0),
     "8306-3": ("height", 0),
     "8308-9": ("height", 0),
@@ -40,7 +41,6 @@ WIDTH: Final = 236
 LEFT: Final = 34
 TOP: Final = 10
 HEIGHT: Final = 90
-DAY_MS: Final = 86_400_000
 FLAT: Final = 0.1
 """A change of less than this share of the value looks as small as it is."""
 
@@ -75,7 +75,7 @@ class Chart(Discreet, kw_only=True):
     """The newest first."""
 
 
-def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, born_ms: int | None) -> list[Chart]:
+def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, birth_date: str) -> list[Chart]:
     """Charts of ``records`` that stand, each with its moment; of two measurements at least."""
     found: dict[tuple[str, str], dict[int, dict[int, tuple[str, float]]]] = {}
     days: dict[int, str] = {}
@@ -93,14 +93,17 @@ def charts(records: Iterable[tuple[int, Mapping[str, Any]]], *, born_ms: int | N
     return [
         _chart(name, unit, found[name, unit], days)
         for name, unit in chosen
-        if len(found[name, unit]) > 1 and _is_told(name, found[name, unit], born_ms)
+        if len(found[name, unit]) > 1 and _is_told(name, days[min(found[name, unit])], birth_date)
     ]
 
 
-def _is_told(name: str, values: Mapping[int, Any], born_ms: int | None) -> bool:
+def _is_told(name: str, first_day: str, birth_date: str) -> bool:
+    """Height and head are drawn for those who were still growing on the first day."""
     if name in ("pressure", "weight"):
         return True
-    return born_ms is not None and min(values) - born_ms < GROWN_YEARS * 366 * DAY_MS
+    days = days_of(first_day)
+    age = age_of(birth_date if days else "", days[0] if days else date.min)
+    return age.is_known and age.may_be(0, 12 * GROWN_YEARS)
 
 
 def _values(members: Mapping[str, Any]) -> Iterator[tuple[str, int, str, str, float]]:
@@ -167,11 +170,3 @@ def _ticks(low: float, high: float) -> Sequence[float]:
         if count <= 5:
             return [round((first + number) * step, 1) for number in range(max(count, 2))]
     return [low, high]
-
-
-def begins(day: str) -> int | None:
-    """When a FHIR date begins, in milliseconds since 1970; ``None`` for none."""
-    parts = [int(part) for part in day.split("-") if part.isdecimal()]
-    if not parts:
-        return None
-    return int(datetime(*[*parts, 1, 1][:3], tzinfo=UTC).timestamp() * 1_000)  # type: ignore[misc,arg-type]

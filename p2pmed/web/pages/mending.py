@@ -17,10 +17,11 @@ from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.service import local_time
 from p2pmed.medical.care.visits.usual import Measurement, usual
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.patient.disputes.service import Dispute
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.node.node import Node
-from p2pmed.web.pages.person import GONE, Person
+from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.rights import is_of_here, may_write
 
 REASONS: Final = ("wrong-patient", "written-twice", "never-happened", "typing-error")

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from datetime import date
-from typing import Any, Final
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.sections import section_of
-from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import MEDICINES, chart_of, orders_of
+from p2pmed.medical.patient.chart import Chart, orders_of
 from p2pmed.values import Discreet
-
-GIVEN_ONCE: Final = "MedicationAdministration"
-"""It says what was given, not what is taken."""
 
 
 class Held(Discreet, kw_only=True):
@@ -35,33 +30,15 @@ class Now(Discreet, kw_only=True):
     alerts: tuple[Held, ...] = ()
 
 
-def holding(
-    records: Iterable[Mapping[str, Any]], today: date
-) -> Callable[[Mapping[str, Any]], bool]:
-    """Of ``records``: whether one speaks of what still goes on, or may."""
-    chart = chart_of({}, ((b"", members) for members in records), today)
-    lists = chart.must_not_have, chart.problems, chart.medicines
-    held = {id(item.resource) for each in lists for item in each.items}
-
-    def holds(members: Mapping[str, Any]) -> bool:
-        kind = members.get("resourceType")
-        if kind == "Condition" or kind in MEDICINES:
-            return id(members) in held
-        return kind != GIVEN_ONCE and not is_over(members)
-
-    return holds
-
-
-def now(records: Iterable[tuple[Described, Mapping[str, Any]]], today: date) -> Now:
-    """What ``records`` that stand say of today, each thing once."""
+def now(records: Iterable[tuple[Described, Mapping[str, Any]]], chart: Chart) -> Now:
+    """What goes on by the ``chart`` that was made of ``records``, each thing once."""
     found: dict[str, dict[str, Held]] = {name: {} for name in Now.__struct_fields__}
-    told, orders = list(records), dict[str, str]()
-    holds = holding((members for _, members in told), today)
-    for described, members in told:
+    orders = dict[str, str]()
+    for described, members in records:
         section = section_of(dict(members))
         if section not in found:
             continue
-        if not holds(members):
+        if not chart.holds(members):
             continue
         line = described.line()
         held = Held(described=described, since=occurred_day(members))

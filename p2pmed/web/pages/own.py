@@ -20,8 +20,8 @@ from p2pmed.errors import ConfigError, DecodeError, P2pmedError
 from p2pmed.functions.columns import money
 from p2pmed.identity.sealing import box_id
 from p2pmed.medical.care.referrals.pages import places_of
-from p2pmed.medical.clinic_time import today
 from p2pmed.medical.patient.audit.service import ReadEvent
+from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.cards import card_row
@@ -34,7 +34,7 @@ from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
 from p2pmed.web.pages.now import now
-from p2pmed.web.pages.person import GONE, person_of
+from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import is_aside, story, told
@@ -212,7 +212,7 @@ async def _record(
         "own.html",
         400 if fault else 200,
         me=person,
-        now=now((said for _, said in person.standing()), today(node)),
+        now=now((said for _, said in person.standing()), person.chart),
         happened=happened,
         disputes=disputes,
         opened=opened if is_whole else opened[:READERS],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import date
 from typing import Final
 
 from p2pmed.errors import Denied, LocalProtocolError
@@ -12,13 +13,13 @@ from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.patient.search.service import FoundPatients
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
-from p2pmed.web.pages.person import age, telephones
+from p2pmed.web.pages.person import telephones
 from p2pmed.web.pages.site import Site
 
 WAITING_MAX: Final = 4_096
@@ -86,9 +87,9 @@ async def _row(site: Site, patient: bytes, raw: bytes) -> Row:
         name=who["name"],
         names=tuple(dict.fromkeys(name for name in names if name and name != who["name"])),
         gender=who["gender"],
-        age=age(who["birth_date"], day),
+        age=spoken_age(who["birth_date"], date.fromisoformat(day)),
         born=who["birth_date"],
-        died=who["died"] or (await died(node, patient, unnamed=True) if is_linked else ""),
+        died=who["died"] or (await node.charts.died(patient, unnamed=True) if is_linked else ""),
         address=data_text(members.get("address")),
         phone=next(telephones(members), ""),
         card=fallback_number(cards[0]) if cards else "",

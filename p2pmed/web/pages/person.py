@@ -6,7 +6,6 @@ Rule: a page opens a record once, and everything on it is read from there.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from datetime import date
 from typing import Any, Final
 
 from p2pmed.medical.clinic_time import today
@@ -16,20 +15,13 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.patient.chart import age_of, days_of
+from p2pmed.medical.patient.chart import ALLERGY, GONE, Chart, spoken_age
 from p2pmed.medical.patient.timelines.service import TimelineItem
-from p2pmed.medical.patient.timelines.wording import describe_items
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.cards import CardKind, fallback_number
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, replace
 from p2pmed.web.pages.allergies import Allergies, allergies
-
-GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
-"""Marks of what does not stand: readable on the timeline, and nowhere else."""
-
-ALLERGY: Final = "AllergyIntolerance"
 
 DISAGREES: Final = "The patient disagrees"
 """Beside what the patient disputes, until somebody answers; the templates translate it."""
@@ -62,11 +54,10 @@ class Person(Discreet, kw_only=True):
     """The whole record, causes first, and what imports note beside it."""
     said: Mapping[bytes, Said]
     """By record: what it says, for all that is open here."""
-
-    @property
-    def has_closed(self) -> bool:
-        """Whether something is closed to this reader."""
-        return any(each.resource is None and Mark.ERASED not in each.marks for each in self.items)
+    chart: Chart
+    """Of a page that shows the strip alone, it has age, death and allergies only."""
+    has_closed: bool
+    """Whether something is closed to this reader."""
 
     def standing(self) -> Iterator[tuple[TimelineItem, Said]]:
         """Records that hold today, with what they say, and whether the patient objects."""
@@ -90,8 +81,8 @@ async def person_of(
     items = await node.timelines.of(patient, known_ms=known_ms, person=True, bundles=True)
     if strip:
         items = [item for item in items if not item.kind or item.kind == ALLERGY]
-    said = await describe_items(node, items, day)
-    known = await node.people.known(patient) or b"{}"
+    opened = await node.charts.open(patient, items)
+    known = opened.registration
     who, demographics = describe_person(known, day), parse(known, "Patient")
     holding = [
         name_text(name)
@@ -106,8 +97,8 @@ async def person_of(
         names=tuple(dict.fromkeys(name for name in holding if name and name != who["name"])),
         gender=who["gender"],
         birth_date=birth_date,
-        age=age(birth_date, day),
-        died=await died(node, patient),
+        age=spoken_age(birth_date, today(node)),
+        died=opened.died,
         addresses=tuple(filter(None, map(data_text, objects(demographics.get("address"))))),
         phones=tuple(telephones(demographics)),
         cards=tuple(
@@ -117,7 +108,9 @@ async def person_of(
         ),
         allergies=Allergies(),
         items=tuple(items),
-        said=said,
+        said=opened.said,
+        chart=node.charts.of(opened),
+        has_closed=opened.closed,
     )
     return replace(person, allergies=allergies(each for _, each in person.standing()))
 
@@ -127,21 +120,3 @@ def telephones(patient: Mapping[str, Any]) -> Iterator[str]:
     for each in objects(patient.get("telecom")):
         if each.get("system") == "phone" and (number := plain(each.get("value"))):
             yield number
-
-
-def age(birth_date: str, today: str) -> tuple[int, str] | None:
-    """How old somebody is: years from two on, months from two on, else days; as exact as known.
-
-    ``about`` so many years where only the year of birth is known: it may be one less.
-    """
-    days, day = days_of(birth_date), date.fromisoformat(today)
-    if days is None:
-        return None
-    months = age_of(birth_date, day).oldest
-    if len(birth_date) == len("2027"):
-        return months // 12, "about"
-    if months >= 24:
-        return months // 12, "years"
-    if months >= 2 or days[0] != days[1]:
-        return months, "months"
-    return (day - days[0]).days, "days"

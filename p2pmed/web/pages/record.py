@@ -10,14 +10,12 @@ from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, 
 from p2pmed.medical.care.certificates.pages import drawn
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits.numbers import Question
-from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
-from p2pmed.medical.patient.chart import chart_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import read_together
-from p2pmed.web.pages.charts import begins, charts
+from p2pmed.web.pages.charts import charts
 from p2pmed.web.pages.curves import curves
 from p2pmed.web.pages.mending import (
     REASONS,
@@ -94,23 +92,21 @@ async def _page(
         for each in site.node.referrals.all(patient=patient)
         if not each.row.closed
     ]
-    who = {"gender": person.gender, "birthDate": person.birth_date}
-    records = [(item.id, members) for item, (_, members) in person.standing()]
     return site.show(
         request,
         "patient.html",
         person=person,
-        pregnancy=chart_of(who, records, today(site.node)).pregnancy,
+        pregnancy=person.chart.pregnancy,
         days=days(story(site.node, person, shown)),
         left=count - len(shown),
         count=count,
         asides=asides,
         wanted=wanted,
         whole=whole,
-        now=now((said for _, said in standing), today(site.node)),
+        now=now((said for _, said in standing), person.chart),
         charts=charts(
             ((moment, members) for moment, (_, members) in standing),
-            born_ms=begins(person.birth_date),
+            birth_date=person.birth_date,
         ),
         referrals=[(each, place_named(site.node, each.row.to)) for each in referrals],
         pathways=await site.node.pathways.followed(person.items),

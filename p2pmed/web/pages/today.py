@@ -23,11 +23,11 @@ from p2pmed.medical.care.visits.day import SHOWN, SHOWN_MAX
 from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.lists import ANSWER
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import require
 from p2pmed.values import Discreet
-from p2pmed.web.pages.person import age
 from p2pmed.web.pages.recalls import recalled_here
 from p2pmed.web.pages.rights import is_of_here, oversees
 from p2pmed.web.pages.site import Site
@@ -159,14 +159,14 @@ async def _objections(site: Site) -> list[tuple[str, str]]:
 
 
 def _lines(site: Site, day: ClinicDay) -> Mapping[str, list[Line]]:
-    now = today(site.node).isoformat()
+    now = today(site.node)
 
     def lines(rows: Iterable[Listed]) -> list[Line]:
         return [
             Line(
                 row=row,
                 handle=site.handles.handle(row.patient),
-                age=age(row.birth_date, now),
+                age=spoken_age(row.birth_date, now),
                 since=clock(row.since) if row.since else "",
             )
             for row in rows

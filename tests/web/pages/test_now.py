@@ -8,6 +8,7 @@ from typing import Any
 
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart import chart_of
 from p2pmed.web.pages.now import now
 
 TODAY = date(2026, 12, 24)
@@ -37,7 +38,10 @@ def given(day: str, count: int, **more: Any) -> dict[str, Any]:
 
 def takes(*records: dict[str, Any]) -> list[str]:
     read = [parse(json.dumps(each).encode(), "record") for each in records]
-    held = now([(describe(each), each) for each in read], TODAY).medications
+    held = now(
+        [(describe(each), each) for each in read],
+        chart_of({}, [(b"", each) for each in read], TODAY),
+    ).medications
     return [each.described.line() for each in held]
 
 

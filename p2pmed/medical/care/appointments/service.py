@@ -426,7 +426,7 @@ class Appointments:
         if raw is None:
             raise Denied("who this patient is is closed to this device", hint="scan the card")
         person = describe_person(raw, today(self._node).isoformat())
-        if person["died"]:
+        if await self._node.charts.died(patient):
             raise ConfigError("this patient has died", hint="if not, correct the record first")
         telecom = msgspec.json.decode(raw).get("telecom") or ()
         phones = [each["value"] for each in telecom if each.get("system") == "phone"]

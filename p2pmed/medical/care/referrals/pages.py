@@ -21,6 +21,7 @@ from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.referrals import Urgency
@@ -29,9 +30,9 @@ from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.allergies import allergies
-from p2pmed.web.pages.now import holding, now
+from p2pmed.web.pages.now import now
 from p2pmed.web.pages.people import Row, rows_of
-from p2pmed.web.pages.person import GONE, Person, person_of
+from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import is_of_here, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import Happening, is_shown, moment_of, story, told
@@ -179,11 +180,10 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
     """Records that go along, the most needed first."""
     needed, results = list[bytes](), list[tuple[int, bytes]]()
     now_ms, standing = node.opener.now_ms(), list(person.standing())
-    holds = holding((members for _, (_, members) in standing), today(node))
     for item, (_, members) in standing:
         section = section_of(members)
         moment = moment_of(item)
-        if section in NEEDED and "needed" in wanted and holds(members):
+        if section in NEEDED and "needed" in wanted and person.chart.holds(members):
             needed.append(item.id)
         elif section in RESULTS and "results" in wanted and moment > now_ms - YEAR_MS:
             results.append((moment, item.id))
@@ -246,7 +246,7 @@ async def _one(
         text=words_typed,
         in_words=in_words,
         allergies=allergies(along),
-        now=now(along, today(node)),
+        now=now(along, chart_of({}, ((b"", members) for _, members in along), today(node))),
         done=[
             (described, occurred_day(members))
             for described, members in along

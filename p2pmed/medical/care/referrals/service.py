@@ -65,7 +65,6 @@ from p2pmed.medical.record.access.case_texts import (
     refuse_closed,
     sealed_drafts,
 )
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.access.lent_records import person_keys
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.case_keys import (
@@ -317,7 +316,7 @@ class Referrals:
             receipt=receipt,
             warnings=tuple(found),
             says_who=bool(person),
-            died=await died(node, patient),
+            died=await node.charts.died(patient),
         )
 
     def _wrapped(

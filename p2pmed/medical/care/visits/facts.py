@@ -23,6 +23,7 @@ from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another
+from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number, parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
@@ -312,7 +313,7 @@ def _communication(members: Members) -> Read:
 
 
 def _patient(members: Members) -> Read:
-    if members.get("deceasedDateTime") or members.get("deceasedBoolean") is True:
+    if death_of(members):
         yield What.DIED, {}
 
 

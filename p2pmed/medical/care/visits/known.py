@@ -18,7 +18,7 @@ from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_only_planned
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import chart_of
+from p2pmed.medical.patient.chart import Chart, State
 from p2pmed.values import Discreet
 
 STANDING: Final = ("active", "completed", "")
@@ -43,10 +43,8 @@ class Known(Discreet, kw_only=True):
     """And medicines of which somebody ordered that they are not given."""
 
 
-def known_of(resources: Iterable[Mapping[str, Any]], today: date) -> Known:
-    """What the chart says of ``resources``, the newest first; and medicines that ran out lately."""
-    numbered = [(b"%08d" % at, each) for at, each in enumerate(reversed(list(resources)))]
-    chart = chart_of({}, numbered, today)
+def known_of(chart: Chart, today: date) -> Known:
+    """The chart as lines; with medicines that ran out lately, and none that is barred."""
     codes, planned, problems = dict[str, None](), dict[str, None](), dict[str, None]()
     for item in chart.problems.items:
         own, words = list(_illness_codes(item.resource.get("code"))), _problem(item.resource)
@@ -55,9 +53,11 @@ def known_of(resources: Iterable[Mapping[str, Any]], today: date) -> Known:
         if needs_of(own):
             planned[words] = None
     since = (today - timedelta(days=GIVEN_DAYS)).isoformat()
+    ran_out = (each for each in chart.medicines.past if each.day >= since and not each.ended)
     medicines = {
         each.name: each.until
-        for each in (*chart.medicines.items, *(e for e in chart.medicines.past if e.day >= since))
+        for each in (*chart.medicines.items, *ran_out)
+        if each.state is not State.CONFLICT
         if each.resource.get("status", "") in STANDING and not is_only_planned(each.resource)
     }
     barred = (describe(each.resource).line() for each in chart.must_not_have.items)

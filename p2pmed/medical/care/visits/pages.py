@@ -169,9 +169,7 @@ def _said(typed: Typed) -> dict[str, Any]:
 
 async def before_visit(site: Site, person: Person) -> BeforeVisit:
     """What is known of somebody whose record the page has opened."""
-    record = [(item, members) for item, (_, members) in person.standing()]
-    record.sort(key=lambda pair: pair[0].occurred_ms or pair[0].recorded_ms)
-    return await site.node.visits.known_before(person.patient, [members for _, members in record])
+    return await site.node.visits.known_before(person.patient, person.chart)
 
 
 def _next_days(site: Site, before: BeforeVisit) -> list[tuple[int, str]]:

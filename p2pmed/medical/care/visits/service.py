@@ -6,14 +6,13 @@ of it. Nothing that somebody typed stops the rest from being saved.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, Unpack
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
+from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
@@ -65,21 +64,18 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
-from p2pmed.medical.clinic_time import doubts_of_today, today
+from p2pmed.medical.clinic_time import doubts_of_today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
-    GONE,
     TICK_WORDS,
-    TOLD_IN,
     Age,
+    Chart,
     Pregnancy,
-    Source,
+    State,
     age_of,
-    chart_of,
     could_bear,
 )
-from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.values import Discreet, asdict, replace
@@ -114,11 +110,6 @@ class Standing(Discreet, kw_only=True):
     """Values of the same day."""
     told: tuple[str, ...]
     """Danger signs of that day that put nobody first by themselves."""
-
-    def pregnancy(self, records: Iterable[Source]) -> Pregnancy:
-        """On the visit's day, by ``records``."""
-        person = {"gender": self.person.gender, "birthDate": self.person.birth_date}
-        return chart_of(person, records, EPOCH + timedelta(days=self.day)).pregnancy
 
 
 Words: TypeAlias = Annotated[str, Says(help="in plain words", limit=2_000)]
@@ -196,22 +187,15 @@ class Visits:
     @act(example="3f2a", words=words.before)
     async def before(self, patient: Patient) -> BeforeVisit:
         """What to know before a visit: last numbers, illnesses, medicines, signs to ask about."""
-        items = await self._node.timelines.of(patient, person=True)
-        standing = [i for i in items if "/" not in i.kind and GONE.isdisjoint(i.marks)]
-        standing.sort(key=lambda item: item.occurred_ms or item.recorded_ms)
-        said = await describe_items(self._node, items, today(self._node).isoformat())
-        record = [said[item.id][1] for item in standing if item.id in said]
-        return await self.known_before(patient, record)
+        return await self.known_before(patient, await self._node.charts.read(patient))
 
-    async def known_before(
-        self, patient: bytes, record: Sequence[Mapping[str, Any]]
-    ) -> BeforeVisit:
-        """The same from an opened ``record``: FHIR resources that stand, oldest first."""
+    async def known_before(self, patient: bytes, chart: Chart) -> BeforeVisit:
+        """The same from today's ``chart``, for callers that have opened the record."""
         now = await self._standing(patient, None)
-        known = known_of(reversed(record), EPOCH + timedelta(days=now.day))
+        known = known_of(chart, EPOCH + timedelta(days=now.day))
         plans = [f for f in now.facts if f.what is What.PLANNED and f.mine and f.day > now.day]
         came = next((fact for fact in now.facts if fact.record == now.arrived), None)
-        pregnancy = now.pregnancy((b"", members) for members in record)
+        pregnancy = chart.pregnancy
         ticked = TICK_WORDS in now.told and not pregnancy.after
         pregnant = pregnancy.is_likely or ticked
         youngest = now.age.youngest if now.age.is_known else None
@@ -243,17 +227,11 @@ class Visits:
 
     async def _pregnancy(self, now: Standing, unwritten: Iterable[bytes] = ()) -> Pregnancy:
         """By the person's whole record, and by resources that are about to be written."""
-        records: list[Source] = []
-        if could_bear(now.person.gender, now.age):
-            items = await self._node.timelines.of(now.about.patient, person=True)
-            told = [i for i in items if i.kind in TOLD_IN and GONE.isdisjoint(i.marks)]
-            for record, raw in (
-                *((i.id, i.resource) for i in told),
-                *((b"", r) for r in unwritten),
-            ):
-                with contextlib.suppress(InvalidTransaction):  # by the rules of another day
-                    records.append((record, parse(raw or b"{}", "record")))
-        return now.pregnancy(records)
+        if not could_bear(now.person.gender, now.age):
+            return Pregnancy(state=State.NONE)
+        day = EPOCH + timedelta(days=now.day)
+        chart = await self._node.charts.read(now.about.patient, day=day, unwritten=unwritten)
+        return chart.pregnancy
 
     def _last(self, facts: tuple[Fact, ...]) -> list[Measured]:
         """The newest of each measurement, in the order of the form."""

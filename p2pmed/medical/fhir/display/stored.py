@@ -6,6 +6,7 @@ Rule: pure; takes what is there and never fails on what is not. What it says, in
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
@@ -30,9 +31,14 @@ def describe_person(raw: bytes, today: str = "") -> dict[str, str]:
         "name": one_line(person_name(patient.get("name"), today)),
         "birth_date": plain(patient.get("birthDate")),
         "gender": plain(patient.get("gender")),
-        "died": plain(patient.get("deceasedDateTime")).partition("T")[0]
-        or ("yes" if patient.get("deceasedBoolean") is True else ""),
+        "died": death_of(patient),
     }
+
+
+def death_of(patient: Mapping[str, Any]) -> str:
+    """When a FHIR Patient died: a FHIR date, ``yes`` if nobody knows the date, or empty."""
+    day = plain(patient.get("deceasedDateTime")).partition("T")[0]
+    return day or ("yes" if patient.get("deceasedBoolean") is True else "")
 
 
 def is_directory(raw: bytes) -> bool:

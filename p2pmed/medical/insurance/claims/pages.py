@@ -17,8 +17,9 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
+from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.supply.prices.table_file import minor_units
-from p2pmed.web.pages.person import GONE, Person
+from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import moment_of
 

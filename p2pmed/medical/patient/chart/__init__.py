@@ -15,10 +15,20 @@ from typing import Any, Final
 
 from p2pmed.functions.function import Function
 from p2pmed.medical.fhir.display.parts import plain
-from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
-from p2pmed.medical.patient.chart.age import Age, age_of
+from p2pmed.medical.fhir.display.standing import is_of_another, is_over, stands_in_summary
+from p2pmed.medical.fhir.display.stored import death_of
+from p2pmed.medical.patient.chart.age import Age, age_of, spoken_age
 from p2pmed.medical.patient.chart.allergies import ALLERGY, must_not_have
-from p2pmed.medical.patient.chart.medicines import HANDED_OUT, MEDICINES, medicines_of, orders_of
+from p2pmed.medical.patient.chart.family import Relative, relatives_of
+from p2pmed.medical.patient.chart.medicines import (
+    HANDED_OUT,
+    MEDICINES,
+    Bars,
+    bars_by_name,
+    is_stop,
+    medicines_of,
+    orders_of,
+)
 from p2pmed.medical.patient.chart.pregnancy import (
     LONGEST_DAYS,
     Pregnancy,
@@ -27,7 +37,7 @@ from p2pmed.medical.patient.chart.pregnancy import (
 )
 from p2pmed.medical.patient.chart.pregnancy_clues import PERIOD_WORDS, TICK_WORDS, TOLD_IN
 from p2pmed.medical.patient.chart.problems import problems_of
-from p2pmed.medical.patient.chart.sources import Item, Listed, Source, State, days_of
+from p2pmed.medical.patient.chart.sources import Ended, Item, Listed, Source, State, days_of
 from p2pmed.medical.patient.chart.weight import Weight, weight_of
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet, replace
@@ -44,9 +54,11 @@ __all__ = [
     "TOLD_IN",
     "Age",
     "Chart",
+    "Ended",
     "Item",
     "Listed",
     "Pregnancy",
+    "Relative",
     "Source",
     "State",
     "Weight",
@@ -56,6 +68,7 @@ __all__ = [
     "days_of",
     "must_not_have",
     "orders_of",
+    "spoken_age",
 ]
 
 FUNCTION: Final = Function(
@@ -80,29 +93,57 @@ class Chart(Discreet, kw_only=True):
     medicines: Listed
     death: State
     """None where a registration is open and tells of no death up to that day."""
+    died: str = ""
+    """A FHIR date, ``yes`` if nobody knows the date, or empty."""
+    relatives: tuple[Relative, ...] = ()
+
+    def holds(self, members: Mapping[str, Any]) -> bool:
+        """Whether one of the resources of which the chart was made speaks of what goes on."""
+        kind = members.get("resourceType")
+        if kind == "Condition" or kind in MEDICINES:
+            lists = self.must_not_have, self.problems, self.medicines
+            return any(item.resource is members for each in lists for item in each.items)
+        return kind != "MedicationAdministration" and not is_over(members)
 
 
 def chart_of(
-    person: Mapping[str, Any], records: Iterable[Source], today: date, *, closed: bool = False
+    person: Mapping[str, Any],
+    records: Iterable[Source],
+    today: date,
+    *,
+    closed: bool = False,
+    died: str = "",
+    bars: Bars = bars_by_name,
 ) -> Chart:
     """What ``records`` say of ``person``, a FHIR Patient, on the day ``today``.
 
-    The caller leaves out what was retracted or superseded, and says if any is ``closed`` to it.
+    The caller leaves out what was retracted or superseded, and says if any is ``closed`` to it,
+    and if another registration of the person says that they ``died``.
     """
-    own = [each for each in records if stands_in_summary(each[1]) and not is_of_another(each[1])]
+    every = list(records)
+    own = [each for each in every if stands_in_summary(each[1]) and not is_of_another(each[1])]
     age = age_of(plain(person.get("birthDate")), today)
     pregnancy = pregnancy_of(own, plain(person.get("gender")), age, today)
     weight, unsaid = weight_of(own, age, today), State.CLOSED if closed else State.UNKNOWN
-    died = days_of(plain(person.get("deceasedDateTime")))
-    is_dead = died[0] <= today if died else person.get("deceasedBoolean") is True
+    died = death_of(person) or died
+    if (days := days_of(died)) and days[0] > today:
+        died = ""
+    if died:
+        pregnancy = Pregnancy(state=State.NONE)
+    barred, stops = must_not_have(own, closed=closed), (e for e in every if is_stop(e[1]))
+    pregnant = pregnancy.is_likely or pregnancy.ask_outcome
     return Chart(
         age=age,
         pregnancy=replace(pregnancy, state=unsaid)
         if pregnancy.state is State.UNKNOWN
         else pregnancy,
         weight=replace(weight, state=unsaid) if weight.state is State.UNKNOWN else weight,
-        must_not_have=must_not_have(own, closed=closed),
-        problems=problems_of(own, today, closed=closed),
-        medicines=medicines_of(own, today, closed=closed),
-        death=State.KNOWN if is_dead else State.NONE if person else unsaid,
+        must_not_have=barred,
+        problems=problems_of(own, today, closed=closed, pregnant=pregnant),
+        medicines=medicines_of(
+            own, today, closed=closed, stops=stops, barred=barred.items, bars=bars
+        ),
+        death=State.KNOWN if died else State.NONE if person else unsaid,
+        died=died,
+        relatives=relatives_of(own),
     )

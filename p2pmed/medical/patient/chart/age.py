@@ -47,6 +47,24 @@ def age_of(birth_date: str, today: date) -> Age:
     return Age(youngest=_months(days[1], today), oldest=_months(days[0], today))
 
 
+def spoken_age(birth_date: str, today: date) -> tuple[int, str] | None:
+    """How old somebody is: years from two on, months from two on, else days; as exact as known.
+
+    ``about`` so many years where only the year of birth is known: it may be one less.
+    """
+    days = days_of(birth_date)
+    if days is None:
+        return None
+    months = age_of(birth_date, today).oldest
+    if len(birth_date) == len("2027"):
+        return months // 12, "about"
+    if months >= 24:
+        return months // 12, "years"
+    if months >= 2 or days[0] != days[1]:
+        return months, "months"
+    return (today - days[0]).days, "days"
+
+
 def _months(born: date, today: date) -> int:
     months = (today.year - born.year) * 12 + today.month - born.month
     return max(0, months - (today.day < born.day))

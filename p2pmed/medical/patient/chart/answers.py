@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from p2pmed.medical.patient.chart.family import Relative
 from p2pmed.medical.patient.chart.sources import State
 from p2pmed.values import Discreet
 
@@ -29,6 +30,8 @@ class ChartList(ChartFact, kw_only=True):
     """What holds today, the newest first. ``records`` are those that say that there is none."""
 
     lines: tuple[ChartLine, ...]
+    stopped: tuple[ChartLine, ...] = ()
+    """Of medicines: those that a later allergy bars, until somebody records their stop."""
 
 
 class PatientChart(Discreet, kw_only=True):
@@ -54,3 +57,10 @@ class PatientChart(Discreet, kw_only=True):
     medicines: ChartList
     closed: bool
     """Whether records are closed to this reader: any list may then lack something."""
+    age: tuple[int, str] | None = None
+    """As people say it: so many ``years``, ``months`` or ``days``, or ``about`` so many years."""
+    weeks_after: int | None = None
+    """Completed weeks since a birth or a loss, while the danger signs of a pregnancy still hold."""
+    ask_outcome: bool = False
+    """Whether a pregnancy must be over, and nothing says how it ended."""
+    relatives: tuple[Relative, ...] = ()

@@ -1,17 +1,20 @@
-"""What the patient takes: a supply ends after its days, and a new dose replaces the old one."""
+"""What the patient takes: a supply ends after its days, a new dose replaces the old one, and a stop
+or a later allergy ends a medicine.
+"""
 
 from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, timedelta
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_only_planned, is_over
 from p2pmed.medical.patient.chart.sources import (
+    Ended,
     Item,
     Listed,
     Source,
@@ -25,7 +28,8 @@ from p2pmed.values import replace
 
 ORDERED: Final = "MedicationRequest"
 HANDED_OUT: Final = "MedicationDispense"
-MEDICINES: Final = (ORDERED, "MedicationStatement", HANDED_OUT)
+STATED: Final = "MedicationStatement"
+MEDICINES: Final = (ORDERED, STATED, HANDED_OUT)
 UNSAID_DAYS: Final = 90
 """For how long something may be taken that was handed out, if nobody said how long it lasts."""
 SUPPLY_DAYS: Final = {"": 1, "d": 1, "day": 1, "days": 1, "wk": 7, "weeks": 7, "mo": 30}
@@ -36,9 +40,33 @@ _STRENGTH: Final = re.compile(
 )
 _PIECES: Final = re.compile(r", \d[^,]*|(?:\b\d+ )?\b(?:tablet|tab|capsule)s?\b")
 """Counts and plain forms, which make no other medicine."""
+_ALLERGY_WORDS: Final = re.compile(r"^(?:allerg(?:y|ic)|intolerance) to | allergy$|过敏$")
 
 
-def medicines_of(records: Iterable[Source], today: date, *, closed: bool) -> Listed:
+Bars: TypeAlias = Callable[[Item, Item], bool]
+"""Whether something that must not be given bars a medicine."""
+
+
+def bars_by_name(barred: Item, medicine: Item) -> bool:
+    """Whether the medicine's name holds the whole name of what must not be given."""
+    name = _ALLERGY_WORDS.sub("", _base_name(barred)).strip()
+    return bool(name) and f" {name} " in f" {_base_name(medicine)} "
+
+
+def is_stop(members: Mapping[str, Any]) -> bool:
+    """Whether a resource says that the patient no longer takes a medicine."""
+    return (members.get("resourceType"), members.get("status")) == (STATED, "stopped")
+
+
+def medicines_of(
+    records: Iterable[Source],
+    today: date,
+    *,
+    closed: bool,
+    stops: Iterable[Source] = (),
+    barred: Sequence[Item] = (),
+    bars: Bars = bars_by_name,
+) -> Listed:
     """An item for each record. What a later dose replaced is in neither list.
 
     Two strengths of one day both stand: together they may be the dose.
@@ -62,6 +90,8 @@ def medicines_of(records: Iterable[Source], today: date, *, closed: bool) -> Lis
         begun = next((orders[n].day for n in orders_of(each.resource) if n in orders), each.day)
         same.setdefault(_medicine(each), []).append((begun, each))
     kept = [item for group in same.values() for item in _not_replaced(group, today)]
+    ends = [end for end in (_stop(*each) for each in stops) if "" < end.day <= str(today)]
+    kept = [_after(each, ends, [one for one in barred if bars(one, each)]) for each in kept]
     return listed(
         (each for each in kept if each.state is not State.NONE),
         (each for each in kept if each.state is State.NONE),
@@ -102,6 +132,35 @@ def _on(item: Item, today: date) -> Item:
     return replace(item, state=State.MAYBE) if is_only_planned(members) else item
 
 
+def _stop(record: bytes, members: Mapping[str, Any]) -> Item:
+    """Dated by the day on which the medicine ended."""
+    item = item_of(record, members)
+    ends = (plain(each.get("end"))[:10] for each in objects([members.get("effectivePeriod")]))
+    return replace(item, day=next(ends, "") or item.day)
+
+
+def _after(item: Item, stops: Sequence[Item], barred: Sequence[Item]) -> Item:
+    """A medicine after its ``stops``, and after what bars it. One that was given although the
+    allergy was known is taken, and in conflict.
+    """
+    if any(_is_stopped_by(item, each) for each in stops):
+        return replace(item, state=State.NONE, ended=Ended.RECORD)
+    if item.state is State.NONE or not barred:
+        return item
+    if any(each.day and item.is_before(each, if_unsure=True) for each in barred):
+        return replace(item, state=State.NONE, ended=Ended.ALLERGY)
+    return replace(item, state=State.CONFLICT)
+
+
+def _is_stopped_by(item: Item, stop: Item) -> bool:
+    """A stop ends no other strength, and of its own moment only the dose that it names."""
+    strengths = {_strength(item), _strength(stop)} - {""}
+    if _medicine(item) != _medicine(stop) or len(strengths) > 1:
+        return False
+    is_named = (item.name, dose_text(item.resource)) == (stop.name, dose_text(stop.resource))
+    return item.is_before(stop, if_unsure=is_named)
+
+
 def _was_handed_out(members: Mapping[str, Any]) -> bool:
     return members.get("status", "completed") == "completed" or "whenHandedOver" in members
 
@@ -131,12 +190,15 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
 
 
 def _medicine(item: Item) -> str:
-    """Its name without strength and count, and its route. Any other word makes another medicine."""
+    """Its base name and its route. Any other word makes another medicine."""
+    routes = (concept_text(each.get("route")) for each in _dosages(item.resource))
+    return " ".join((_base_name(item), *routes)).strip()
+
+
+def _base_name(item: Item) -> str:
+    """Its name without strength and count."""
     name = _PIECES.sub(" ", _STRENGTH.sub(" ", item.name.casefold()))
-    words = re.findall(r"\w+", name) or [item.name]
-    return " ".join(
-        (*words, *(concept_text(e.get("route")) for e in _dosages(item.resource)))
-    ).strip()
+    return " ".join(re.findall(r"\w+", name) or [item.name])
 
 
 def _strength(item: Item) -> str:

@@ -40,6 +40,8 @@ class Pregnancy(Discreet, kw_only=True):
     """Completed; ``None`` if every week is possible."""
     after: bool = False
     """A pregnancy ended within the last six weeks, or must have."""
+    ended: date | None = None
+    """On which day, where a record says so."""
     ask_outcome: bool = False
     """One was recorded some time ago, and nothing says how it went on."""
     records: tuple[bytes, ...] = ()
@@ -127,11 +129,12 @@ class _Course:
                 records=records,
             )
         after = day - self.ended <= AFTER_DAYS
+        ended = date.fromordinal(self.ended) if after else None
         overdue = bool(self.first) and day - self.last <= ASKED_DAYS
         if day - self.said <= AFTER_DAYS:
             return Pregnancy(state=State.MAYBE, after=after, ask_outcome=overdue, records=records)
         if after or day - self.denied <= NOT_DAYS:
-            return Pregnancy(state=State.NONE, after=after, records=records)
+            return Pregnancy(state=State.NONE, after=after, ended=ended, records=records)
         if overdue or (
             (not self.first or self.said > self.last) and day - self.said <= UNDATED_DAYS
         ):

@@ -138,6 +138,13 @@ def clues_in(record: bytes, members: Mapping[str, Any]) -> Iterator[Clue]:
         yield Clue(_ordinal(day), says, moment_of(members), begun, record)
 
 
+def is_pregnancy(members: Mapping[str, Any]) -> bool:
+    """Whether a Condition is a pregnancy itself, and not one of its complaints."""
+    codes = list(codes_in(members.get("code")))
+    is_itself = not codes or any(map(_ITSELF.match, codes))
+    return is_itself and _said(members.get("code")) is Says.PREGNANT
+
+
 def _ordinal(text: str) -> int:
     day = first_day(text)
     return day.toordinal() if day else 0
@@ -177,8 +184,7 @@ def _diagnosed(members: Mapping[str, Any]) -> tuple[Says | None, int]:
         return None, 0
     if not UNSURE.isdisjoint(codes_in(members.get("verificationStatus"))):
         return Says.MAYBE, 0  # a suspected miscarriage ends nothing
-    codes = list(codes_in(members.get("code")))
-    if says is not Says.PREGNANT or (codes and not any(map(_ITSELF.match, codes))):
+    if not is_pregnancy(members):
         return says, 0
     ended = _ordinal(plain(members.get("abatementDateTime")))
     return (None, 0) if is_over(members) and not ended else (says, ended)

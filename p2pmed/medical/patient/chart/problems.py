@@ -8,9 +8,19 @@ from datetime import date
 from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
-from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_over
-from p2pmed.medical.patient.chart.sources import Item, Listed, Source, days_of, item_of, listed
+from p2pmed.medical.patient.chart.pregnancy_clues import is_pregnancy
+from p2pmed.medical.patient.chart.sources import (
+    Ended,
+    Item,
+    Listed,
+    Source,
+    days_of,
+    item_of,
+    listed,
+)
+from p2pmed.values import replace
 
 ACUTE: Final = (
     (
@@ -35,14 +45,42 @@ ACUTE: Final = (
 """For how many days it counts; how its ICD-10 codes begin; and the whole of its usual names."""
 
 
-def problems_of(records: Iterable[Source], today: date, *, closed: bool) -> Listed:
-    """What is not in ``ACUTE``, or has no date, stays until a record says that it has ended."""
+def problems_of(
+    records: Iterable[Source], today: date, *, closed: bool, pregnant: bool = True
+) -> Listed:
+    """What is not in ``ACUTE``, or has no date, stays until a record says that it has ended.
+
+    A pregnancy that was written as a diagnosis is past once the patient is not ``pregnant``.
+    """
+    found = [item_of(*each) for each in records if each[1].get("resourceType") == "Condition"]
+    cures = [each for each in found if is_cure(each.resource) and each.day <= str(today)]
     items, past = list[Item](), list[Item]()
-    for record, members in records:
-        if members.get("resourceType") == "Condition":
-            item = item_of(record, members)
-            (past if is_over(members) or _has_passed(item, today) else items).append(item)
+    for item in found:
+        if is_over(item.resource) or _has_passed(item, today):
+            past.append(item)
+        elif any(_is_cured_by(item, each) for each in cures) or (
+            not pregnant and item.day <= str(today) and is_pregnancy(item.resource)
+        ):
+            past.append(replace(item, ended=Ended.RECORD))
+        else:
+            items.append(item)
     return listed(items, past, closed=closed)
+
+
+def is_cure(members: Mapping[str, Any]) -> bool:
+    """Whether a Condition only says that an illness has ended. One that has a beginning of its own
+    is another episode, and ends no other.
+    """
+    has_onset = any(name.startswith("onset") for name in members)
+    return "abatementDateTime" in members and is_over(members) and not has_onset
+
+
+def _is_cured_by(item: Item, cure: Item) -> bool:
+    sites = [list(map(concept_text, objects(e.resource.get("bodySite")))) for e in (item, cure)]
+    if item.name.casefold() != cure.name.casefold() or sites[0] != sites[1]:
+        return False
+    ended = replace(cure, day=plain(cure.resource["abatementDateTime"])[:10])
+    return item.is_before(ended, if_unsure=True)
 
 
 def _has_passed(item: Item, today: date) -> bool:

@@ -2,23 +2,59 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import date
+from typing import TYPE_CHECKING, Any
 
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import act
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.display import describe
+from p2pmed.medical.fhir.display import Described, describe
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.patient.chart import GONE, Item, Listed, State, chart_of, words
+from p2pmed.medical.patient.chart import (
+    GONE,
+    Chart,
+    Ended,
+    Item,
+    Listed,
+    Source,
+    State,
+    chart_of,
+    spoken_age,
+    words,
+)
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
 from p2pmed.medical.patient.chart.medicines import dose_text
+from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_items
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.timeline import Mark
+from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+
+class Opened(Discreet, kw_only=True):
+    """A person's record, opened once: all that a chart is made of."""
+
+    registration: bytes
+    """The FHIR Patient; an empty object if it is closed here."""
+    died: str
+    items: tuple[TimelineItem, ...]
+    said: Mapping[bytes, tuple[Described, dict[str, Any]]]
+    """By record that is open here: what it says, and its members."""
+
+    @property
+    def closed(self) -> bool:
+        """Whether something is closed to this reader."""
+        return any(each.resource is None and Mark.ERASED not in each.marks for each in self.items)
+
+    @property
+    def records(self) -> list[Source]:
+        """Those that stand."""
+        standing = (each.id for each in self.items if GONE.isdisjoint(each.marks))
+        return [(record, self.said[record][1]) for record in standing if record in self.said]
 
 
 class Charts:
@@ -30,28 +66,24 @@ class Charts:
     @act(example="3f2a", words=words.chart, reads=True)
     async def show(self, patient: Patient) -> PatientChart:
         """What is true of a patient today."""
-        node, day = self._node, today(self._node)
-        items = await node.timelines.of(patient, person=True, bundles=True)
-        said = await describe_items(node, items, day.isoformat())
-        records = [
-            (i.id, said[i.id][1]) for i in items if i.id in said and GONE.isdisjoint(i.marks)
-        ]
-        raw, death = await node.people.known(patient), await died(node, patient)
-        who = describe_person(raw or b"{}", day.isoformat())
-        closed = any(each.resource is None and Mark.ERASED not in each.marks for each in items)
-        chart = chart_of(parse(raw or b"{}", "Patient"), records, day, closed=closed)
+        opened, day = await self.open(patient), today(self._node)
+        who, chart = describe_person(opened.registration, day.isoformat()), self.of(opened)
         age, pregnancy, weight = chart.age, chart.pregnancy, chart.weight
-        registered = tuple(i.id for i in items if i.kind == "Patient" and GONE.isdisjoint(i.marks))
+        registered = (i for i in opened.items if i.kind == "Patient" and GONE.isdisjoint(i.marks))
+        death = State.KNOWN if opened.died else chart.death
         return PatientChart(
             patient=patient,
             name=who["name"],
             gender=who["gender"],
             birth_date=who["birth_date"],
             months=(age.youngest, age.oldest) if age.is_known else None,
-            died=death,
-            death=ChartFact(state=State.KNOWN if death else chart.death, records=registered),
+            age=None if opened.died else spoken_age(who["birth_date"], day),
+            died=opened.died,
+            death=ChartFact(state=death, records=tuple(each.id for each in registered)),
             pregnancy=ChartFact(state=pregnancy.state, records=pregnancy.records),
             weeks=pregnancy.weeks,
+            weeks_after=(day - pregnancy.ended).days // 7 if pregnancy.ended else None,
+            ask_outcome=pregnancy.ask_outcome,
             weight=ChartFact(state=weight.state, records=weight.records),
             grams=round(weight.grams) if weight.grams else None,
             weighed=weight.day,
@@ -59,17 +91,75 @@ class Charts:
             must_not_have=_list(chart.must_not_have),
             problems=_list(chart.problems),
             medicines=_list(chart.medicines, taken=True),
-            closed=closed,
+            relatives=chart.relatives,
+            closed=opened.closed,
         )
+
+    async def read(
+        self, patient: bytes, *, day: date | None = None, unwritten: Iterable[bytes] = ()
+    ) -> Chart:
+        """The chart of a person on ``day``, or today; ``unwritten`` as in ``of``."""
+        return self.of(await self.open(patient), day=day, unwritten=unwritten)
+
+    async def open(self, patient: bytes, items: Sequence[TimelineItem] | None = None) -> Opened:
+        """Open all joined registrations of a person, and announce the reading.
+
+        ``items``: their timeline with bundles, if the caller has opened it already.
+        """
+        node = self._node
+        if items is None:
+            items = await node.timelines.of(patient, person=True, bundles=True)
+        return Opened(
+            registration=await node.people.known(patient) or b"{}",
+            died=await self.died(patient),
+            items=tuple(items),
+            said=await describe_items(node, items, today(node).isoformat()),
+        )
+
+    def of(
+        self, opened: Opened, *, day: date | None = None, unwritten: Iterable[bytes] = ()
+    ) -> Chart:
+        """The chart of an opened record, with FHIR resources that are about to be written."""
+        return chart_of(
+            parse(opened.registration, "Patient"),
+            [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
+            day or today(self._node),
+            closed=opened.closed,
+            died=opened.died,
+        )
+
+    async def died(self, patient: bytes, *, unnamed: bool = False) -> str:
+        """The chart's ``died`` alone, by any of the person's registrations; no record is opened.
+
+        ``unnamed``: the reading is announced as a search is, which names nobody to members.
+        """
+        node = self._node
+        announced = node.reads.searched if unnamed else node.reads.announced
+        for one in dict.fromkeys((patient, *node.linking.person(patient))):
+            life = node.people.versions(one)
+            async with announced(entry for _, entry in life):
+                told = describe_person(node.people.read(life) or b"{}")["died"]
+            if told:
+                return told
+        return ""
 
 
 def _list(found: Listed, *, taken: bool = False) -> ChartList:
+    return ChartList(
+        state=found.state,
+        lines=_lines(found.items, taken=taken),
+        stopped=_lines((each for each in found.past if each.ended is Ended.ALLERGY), taken=taken),
+        records=tuple(each.record for each in found.denials),
+    )
+
+
+def _lines(items: Iterable[Item], *, taken: bool) -> tuple[ChartLine, ...]:
     """Each thing once. Another reaction, or another dose of what is ``taken``, has its own line."""
     same: dict[tuple[str, str], list[Item]] = {}
-    for item in found.items:
+    for item in items:
         how = dose_text(item.resource) if taken else describe(item.resource).line()
         same.setdefault((item.name.casefold(), how), []).append(item)
-    lines = tuple(
+    return tuple(
         ChartLine(
             state=State.KNOWN if any(e.state is State.KNOWN for e in some) else some[0].state,
             text=describe(some[0].resource).line(),
@@ -79,4 +169,3 @@ def _list(found: Listed, *, taken: bool = False) -> ChartList:
         )
         for some in same.values()
     )
-    return ChartList(state=found.state, lines=lines, records=tuple(e.record for e in found.denials))

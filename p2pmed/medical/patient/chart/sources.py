@@ -18,6 +18,10 @@ from p2pmed.values import Discreet
 Source: TypeAlias = tuple[bytes, Mapping[str, Any]]
 """A record's id, empty if it has none yet, and its FHIR resource."""
 UNSURE: Final = frozenset({"provisional", "differential", "unconfirmed"})
+_TIMED: Final = (
+    *("effectiveDateTime", "effectiveInstant", "onsetDateTime", "whenHandedOver", "authoredOn"),
+    "recordedDate",
+)
 
 
 class State(StrEnum):
@@ -34,6 +38,15 @@ class State(StrEnum):
     """Nothing that opens here says so, and something does not open."""
 
 
+class Ended(StrEnum):
+    """What ended an illness or a medicine."""
+
+    RECORD = "record"
+    """A later record says that it is cured or stopped, or that the pregnancy is over."""
+    ALLERGY = "allergy"
+    """It was found later that the patient must not have it; nobody has recorded the stop yet."""
+
+
 class Item(Discreet, kw_only=True):
     """What one record says of an allergy, an illness or a medicine."""
 
@@ -45,6 +58,15 @@ class Item(Discreet, kw_only=True):
     state: State = State.KNOWN
     until: str = ""
     """Of a medicine: the day on which all that was handed out is used up, if that is said."""
+    ended: Ended | None = None
+    """Of what is past: what ended it, if it was neither time nor the record itself."""
+
+    def is_before(self, end: Item, *, if_unsure: bool) -> bool:
+        """Whether it was recorded for an earlier time than ``end``; an undated one was."""
+        own, other = (moment_of(each.resource) // 1_000 for each in (self, end))
+        if own and other and end.day == occurred_day(end.resource):
+            return own < other or (own == other and if_unsure)
+        return self.day < end.day or (self.day == end.day and if_unsure)
 
 
 class Listed(Discreet, kw_only=True):
@@ -73,14 +95,15 @@ def item_of(record: bytes, members: Mapping[str, Any]) -> Item:
 
 def listed(items: Iterable[Item], past: Iterable[Item], *, closed: bool = False) -> Listed:
     """An empty list is unknown, or ``closed``: it does not say that there is none."""
-    now, over = (
-        tuple(sorted(some, key=lambda each: (each.day, each.record, each.name), reverse=True))
-        for some in (items, past)
-    )
+    now, over = (tuple(sorted(some, key=_order, reverse=True)) for some in (items, past))
     state = State.CLOSED if closed else State.UNKNOWN
     if now:
         state = State.KNOWN if any(each.state is State.KNOWN for each in now) else State.MAYBE
     return Listed(state=state, items=now, past=over)
+
+
+def _order(item: Item) -> tuple[str, int, bytes, str]:
+    return item.day, moment_of(item.resource), item.record, item.name
 
 
 def first_day(text: str) -> date | None:
@@ -104,8 +127,8 @@ def days_of(text: str) -> tuple[date, date] | None:
 
 
 def moment_of(members: Mapping[str, Any]) -> int:
-    """By which observations of one day follow each other; 0 if only the day is known."""
-    text = plain(members.get("effectiveDateTime")) or plain(members.get("effectiveInstant"))
+    """By which records of one day follow each other; 0 if only the day is known."""
+    text = next(filter(None, (plain(members.get(name)) for name in _TIMED)), "")
     try:
         return occurred_ms(text, "time") if "T" in text else 0
     except InvalidTransaction:

@@ -13,9 +13,14 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
     """Who it is, and fact by fact what is known."""
     who = (answer["name"], answer["birth_date"], sex(answer), death(answer))
     lines = [joined(" ", filter(None, who))]
+    if not answer["died"]:
+        lines.append(say("age: {0}", _age(*answer["age"]) if answer["age"] else say("not known")))
+    if answer["weeks_after"] is not None:
+        lines.append(say("completed weeks since the pregnancy ended: {0}", answer["weeks_after"]))
     if answer["pregnancy"]["state"] != "none":
         week = say("week {0}", answer["weeks"]) if answer["weeks"] is not None else ""
-        told = joined(", ", filter(None, (_state(answer["pregnancy"]), week)))
+        ask = say("ask how it ended") if answer["ask_outcome"] else ""
+        told = joined(", ", filter(None, (_state(answer["pregnancy"]), week, ask)))
         lines.append(say("pregnancy: {0}", told))
     weight = _state(answer["weight"])
     if answer["grams"]:
@@ -26,11 +31,32 @@ def chart(answer: Mapping[str, Any]) -> list[str]:
     lines += [say("must not have: {0}", each) for each in _lines(answer["must_not_have"])]
     lines += [say("problem: {0}", each) for each in _lines(answer["problems"])]
     lines += [say("medicine: {0}", each) for each in _lines(answer["medicines"])]
+    for each in answer["medicines"]["stopped"]:
+        lines.append(say("must no longer be taken, tell the patient: {0}", each["text"]))
+    for each in answer["relatives"]:
+        other = each["patient"][:8]
+        lines.append(
+            say("mother: {0}", other) if each["role"] == "mother" else say("child: {0}", other)
+        )
     return lines + ([say("Some records are closed here: ask the patient.")] * answer["closed"])
 
 
+def _age(count: int, unit: str) -> str:
+    told: dict[str, str] = {
+        "about": say("about {0} years", count),
+        "years": say("{0} years", count),
+        "months": say("{0} months", count),
+    }
+    return told.get(unit) or say("{0} days", count)
+
+
 def _lines(listed: Mapping[str, Any]) -> list[str]:
-    texts = [each["text"] for each in listed["lines"]]
+    texts = [
+        say("{0} (given despite an allergy)", each["text"])
+        if each["state"] == "conflict"
+        else each["text"]
+        for each in listed["lines"]
+    ]
     return texts if texts and listed["state"] != "conflict" else [*texts, _state(listed)]
 
 

@@ -34,7 +34,6 @@ from p2pmed.medical.patient.search.index_keys import IndexKeys
 from p2pmed.medical.patient.search.index_table import IndexTable
 from p2pmed.medical.patient.search.indexing import INDEX_BY_THE_WAY, Indexing
 from p2pmed.medical.patient.search.namesakes import FoundPatient, Learning, namesakes
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.asking import PersonQuery
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
@@ -344,7 +343,7 @@ class Finding:
         who = describe_person(found.demographics, today(self._node).isoformat())
         linked = len(self._node.linking.person(found.patient)) - 1
         if linked and not who["died"]:
-            who["died"] = await died(self._node, found.patient)
+            who["died"] = await self._node.charts.died(found.patient)
         return PersonFound(
             patient=found.patient, score=found.score, why=found.reasons, linked=linked, **who
         )

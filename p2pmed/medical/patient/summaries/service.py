@@ -26,7 +26,6 @@ from p2pmed.medical.patient.summaries.summary_parts import Kept, Maker
 from p2pmed.medical.patient.summaries.words import code, summary
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import ALONE, came_with
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.mesh.membership import member
@@ -71,7 +70,7 @@ class Summaries:
         found = made.summary
         return SummarySaid(
             patient=patient,
-            person={**made.person, "died": await died(self._node, patient)},
+            person={**made.person, "died": await self._node.charts.died(patient)},
             made_ms=found.made_ms,
             maker=", ".join(filter(None, (made.maker.name, made.maker.place))),
             document=found.document.decode(),

@@ -7,13 +7,14 @@ the heads of other documents. What a line says is what ``medical/fhir/display`` 
 The same records give the same bytes. Pure. Implements
 ``spec/summary.md``, clauses 1 to 9.
 
-What it does not do: judge. An old diagnosis that nobody closed is a problem in the list.
+The chart, on the day of the summary, says which illnesses are past and which medicines have ended.
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
@@ -24,9 +25,11 @@ from p2pmed.medical.fhir.display.sections import SECTIONS, newest_of_each, secti
 from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day, read_skeleton
+from p2pmed.medical.patient.chart import MEDICINES, chart_of
 from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
-from p2pmed.values import Discreet, Mutable, field
+from p2pmed.medical.record.calendars import EPOCH
+from p2pmed.values import Discreet, Mutable, field, replace
 
 __all__ = ["Heading", "Kept", "Maker", "Summary", "assemble", "skeleton_head", "skeleton_urls"]
 
@@ -38,6 +41,10 @@ LEFT_OUT: Final = frozenset(
 )
 """Types that are never drawn in by a reference: bills, and other documents. An IPS has one
 Composition (``bdl-ips-1``)."""
+PAST: Final = "past"
+"""Marks an illness that is over by the chart, though its own record says that it is active."""
+LAST_ZONE_MS: Final = 14 * 3_600_000
+"""No clock is further ahead of UTC: the summary's day has begun wherever a record was written."""
 
 
 class Summary(Discreet, kw_only=True):
@@ -96,9 +103,9 @@ def assemble(
         )
     patient = next((each for each in patients if each.record == who), patients[-1])
     document = _Document(pseudonym, patient, kept, maker, closed, References(kept))
-    headings = tuple(document.headings())
     newest = max(each.recorded_ms for each in kept)
     made = newest if made_ms is None else made_ms
+    headings = tuple(document.headings(EPOCH + timedelta(milliseconds=made + LAST_ZONE_MS)))
     return Summary(
         document=document.written(headings, made),
         made_ms=made,
@@ -119,11 +126,27 @@ class _Document(Mutable):
     references: References[Kept]
     told: dict[bytes, Described] = field(default_factory=dict)
 
-    def headings(self) -> Iterator[Heading]:
-        """Every section that has something, or must stand."""
+    def _placed(self, day: date) -> dict[str, list[Kept]]:
+        """Records by their section, as the chart of ``day`` has them."""
+        named = [(each.record, self.references.named(each)) for each in self.kept]
+        chart = chart_of(self.patient.members, named, day)
+        medicines = (*chart.medicines.items, *(e for e in chart.medicines.past if not e.ended))
+        listed = {each.record for each in medicines}
+        past = {each.record for each in chart.problems.past}
         placed: dict[str, list[Kept]] = {}
         for each in self.kept:
-            placed.setdefault(section_of(each.members), []).append(each)
+            section = section_of(each.members)
+            if section == "problems" and each.record in past:
+                section, each = "past_problems", replace(each, marks=(*each.marks, PAST))
+            elif section == "medications" and each.type in MEDICINES:
+                is_barred = each.members.get("doNotPerform") is True
+                section = section if each.record in listed or is_barred else ""
+            placed.setdefault(section, []).append(each)
+        return placed
+
+    def headings(self, day: date) -> Iterator[Heading]:
+        """Every section that has something on ``day``, or must stand."""
+        placed = self._placed(day)
         for section in SECTIONS:
             listed = placed.get(section.name, [])
             for each in listed:

@@ -32,7 +32,6 @@ from p2pmed.medical.patient.timelines.apart import Apart
 from p2pmed.medical.patient.timelines.known_then import Then
 from p2pmed.medical.patient.timelines.wording import describe_items, read_together
 from p2pmed.medical.record.access.bodies import keys_of
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.access.pieces import is_erased
 from p2pmed.medical.record.access.rewritten import first_writings
 from p2pmed.medical.record.consent import Purpose
@@ -263,7 +262,7 @@ class Reading:
         closed = sum(item.resource is None and Mark.ERASED not in item.marks for item in items)
         return Timeline(
             patient=patient,
-            died=await died(node, patient),
+            died=await node.charts.died(patient),
             records=tuple(rows[max(0, len(rows) - limit) :]),
             of=len(rows),
             closed=closed,
@@ -302,7 +301,7 @@ class Reading:
             marks=item.marks,
             supersedes=item.supersedes,
             refusal=item.refusal,
-            died=await died(node, patient),
+            died=await node.charts.died(patient),
             text=references.describe(found, today(node).isoformat()).line(),
             details=tuple(references.details(found)),
             texts=tuple(long_texts(members)),

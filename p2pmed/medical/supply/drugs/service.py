@@ -19,7 +19,6 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.prescriptions.precautions import Against, speaks_against
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.parts import delegate
-from p2pmed.medical.record.access.deaths import died
 from p2pmed.medical.record.access.medicine_names import medicine_keys, with_card
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerting import Alerts
@@ -351,7 +350,7 @@ class Drugs:
         part = self._part(code, product, quantity, full)
         with with_card(self._node, card):
             # An announcement naming the patient beside the pack would tell everybody who got it.
-            dead = await died(self._node, patient, unnamed=True)
+            dead = await self._node.charts.died(patient, unnamed=True)
             answered = because or ("the patient has it" if happened else "")
             against, unchecked = (
                 ((), ()) if prescription else await self._compared(patient, named, answered)

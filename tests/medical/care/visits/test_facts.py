@@ -18,11 +18,17 @@ from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.patient.chart import chart_of
 
 DAY = "2026-12-24"
 ABOUT = fhir.About(patient=bytes(16), visit="ab" * 16, at=f"{DAY}T08:50:00+08:00")
 JUNK = [None, True, -1, 1e9, "", "%", "2026-13-45", "9999-12-31", [], {}, ["a"], {"coding": [5]}]
 TODAY = 20_811
+
+
+def known_from(resources):
+    day = date.fromisoformat(DAY)
+    return known_of(chart_of({}, [(b"", each) for each in resources], day), day)
 
 
 def resources():
@@ -146,7 +152,7 @@ def test_a_visit_s_form_says_how_sure_an_illness_is():
     """A proposal is no medicine, what has ended no illness, and "none known" no allergy."""
 
     def known(**members):
-        return known_of([members], date.fromisoformat(DAY))
+        return known_from([members])
 
     suspected = {"verificationStatus": {"coding": [{"code": "differential"}]}}
     illness = {"resourceType": "Condition", "code": {"text": "Tuberculosis"}}
@@ -177,9 +183,7 @@ def test_a_visit_s_form_says_how_sure_an_illness_is():
 def test_an_illness_is_planned_for_by_its_own_code_list(system, code, needs):
     """An inflamed pancreas is no high blood pressure."""
     coding = {"code": code} | ({"system": system} if system else {})
-    known = known_of(
-        [{"resourceType": "Condition", "code": {"coding": [coding]}}], date.fromisoformat(DAY)
-    )
+    known = known_from([{"resourceType": "Condition", "code": {"coding": [coding]}}])
     assert bool(known.planned_for) is needs
 
 
@@ -200,7 +204,7 @@ def test_a_damaged_record_is_passed_over():
         facts = kept(facts_of(raw, record=bytes(32), told=at, mine=at % 2 == 0))
         assert isinstance(list(rows_of(facts, TODAY)), list)
         assert listed_from(facts, TODAY) is None or facts
-        assert known_of([parse(raw, "record")], date.fromisoformat(DAY))
+        assert known_from([parse(raw, "record")])
 
 
 def supply(day, tablets, *, packs="", a_day=1, prescription="7c"):
@@ -240,13 +244,13 @@ ORDER = {
 )
 def test_part_supplies_of_a_medicine_last_one_after_the_other(supplies, until):
     """What is left of one is taken before the next is begun."""
-    lasts = known_of([*reversed(supplies), ORDER], date.fromisoformat(DAY)).lasts
+    lasts = known_from([*reversed(supplies), ORDER]).lasts
     assert set(lasts.values()) == {until}
 
 
 def test_an_order_not_to_give_a_medicine_is_no_medicine():
     """It stands with the allergies, in its own words."""
-    known = known_of([ORDER | {"doNotPerform": True}], date.fromisoformat(DAY))
+    known = known_from([ORDER | {"doNotPerform": True}])
     assert (known.medicines, known.allergies) == ((), ("Amlodipine 5 mg [not to be given]",))
 
 

@@ -250,3 +250,36 @@ def test_a_death_counts_from_its_day():
     assert chart_of(dead, [], TODAY).death == "known"
     assert chart_of(dead, [], TODAY - timedelta(days=4)).death == "none"
     assert chart_of({}, [], TODAY, closed=True).death == "closed"
+
+
+def stopped(name, days, **more):
+    drug = {"medicationCodeableConcept": {"text": name}, "effectiveDateTime": ago(days)}
+    return {"resourceType": "MedicationStatement", "status": "stopped", **drug, **more}
+
+
+@pytest.mark.parametrize(
+    ("records", "taken"),
+    [
+        ([ordered(FIVE, 30), handed(f"{FIVE}, 30 tablets", 9), stopped("Amlodipine", 2)], []),
+        ([ordered(FIVE, 30), ordered(TEN, 9), stopped(TEN, 2)], []),
+        ([ordered(FIVE, 9), ordered(TEN, 9), stopped(TEN, 2)], [FIVE]),
+        ([ordered(FIVE, 30), stopped(FIVE, 9), handed(FIVE, 2)], [FIVE]),
+        ([ordered(FIVE, 30), stopped(FIVE, -2)], [FIVE]),
+        ([ordered(FIVE, 30), stopped("Metformin", 2)], [FIVE]),
+        ([ordered(FIVE, 30), allergy("Allergy to amlodipine", 2)], []),
+        ([ordered(FIVE, 30), ordered(FIVE, 2, doNotPerform=True)], []),
+        ([ordered(FIVE, 2), allergy("Amlodipine", 30)], [FIVE]),
+    ],
+)
+def test_a_stop_or_a_later_allergy_ends_a_medicine(records, taken):
+    """No older dose comes back; what was given afterwards is taken again."""
+    for each in permutations(records):
+        assert names(lists(*each).medicines) == taken
+
+
+def test_a_pregnancy_that_is_over_is_no_problem():
+    """Its diagnosis was never closed, and a birth has followed."""
+    assert names(lists(found("Pregnancy check", 90)).problems) == ["Pregnancy check"]
+    after = lists(found("Pregnancy check", 90), coded("", "Z37.0", 15))
+    assert "Pregnancy check" not in names(after.problems)
+    assert after.pregnancy.ended == TODAY - timedelta(days=15)
