@@ -18,6 +18,7 @@ from datetime import date, timedelta
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.medical.fhir.bundles import urls_of
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.references import References
@@ -28,7 +29,6 @@ from p2pmed.medical.fhir.resources import occurred_day, read_skeleton
 from p2pmed.medical.patient.chart import MEDICINES, chart_of
 from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
-from p2pmed.medical.record.calendars import EPOCH
 from p2pmed.values import Discreet, Mutable, field, replace
 
 __all__ = ["Heading", "Kept", "Maker", "Summary", "assemble", "skeleton_head", "skeleton_urls"]
