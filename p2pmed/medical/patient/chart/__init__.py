@@ -123,15 +123,16 @@ def chart_of(
     every = list(records)
     own = [each for each in every if stands_in_summary(each[1]) and not is_of_another(each[1])]
     age = age_of(plain(person.get("birthDate")), today)
-    pregnancy = pregnancy_of(own, plain(person.get("gender")), age, today)
     weight, unsaid = weight_of(own, age, today), State.CLOSED if closed else State.UNKNOWN
     died = death_of(person) or died
     if (days := days_of(died)) and days[0] > today:
         died = ""
+    last = min(today, days[1]) if days else today  # an illness of the last days never passes
+    pregnancy = pregnancy_of(own, plain(person.get("gender")), age if not died else Age(), last)
+    pregnant = pregnancy.is_likely or pregnancy.ask_outcome
     if died:
         pregnancy = Pregnancy(state=State.NONE)
     barred, stops = must_not_have(own, closed=closed), (e for e in every if is_stop(e[1]))
-    pregnant = pregnancy.is_likely or pregnancy.ask_outcome
     return Chart(
         age=age,
         pregnancy=replace(pregnancy, state=unsaid)
@@ -139,7 +140,7 @@ def chart_of(
         else pregnancy,
         weight=replace(weight, state=unsaid) if weight.state is State.UNKNOWN else weight,
         must_not_have=barred,
-        problems=problems_of(own, today, closed=closed, pregnant=pregnant),
+        problems=problems_of(own, last, closed=closed, pregnant=pregnant),
         medicines=medicines_of(
             own, today, closed=closed, stops=stops, barred=barred.items, bars=bars
         ),
