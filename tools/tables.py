@@ -5,12 +5,15 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from importlib import import_module
 from importlib.resources import files
+from importlib.util import find_spec
 from typing import Any
 
 from p2pmed.functions.calendars import CLOCK_HINT
 from p2pmed.medical.care.vaccines.table_file import who_schedule
 from p2pmed.medical.fhir.display.sections import SECTIONS
+from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.oversight.discrepancies.deciding import SENTENCES
 from p2pmed.medical.record.emergency import Reason
 from p2pmed.medical.record.matching import BIRTH_REASONS
@@ -18,7 +21,6 @@ from p2pmed.medical.supply.drugs.service import CLOSED, NAMELESS
 from p2pmed.medical.supply.drugs.tracing import STEPS
 from p2pmed.medical.supply.equipment.lives import Standing
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.medical.supply.waste.ways import Missing
 from p2pmed.node.core.home_ledger import OTHER_RULES
 
 __all__ = ["answered", "codes", "decided", "forms", "slips", "vaccines", "waste"]
@@ -85,7 +87,9 @@ def decided() -> Iterator[str]:
     for standing in Standing:
         yield from (standing.value, f"{standing} since {{0}}", f"{standing} since {{0}}: {{1}}")
     yield from ("its maker or an authority recalled it: {0}", "its check was due on {0}")
-    yield from (*Missing, "taken from {0}", "given to {0}", "write what was found")
+    for name in (f"p2pmed.medical.{folder}.words" for folder in FOLDERS):
+        yield from getattr(import_module(name), "SHOWN", ()) if find_spec(name) else ()
+    yield from ("taken from {0}", "given to {0}", "write what was found")
     yield from ("{0}, lot {1}: {2} of {3} doses left", "{0}: {1} of {2} doses left")
     yield from ("{0}, lot {1}: {2}, until {3}", "{0}, lot {1}: {2}, until {3}: THROW IT AWAY")
     yield "GTIN {0}, lot {1}, pack {2}"

@@ -225,6 +225,8 @@ class Function(Value, kw_only=True):
     """Its class and its timeline hook are given the whole node instead of a ``Desk``."""
     on_demand: bool = False
     """A built-in service is built when it is first used, as an application's always is."""
+    staff: tuple[str, ...] = ()
+    """Staff roles that may write with a built-in function; else ``node/staff_roles.py`` decides."""
     kinds: tuple[str, ...] = ()
     """Modules whose ``KINDS`` are its transaction types."""
     tasks: tuple[str, ...] = ()

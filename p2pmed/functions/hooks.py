@@ -25,6 +25,8 @@ class Link(Value):
     """In English; shown translated if the catalogue of the reader's language has it."""
     menu: str = "footer"
     """``footer`` is on every page, ``storeroom`` at the top of the storekeeper's pages."""
+    act: str = ""
+    """For a built-in function: the operation whose staff roles may send that page's form."""
 
 
 class Result(Discreet, kw_only=True):

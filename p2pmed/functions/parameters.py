@@ -26,6 +26,8 @@ class Says(Value, kw_only=True):
     help: str = ""
     name: str = ""
     """What people and JSON call it, where the argument has another name."""
+    label: str = ""
+    """What a form calls its field, where the name would not say enough."""
     hidden: bool = False
     """For programs in Python only."""
     find: Callable[..., Any] | None = None

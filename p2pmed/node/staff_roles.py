@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from p2pmed.errors import ConfigError, Denied, StorageError
+from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.storage.files import read_file, replace_file
 
@@ -57,7 +58,7 @@ TABLE: Final = (
     (DESK, "visits.arrive visits.leave visits.call visits.question visits.plan"),
     ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "claim.submit claim.withdraw"),
     (COUNTER, "prescription.* drugs.dispense"),
-    ((*COUNTER, *ADMINISTRATOR), "drugs.* stock.* cold.* supplies.* equipment.* waste.* epcis.*"),
+    ((*COUNTER, *ADMINISTRATOR), "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
     ((*COUNTER, *ADMINISTRATOR), "price.*"),
     (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
     (CARE, "consult.* surgery.* forms.* pathways.* import.card"),
@@ -69,7 +70,15 @@ def allowed(operation: str, *, changes: bool = True) -> tuple[StaffRole, ...]:
     """The roles that may do an act, such as ``prescription.issue``."""
     if not changes and not _fits(operation, ALWAYS):
         return ANYBODY
-    return next((roles for roles, acts in TABLE if _fits(operation, acts)), ADMINISTRATOR)
+    listed = next((roles for roles, acts in TABLE if _fits(operation, acts)), None)
+    return listed or _declared(operation.partition(".")[0]) or ADMINISTRATOR
+
+
+def _declared(name: str) -> tuple[StaffRole, ...]:
+    """The roles that a function names in its own declaration."""
+    return tuple(
+        StaffRole(role) for each in functions() if each.name == name for role in each.staff
+    )
 
 
 def _fits(operation: str, patterns: str) -> bool:

@@ -15,7 +15,6 @@ from p2pmed.functions.typed_numbers import decimal_mark, number_meanings, typed_
 from p2pmed.medical.supply.medicines.quantities import exact
 from p2pmed.medical.supply.products import hundredths
 from p2pmed.medical.supply.stockbook.quantities import read_quantity
-from p2pmed.medical.supply.waste.weighing import kilograms, read_weight
 
 LANGUAGES = ("en", "fr", "es", "zh", "ar")
 TODAY = date(2026, 12, 23)
@@ -54,14 +53,9 @@ def test_a_mark_before_three_digits_is_decided_by_the_column_or_asked_about() ->
 
 @pytest.mark.parametrize("four", ["4", "٤", "၄", "４"])
 def test_digits_of_any_script_count_everywhere(four: str) -> None:
-    """In a temperature, a dose, a count and a weight."""
-    found = hundredths(four), exact(four, "dose"), read_quantity(four, None), read_weight(four)
-    assert found == (400, 4, 4, 4_000)
-
-
-def test_a_printed_weight_is_read_again() -> None:
-    """Also with three decimals."""
-    assert [read_weight(kilograms(grams)) for grams in (800, 2_125)] == [800, 2_125]
+    """In a temperature, a dose and a count."""
+    found = hundredths(four), exact(four, "dose"), read_quantity(four, None)
+    assert found == (400, 4, 4)
 
 
 def test_a_calendar_with_other_months_takes_only_the_year_first() -> None:

@@ -28,7 +28,9 @@ FOLDERS = (
 )
 
 
-NAMES = {kind.name for kind in Registry(kinds()) if kind.body.__module__.split(".")[2] in FOLDERS}
+NAMES = {
+    kind.name for kind in Registry(kinds()) if set(kind.body.__module__.split(".")) & set(FOLDERS)
+}
 """Types of all that can be spent only once."""
 
 
@@ -138,12 +140,13 @@ async def keep(clinic: Any, county: Any, meet: Any) -> None:
     await clinic.equipment.fault(device, "it is loud")
     await clinic.equipment.release(device, "new bearing")
     await county.equipment.recall(OTHER, "battery burns")
-    for number in ("0010", "0011", "0012"):
-        await clinic.waste.seal(number, "sharps", "2.1")
-    await clinic.waste.settle("0011", "it was opened")
-    given = await clinic.waste.give("Truck 7", ("0010",))
-    await clinic.waste.take(given.receipt.id)
-    await clinic.waste.treat("burnt")
+    if hasattr(clinic, "waste"):
+        for number in ("0010", "0011", "0012"):
+            await clinic.waste.seal(number, "sharps", "2.1")
+        await clinic.waste.settle("0011", "it was opened")
+        given = await clinic.waste.give("Truck 7", ("0010",))
+        await clinic.waste.take(given.receipt.id)
+        await clinic.waste.treat("burnt")
     await meet(clinic, county)
     for event in county.vaccines.events().events:
         await county.vaccines.investigate(event.event, "vial-good", usable=True)
@@ -178,6 +181,7 @@ async def test_a_neighbours_disk_tells_of_nothing_whose_it_was(
     await keep(clinic, county, meet)
     await book(clinic, patient)
     await meet(clinic, north, county, maker)
+    assert "drug.dispense" in NAMES
     told = [entry for entry in entries(north) if entry.kind in NAMES]
     assert {entry.kind for entry in told} == NAMES, "write the missing ones in this story"
     hers = beside(north, patient) - beside(north, other)  # what stands with both names nobody

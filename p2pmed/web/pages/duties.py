@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from p2pmed.node.functions import functions
+
 ACTS: Final = {
+    **{link.path: link.act for each in functions() for link in each.menu if link.act},
     "/register": "patient.register",
     "/p/{handle}/who": "patient.correct",
     "/p/{handle}/card": "card.issue",
@@ -23,7 +26,6 @@ ACTS: Final = {
     "/supplies": "supplies.receive",
     "/gifts": "supplies.accept",
     "/equipment": "equipment.register",
-    "/waste": "waste.seal",
     "/forms": "forms.load",
     "/mesh": "discrepancies.resolve",
     "/county": "claim.adjudicate",

@@ -25,8 +25,6 @@ HERE: Final = {
     "phone.lend.by": "carried by",
     "stock.item.packs": "larger units",
     "visits.call.until": "will come on",
-    "waste.seal.weight": "weight in kg",
-    "waste.take.weight": "weight in kg",
 }
 """In one act only."""
 CALLED: Final[Mapping[tuple[str, type], str]] = {
@@ -147,7 +145,7 @@ ALIKE: Final = {
 def called(act: Act, parameter: Parameter) -> str:
     """What a field is called above it."""
     name = parameter.name.replace("_", " ")
-    here = HERE.get(f"{act.operation}.{parameter.name}")
+    here = parameter.says.label or HERE.get(f"{act.operation}.{parameter.name}")
     return here or CALLED.get((name, parameter.type)) or SPELT.get(name, name)
 
 

@@ -25,6 +25,7 @@ from p2pmed.medical import (
     ProductPublish,
 )
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.record.keyring import Category
 from p2pmed.testing.homes import until
 
@@ -273,8 +274,9 @@ async def storekeeper(day: Day) -> None:
     await me.send("[value=pledge]", "a gift", giver="Rotary", item="Bed net", quantity="100")
     await me.go("/equipment", "equipment")
     await me.send("[value=register]", "a device", name="Refrigerator", litres="60")
-    await me.go("/waste", "waste")
-    await me.send("[value=seal]", "a bag", kind="sharps", number="0010", weight="2.1")
+    if "supply.waste" in FOLDERS:
+        await me.go("/waste", "waste")
+        await me.send("[value=seal]", "a bag", kind="sharps", number="0010", weight="2.1")
     await me.go("/acts", "everything else")
     await me.press("[href='/acts/visits.before']", "a form of an act")
     await me.send("main .go", "its answer", patient=day.mei.hex())

@@ -37,9 +37,10 @@ NAMES = frozenset(
 )
 """What is written alike in each language, and what somebody typed."""
 PAGES = (
-    *("today", "find", "medicines", "dispense", "shelf", "cold", "supplies", "gifts", "equipment"),
-    *("waste", "vaccines", "refer", "consult", "appointments", "theatre", "mesh", "county"),
-    *("phones", "forms", "certificate"),
+    *("today", "find", "medicines", "dispense", "shelf", "cold"),
+    *(link.path[1:] for each in functions() for link in each.menu),
+    *("vaccines", "refer", "consult", "appointments", "theatre", "mesh", "county"),
+    *("forms", "certificate"),
 )
 OF_PATIENT = ("", "/who", "/allergy", "/arrive", "/visit", "/vaccines", "/prescribe", "/form")
 

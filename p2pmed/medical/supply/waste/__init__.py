@@ -21,7 +21,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.waste.service:Waste",
     attribute="waste",
     places=GOODS,
+    staff=("nurse", "prescriber", "pharmacist", "administrator"),
     kinds=("p2pmed.medical.supply.waste.rules",),
     pages=("p2pmed.medical.supply.waste.pages:add_waste",),
-    menu=(Link("/waste", "Waste", "storeroom"),),
+    menu=(Link("/waste", "Waste", "storeroom", act="waste.seal"),),
 )

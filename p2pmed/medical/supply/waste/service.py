@@ -35,7 +35,7 @@ Numbers = Annotated[
     tuple[str, ...],
     Says(metavar="bag", help="its number; left empty: ALL that are here", items=BAGS_MAX),
 ]
-Weight = Annotated[str, Says(help="in kilograms: 2.1", limit=20)]
+Weight = Annotated[str, Says(label="weight in kg", help="in kilograms: 2.1", limit=20)]
 
 
 def _given(desk: Desk, text: str) -> bytes:
@@ -134,7 +134,9 @@ class Waste:
         missing: Annotated[
             tuple[str, ...], Says(help="a bag that has not come", items=BAGS_MAX)
         ] = (),
-        weight: Annotated[str, Says(help="of all of them together", limit=20)] = "",
+        weight: Annotated[
+            str, Says(label="weight in kg", help="of all of them together", limit=20)
+        ] = "",
         weighed: Annotated[
             tuple[str, ...], Says(option="bag", help="one by one: 0012=2.05", items=BAGS_MAX)
         ] = (),

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.functions.columns import columns, moment, verdict_lines
+from p2pmed.medical.supply.waste.ways import Missing
 from p2pmed.sentences import joined, say, say_count
+
+SHOWN: Final = tuple(Missing)
+"""Fixed texts in this function's answers, for ``tools/messages.py`` to collect."""
 
 
 def sealed(answer: Mapping[str, Any]) -> list[str]:

@@ -39,11 +39,12 @@ async def test_the_manual_s_program_finds_its_event(epcis: Any) -> None:
     address = "http://127.0.0.1:7480/epcis/"
     assert address in program
     program = program.replace(address, epcis.url).replace("SECRET", epcis.secret)
-    run = await asyncio.create_subprocess_exec(
-        sys.executable, "-c", program, stdout=subprocess.PIPE
-    )
-    said, _ = await run.communicate()
-    assert said == b"['https://id.gs1.org/01/09506000134352/21/A0001']\n"
+    for _ in range(2):
+        run = await asyncio.create_subprocess_exec(
+            sys.executable, "-c", program, stdout=subprocess.PIPE
+        )
+        said, _ = await run.communicate()
+        assert said == b"['https://id.gs1.org/01/09506000134352/21/A0001']\n"
     assert epcis.node.drugs.trace("09506000134352", "A0001").lot == "L1"
 
 

@@ -63,11 +63,12 @@ async def test_the_manual_s_program_reads_a_patient(fhir: Any) -> None:
     address, token = "http://127.0.0.1:7480/fhir", "SECRET"
     assert address in program
     program = program.replace(address, fhir.url.rstrip("/")).replace(token, fhir.secret)
-    run = await asyncio.create_subprocess_exec(
-        sys.executable, "-c", program, stdout=subprocess.PIPE
-    )
-    said, _ = await run.communicate()
-    assert b"1990-01-02" in said
+    for _ in range(2):
+        run = await asyncio.create_subprocess_exec(
+            sys.executable, "-c", program, stdout=subprocess.PIPE
+        )
+        said, _ = await run.communicate()
+        assert b"1990-01-02" in said
 
 
 async def test_fhirclient_reads_its_own_models(fhir: Any) -> None:
