@@ -24,43 +24,6 @@ from p2pmed.wire.codec import Wire
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "p2pmed"
 
-LAYERS = (
-    ("cli", "web"),
-    ("testing", "bench"),
-    ("node",),
-    ("services",),
-    ("aio", "storage"),
-    ("medical", "sync"),
-    ("mesh", "functions"),
-    ("kinds",),
-    ("transport", "discovery", "gossip", "consensus", "ledger"),
-    ("quorum",),
-    ("identity",),
-    ("wire",),
-    ("world",),
-    ("engine",),
-    ("values", "extras", "exports"),
-    ("limits", "errors"),
-    ("sentences",),
-)
-"""From the top: a package imports what stands below its line, and nothing beside or above it.
-
-``services`` are the modules of ``medical`` that have a node at hand (``medical/ports.py``): they
-wait for it, and write files that people ask for. All others of ``medical`` are pure.
-"""
-
-SEAMS = {
-    "p2pmed.consensus.interface": "the ledger is the application that an engine knows by it",
-    "p2pmed.ledger.state": "what a state machine and the ledger know of each other",
-    "p2pmed.ledger.transaction": "what gossip carries and the ledger orders",
-    "p2pmed.web.asking": "the command line asks a running node over the control socket",
-    "p2pmed.web.catalogues": "commands and pages say the same sentences in other languages",
-    "p2pmed.web.control": "the command line runs a node that can be asked",
-    "p2pmed.web.program": "and one whose program was changed under it",
-    "p2pmed.web.server": "and one that serves pages",
-    "p2pmed.web.waiting": "and one that waits for its passphrase",
-}
-"""Modules that packages on the same line may import, and why."""
 
 PURE = frozenset(
     {
@@ -248,28 +211,15 @@ def of_every_module(rule: Callable[[Path], None]) -> Callable[[], None]:
 # --- who may import whom --------------------------------------------------------------------
 
 
-def test_every_package_has_a_layer() -> None:
-    """No package stands outside the table."""
-    known = {package for line in LAYERS for package in line} - {"services"}
-    there = {package_of(path) for path in modules()} - {"__init__", "__main__", "_moved"}
-    assert there == known
-
-
 @of_every_module
-def test_imports_go_downwards_only(path: Path) -> None:
-    """A package imports from lines below its own; from its own line, only the seams."""
-    rank = {package: row for row, line in enumerate(LAYERS) for package in line}
-    own = layer_of(path)
-    if own in ("__init__", "__main__", "_moved"):
-        return
-    for name in imports(path):
-        parts = name.split(".")
-        other = "services" if name in services() else parts[1] if parts[1:] else ""
-        if parts[0] != "p2pmed" or other not in rank or other == own:
-            continue
-        below = rank[other] > rank[own]
-        beside = rank[other] == rank[own] and ".".join(parts[:3]) in SEAMS
-        assert below or beside, f"{name_of(path)} imports {name}"
+def test_only_pages_and_services_of_medicine_reach_upwards(path: Path) -> None:
+    """Within ``medical``, which import-linter takes as one layer, a module stays in its own."""
+    above = {"medical": "sync aio storage node web", "services": "node web", "node": "web"}
+    if package_of(path) == "medical" and layer_of(path) in above:
+        for name in imports(path):
+            file = ROOT / f"{name.replace('.', '/')}.py"
+            if name.startswith("p2pmed.") and file.exists():
+                assert layer_of(file) not in above[layer_of(path)].split(), f"it imports {name}"
 
 
 @of_every_module
@@ -332,15 +282,13 @@ SHARED = frozenset({"access", "chart", "display", "importing", "rest", "vault"})
 TOLD = frozenset({"answers", "words"})
 """Modules of a function that others may import: what it tells, and how it reads."""
 INNER = {
-    ("access", "consultations"): "files are put into a question or an answer",
-    ("access", "referrals"): "a letter lends keys to single records",
     ("cards", "registration"): "a card is made for whoever is registered",
     ("cases", "surgery"): "a case proves an operation, step by step",
     ("epcis", "drugs"): "events move the ledger's packs, and tell what moved them",
     ("importing", "summaries"): "a summary that comes back names records of this ledger",
-    ("registration", "referrals"): "results that a hospital returned are put right as records are",
     ("phones", "visits"): "a phone records visits by the same rules",
     ("prescriptions", "drugs"): "packs that fill a prescription leave the shelf",
+    ("prescriptions", "medicines"): "a prescription is checked as any medicine is",
     ("qualifications", "drugs"): "staff without a qualification are told of by what they did",
     ("qualifications", "supplies"): "so are those who moved supplies",
     ("qualifications", "surgery"): "and those who signed a checklist",

@@ -26,17 +26,20 @@ the peers tell by the log they hold.
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, suppress
 from enum import IntEnum, StrEnum
 from pathlib import Path
 from typing import Final, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError, DiskFull, InUse, P2pmedError, StorageError
+from p2pmed.storage.connections import Reader, open_reader
 from p2pmed.storage.disks import must_keep_a_home
 from p2pmed.storage.files import disk_error, exclusive, make_folder, read_file, replace_file
 from p2pmed.storage.mark import Mark, Traces, drop_other_marks, look_at, make_mark
-from p2pmed.storage.reading import read_disk
+from p2pmed.storage.memory import MemoryDisk
+from p2pmed.storage.schema import storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Count, Wire
@@ -348,3 +351,41 @@ def _inode(path: Path) -> int:
         return path.stat().st_ino & _INODE_MASK
     except FileNotFoundError:
         return 0
+
+
+# A database read beside whoever writes it: one moment of it, and nothing is ever staged.
+
+
+class ReadOnlyDisk:
+    """A ``world.Disk`` for reading only."""
+
+    def __init__(self, rows: Reader | MemoryDisk) -> None:
+        self.get = rows.get
+        self.scan = rows.scan
+
+    def stage(self, space: Space, key: bytes, value: bytes | None) -> None:
+        """Never called: a reader stages nothing."""
+        raise AssertionError
+
+    def scrub(self) -> None:
+        """Never called."""
+        raise AssertionError
+
+
+@contextmanager
+def read_disk(path: Path) -> Iterator[Disk]:
+    """The rows of the database at ``path``; none if there is no file, or a node is making it now.
+
+    Raises ``StorageError``.
+    """
+    if not path.exists() or not path.stat().st_size:
+        yield ReadOnlyDisk(MemoryDisk())
+        return
+    try:
+        connection = open_reader(path)
+    except sqlite3.Error as error:
+        raise storage_error(error, "opening the database") from error
+    with closing(connection):
+        connection.execute("BEGIN")
+        made = connection.execute("SELECT 1 FROM sqlite_schema WHERE name = 'kv'").fetchone()
+        yield ReadOnlyDisk(Reader(connection) if made else MemoryDisk())

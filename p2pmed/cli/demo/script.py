@@ -16,34 +16,26 @@ import contextlib
 import json
 import secrets
 import signal
+import subprocess
 import sys
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.aio.hardening import die_with_parent
-from p2pmed.cli.demo.count import count_all
 from p2pmed.cli.demo.day import write_day
-from p2pmed.cli.demo.folder import folder_for
 from p2pmed.cli.demo.screen import Screen
 from p2pmed.cli.demo.stage import Actor
 from p2pmed.cli.demo.staying import stay
 from p2pmed.cli.demo.story import PATIENCE_S, Story, submit, submit_final
-from p2pmed.cli.demo.waiting import (
-    MESH_SIZE,
-    all_anchored,
-    all_equal,
-    all_in_ledger,
-    all_meet,
-    everything_equal,
-    has,
-    until,
-)
 from p2pmed.errors import ConfigError, P2pmedError, counted
 from p2pmed.functions.columns import money
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.sync.founding import MeshPolicy
+from p2pmed.testing.census import Census, take_census
 
 PASSPHRASE_WORDS: Final = 3
 KILL_AFTER_S: Final = 0.05
@@ -425,3 +417,192 @@ async def _contradictions(story: Story) -> list[dict[str, Any]]:
                 found = await actor.ask("discrepancies.unresolved")
                 return list(found["discrepancies"])
     return []
+
+
+# Where the demonstration keeps its homes: a folder that goes with it, or one that was named. Rule:
+# a folder that nobody named is deleted however the demonstration ends. So a small process of its
+# own does it, which waits for ours to be gone: it outlives a closed terminal and a SIGKILL.
+
+DELETE: Final = """
+import os, shutil, sys, time
+sys.stdin.read()  # until nobody has the other end
+for _ in range(300):  # nodes that end may still write
+    shutil.rmtree(sys.argv[1], ignore_errors=True)
+    if not os.path.exists(sys.argv[1]):
+        break
+    time.sleep(0.1)
+"""
+
+
+@contextmanager
+def folder_for(named: Path | None) -> Iterator[Path]:
+    """The folder ``named``, which is kept, or a new one for this block.
+
+    Raises ``ConfigError`` if the named one holds anything.
+    """
+    if named is not None:
+        if named.exists() and any(named.iterdir()):
+            raise ConfigError(f"{named} is not empty", hint="name a new folder")
+        named.mkdir(parents=True, exist_ok=True)
+        yield named
+        return
+    folder = Path(tempfile.mkdtemp(prefix="p2pmed-demo-"))
+    words = [sys.executable, "-I", "-S", "-c", DELETE, str(folder)]
+    with subprocess.Popen(  # noqa: S603 (our own Python and words)
+        words, stdin=subprocess.PIPE, cwd="/", start_new_session=True
+    ):
+        yield folder
+
+
+# When a scene of the demonstration is over: asked of the nodes, never assumed.
+
+LOOK_S: Final = 0.25
+MESH_SIZE: Final = 4
+
+
+async def until(
+    story: Story,
+    done: Callable[[Story], Awaitable[bool]],
+    failure: str,
+    *,
+    seconds: float = PATIENCE_S,
+) -> None:
+    """Look every quarter of a second until it is so. ``ConfigError`` with ``failure``."""
+    try:
+        async with asyncio.timeout(seconds):
+            while not await done(story):  # noqa: ASYNC110 (other processes: nothing to await)
+                await asyncio.sleep(LOOK_S)
+    except TimeoutError:
+        if failure:
+            raise ConfigError(failure, hint=f"the nodes' logs are in {story.folder}") from None
+        raise
+
+
+async def _statuses(actors: Sequence[Actor]) -> list[dict[str, Any]]:
+    return list(await asyncio.gather(*(actor.look() for actor in actors)))
+
+
+async def all_meet(story: Story) -> bool:
+    """Everybody in the village is connected to everybody."""
+    statuses = await _statuses(story.mesh)
+    return all(status.get("peers", 0) >= MESH_SIZE - 1 for status in statuses)
+
+
+async def all_in_ledger(story: Story) -> bool:
+    """All nodes live in one ledger."""
+    statuses = await _statuses(list(story.actors.values()))
+    return len({status.get("ledger") for status in statuses}) == 1 and bool(statuses[0]["ledger"])
+
+
+async def all_equal(story: Story) -> bool:
+    """Everybody in the village holds the same, and nothing waits."""
+    statuses = await _statuses([*story.mesh, story["insurer"]])
+    seen = {(s.get("entries"), s.get("height"), s.get("state_root")) for s in statuses}
+    return len(seen) == 1 and all(status.get("pending") == 0 for status in statuses)
+
+
+async def has(actor: Actor, **wanted: Any) -> bool:
+    """The actor's status says what is wanted."""
+    status = await actor.look()
+    return all(status.get(name) == value for name, value in wanted.items())
+
+
+async def all_anchored(story: Story) -> bool:
+    """The county has ordered all that it was told was written, and has executed the village."""
+    county = await story["county"].look()
+    if county.get("pending") != 0:
+        return False
+    wanted = {device: seq for device, seq in story.acknowledged.items() if seq}
+    held = (await story["county"].ask("general.logs"))["logs"]
+    if any(held.get(device, 0) < seq for device, seq in wanted.items()):
+        return False
+    anchored = (await story["county"].ask("mesh.villages"))["villages"]
+    return bool(anchored) and not any(row["due"] for row in anchored)
+
+
+async def everything_equal(story: Story) -> bool:
+    """The county too has all that the village has, and has executed it."""
+    if not await all_equal(story):
+        return False
+    statuses = await _statuses(list(story.actors.values()))
+    return len({status.get("entries") for status in statuses}) == 1 and await all_anchored(story)
+
+
+# The end of the demonstration: counted from the stores of the stopped nodes.
+
+
+async def count_all(
+    story: Story, contradictions: list[dict[str, Any]], failure: str, *, kept: bool
+) -> dict[str, Any]:
+    """Counted from the stores of the stopped nodes, by device, log and certificate.
+
+    ``kept`` says whether these stay after the end.
+    """
+    homes = {name: story.folder / name for name in story.actors}
+    census = await take_census(homes, story.network) if homes else Census({})
+    records = census.records()
+    at_county = census.homes["county"].records if "county" in census.homes else {}
+    village, county = _ledger_of(story, "clinic-a"), _ledger_of(story, "county")
+    lost = _lost(story, census) + sum(name not in at_county for name in records)
+    anchored = census.ordered_by(county) if county else 0
+    report = {
+        "ok": False,
+        "processes": len(story.actors),
+        "patients": max((home.patients for home in census.homes.values()), default=0),
+        "records_submitted": len(records),
+        "records_stored": len(at_county),
+        "records_final": census.ordered_by(village) if village else 0,
+        "records_anchored": anchored,
+        "lost": lost,
+        "diverged": census.diverged + sum(len(home.faults) for home in census.homes.values()),
+        "kills": story.kills,
+        "discrepancies": len(contradictions),
+        "contradictions": contradictions,
+        "mesh_height": census.height(village) if village else 0,
+        "county_height": census.height(county) if county else 0,
+        "seconds": round(story.screen.seconds, 1),
+        "discovery": story.discovery,
+        "folder": str(story.folder) if kept else "",
+        "failure": failure,
+        "look_further": _next_command(story.folder, kept=kept),
+    }
+    report["ok"] = (
+        not failure
+        and bool(records)
+        and lost == 0
+        and report["diverged"] == 0
+        and anchored == len(records)
+    )
+    return report
+
+
+def _next_command(folder: Path, *, kept: bool) -> str:
+    """What somebody types who wants to see more."""
+    if not kept:
+        return f"{_program()} demo --folder p2pmed-demo   # keeps the homes"
+    home, secret = folder / "clinic-a", folder / "passphrase"
+    return f"{_program()} patient list --home {home} --passphrase-file {secret}"
+
+
+def _program() -> str:
+    """How this very p2pmed is called from a shell."""
+    beside = Path(sys.executable).with_name("p2pmed")
+    return str(beside) if beside.exists() else f"{sys.executable} -m p2pmed"
+
+
+def _ledger_of(story: Story, name: str) -> bytes:
+    """The id of the ledger that a node lived in; what it holds is counted elsewhere."""
+    actor = story.actors.get(name)
+    return bytes.fromhex((actor.status.get("ledger") if actor else None) or "")
+
+
+def _lost(story: Story, census: Census) -> int:
+    """Acknowledged entries that their own author's store does not hold."""
+    missing = 0
+    for actor in story.actors.values():
+        home = census.homes[actor.name]
+        held = sum(
+            next_seq for lane, next_seq in home.logs.items() if lane.author.hex() == actor.device
+        )
+        missing += max(0, story.acknowledged.get(actor.device, 0) - held)
+    return missing

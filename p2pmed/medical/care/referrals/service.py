@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, Unpack, cast
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
@@ -43,7 +43,6 @@ from p2pmed.medical.care.referrals.answers import (
 from p2pmed.medical.care.referrals.exam_windows import CODES_MAX, DAYS_MAX, ExamWindows
 from p2pmed.medical.care.referrals.examinations import Examinations, examinations, windows_here
 from p2pmed.medical.care.referrals.exams import Warned
-from p2pmed.medical.care.referrals.lending import lend
 from p2pmed.medical.care.referrals.rules import (
     LETTER_TYPE,
     RESULTS,
@@ -54,10 +53,11 @@ from p2pmed.medical.care.referrals.rules import (
 )
 from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.resources import occurred_day, read_resource, reread_resource
 from p2pmed.medical.patient.importing.subjects import Sure, check_record
-from p2pmed.medical.patient.timelines.wording import describe_together
+from p2pmed.medical.patient.timelines.wording import describe_items, describe_together
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     facility_parties,
@@ -65,7 +65,7 @@ from p2pmed.medical.record.access.case_texts import (
     refuse_closed,
     sealed_drafts,
 )
-from p2pmed.medical.record.access.lent_records import person_keys
+from p2pmed.medical.record.access.lent_records import person_keys, record_keys
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.case_keys import (
     RECORDS_MAX,
@@ -172,11 +172,11 @@ class Referrals:
             and found.envelope.subject == patient
         ]
         await self._announce_open(patient, referral, [entry, *(found for _, found in here)])
-        chosen = frozenset(self._letter(entry, body, case).records)
+        along = frozenset(self._letter(entry, body, case).records)
         return [
             opened
             for key, found in here
-            if key.record in chosen and (opened := self._lent(key, found)) is not None
+            if key.record in along and (opened := self._lent(key, found)) is not None
         ]
 
     async def _announce_open(
@@ -554,3 +554,42 @@ def _skimmed(records: Sequence[Result]) -> tuple[str, ...]:
     """Each record as a doctor skims it: the day and what it says."""
     found = describe_together([each.resource for each in records])
     return tuple(told.line(before=occurred_day(members)) or "no words" for told, members in found)
+
+
+# What goes along with a referral: a key for each record that has one, and the rest in words. Rule
+# of this file: nothing that was chosen stays behind. A prescription, a pack, an answer or a record
+# under a linked pseudonym opens by keys that a referral does not hand over, so the letter says what
+# it says. Implements ``spec/care.md``, section 3.
+
+TITLES: Final = {section.name: section.title for section in SECTIONS}
+LINE_CHARS_MAX: Final = 400
+
+
+async def lend(
+    node: Records, patient: bytes, records: Iterable[bytes]
+) -> tuple[tuple[RecordKey, ...], tuple[str, ...]]:
+    """Keys of ``records`` (transaction ids), and a line for each that goes along in words.
+
+    Raises as ``record_keys``.
+    """
+    chosen = tuple(dict.fromkeys(records))
+    apart = [name for name in chosen if _is_apart(node, patient, name)]
+    said = {}
+    if apart:
+        # The whole record: one entry may name the medicine of another.
+        items = await node.timelines.of(patient, person=True, bundles=True)
+        said = await describe_items(node, items, today(node).isoformat())
+    lines = []
+    for name in apart:
+        if name in said:
+            told, members = said[name]
+            title = TITLES.get(section_of(members)) or str(members.get("resourceType"))
+            lines.append(f"{title}: {told.line(LINE_CHARS_MAX, before=occurred_day(members))}")
+    in_words = said.keys() & set(apart)
+    return record_keys(node, patient, (n for n in chosen if n not in in_words)), tuple(lines)
+
+
+def _is_apart(node: Records, patient: bytes, record: bytes) -> bool:
+    """Whether no key of ``patient``'s own records opens it."""
+    entry, apart = node.find(record), node.timelines.apart.kinds
+    return entry is not None and (entry.kind in apart or entry.envelope.subject != patient)

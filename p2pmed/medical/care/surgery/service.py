@@ -42,8 +42,17 @@ from p2pmed.medical.care.surgery.answers import (
     OperationRecord,
     OperationRow,
     SignedEntry,
+    UnfitSigner,
 )
-from p2pmed.medical.care.surgery.checklist import ITEMS, ROLES, STEPS, Answer, Phase, TeamRole
+from p2pmed.medical.care.surgery.checklist import (
+    ITEMS,
+    ROLES,
+    SCOPE_OF_ROLE,
+    STEPS,
+    Answer,
+    Phase,
+    TeamRole,
+)
 from p2pmed.medical.care.surgery.report import note_words, operation_report
 from p2pmed.medical.care.surgery.rules import (
     CHECKLIST_PURPOSE,
@@ -60,7 +69,6 @@ from p2pmed.medical.care.surgery.rules import (
     counts_of,
     surgery_row,
 )
-from p2pmed.medical.care.surgery.signers import Signers, refuse_slips, unfit
 from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, Told, Written, assess, number_of
 from p2pmed.medical.care.surgery.words import listed, shown
 from p2pmed.medical.fhir.display.stored import describe_resource
@@ -68,6 +76,8 @@ from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, commitment, open_body, seal_body
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.qualifications import qualified
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import Wire
 
@@ -555,3 +565,40 @@ class Surgery:
         for entry, body in self.entries(surgery):
             counts[entry.author] = max(counts.get(entry.author, 0), number_of(body))
         return tuple(sorted(counts.items()))
+
+
+# People who sign what a team did in the theatre, each by a key file and for one role.
+
+Signers: TypeAlias = Annotated[
+    Sequence[tuple[Signer, TeamRole]],
+    Says(name="person_files", form="people", roles=TeamRole, items=12, help="a person's keys"),
+]
+
+
+def refuse_slips(people: Sequence[tuple[Signer, TeamRole]], needed: Iterable[TeamRole]) -> None:
+    """Who forgot to sign, or signed twice, does it again: nothing is written yet."""
+    present = [role for _, role in people]
+    missing = [role.name.lower() for role in needed if role not in present]
+    if missing:
+        raise ConfigError(
+            f"signers: {' and '.join(missing)} must sign this too",
+            hint=f"--sign {missing[0]}=FILE; `p2pmed card person` makes the file",
+        )
+    if len({person.person for person, _ in people}) < len(people):
+        raise ConfigError("signers: one person signs for one role only")
+
+
+def unfit(desk: Desk, people: Iterable[tuple[Signer, TeamRole]]) -> tuple[UnfitSigner, ...]:
+    """Who of them is not qualified now, for what, and why: what a refusal was about."""
+    state, now, found = desk.state(), desk.now_ms(), []
+    me = member(state, desk.key)
+    for person, role in people:
+        scope = SCOPE_OF_ROLE[role]
+        why = qualified(state, person.person, scope, now, place=me.place if me else None)
+        if why is not None:
+            found.append(
+                UnfitSigner(
+                    person=person.person, role=role.name.lower(), scope=scope, reason=why.value
+                )
+            )
+    return tuple(found)

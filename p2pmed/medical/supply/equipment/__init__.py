@@ -2,7 +2,7 @@
 
 Every event is a fact, and ``lives.py`` works out of all of them how a device stands: so nothing is
 lost where two places were cut off from each other. ``bodies.py`` and ``rules.py`` are the types of
-transactions, ``showing.py`` makes the lists, ``service.py`` is ``node.equipment``.
+transactions, ``service.py`` is ``node.equipment``.
 """
 
 from __future__ import annotations
