@@ -220,6 +220,9 @@ class Desk(Protocol):
     def meaning(self, verdict: str) -> str:
         """What a refusal means, as a sentence."""
 
+    def reads_records(self) -> bool:
+        """Whether the person who asks has a role that is shown illnesses and results."""
+
     def staff(self) -> Mapping[bytes, str]:
         """Names of this device's staff, by the person's key."""
 

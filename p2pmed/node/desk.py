@@ -35,6 +35,7 @@ from p2pmed.node.lookup import (
     find_reader,
     open_person,
 )
+from p2pmed.node.staff_roles import CARE, has_role
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.chains import Chains
@@ -303,6 +304,10 @@ class NodeDesk:
     def meaning(self, verdict: str) -> str:
         """By the types that are registered here."""
         return self._node.meaning(verdict)
+
+    def reads_records(self) -> bool:
+        """By ``staff_roles.py``."""
+        return has_role(self._node.sessions, CARE)
 
     def staff(self) -> dict[bytes, str]:
         """By their files."""

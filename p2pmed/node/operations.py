@@ -23,7 +23,7 @@ from p2pmed.functions.function import Act, Function
 from p2pmed.medical.patient.search.naming import telling_whom
 from p2pmed.node.functions import all_functions
 from p2pmed.node.node import Node
-from p2pmed.node.staff_roles import require
+from p2pmed.node.staff_roles import allowed_for, require_role
 
 __all__ = ["Arguments", "Operation", "carry_out", "operation_of", "operations", "operations_of"]
 
@@ -59,7 +59,7 @@ async def carry_out(
 ) -> dict[str, Any]:
     """Do one act of a function as it was asked."""
     service = node.service(function.attribute)
-    require(node.sessions, act.operation, changes=act.writes or bool(act.does))
+    require_role(node.sessions, allowed_for(act))
     telling: AbstractContextManager[list[dict[str, str]]] = nullcontext([])
     with telling_whom() if act.reads else telling as found:
         answer = await act.call(service, node.desk, arguments, report)

@@ -1,7 +1,7 @@
 """What each member of staff may do at this device: one table for commands, pages, HTTP and FHIR.
 
 Rule of this file: a person without roles may do everything, as in homes that never had any. Roles
-limit what is changed and what is carried away; whoever may unlock may read. They are this device's
+limit what is changed, shown and carried away; the keys are the same for all. They are this device's
 own (``roles.json``, by name, so they outlast new keys), and no rule of the ledger.
 """
 
@@ -21,6 +21,7 @@ from p2pmed.node.home import staff_files
 from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:
+    from p2pmed.functions.function import Act
     from p2pmed.node.sessions import Sessions
 
 FILE: Final = "roles.json"
@@ -38,9 +39,10 @@ class StaffRole(StrEnum):
 
 Roles = Mapping[str, tuple[StaffRole, ...]]
 """By a person's name."""
+_Table = tuple[tuple[tuple[StaffRole, ...], str], ...]
 
 ANYBODY: Final = tuple(StaffRole)
-ADMINISTRATOR: Final = (StaffRole.ADMINISTRATOR,)
+ADMINISTRATOR: Final[tuple[StaffRole, ...]] = (StaffRole.ADMINISTRATOR,)
 PRESCRIBER: Final = (StaffRole.PRESCRIBER,)
 CARE: Final = (StaffRole.NURSE, *PRESCRIBER)
 DESK: Final = (StaffRole.RECEPTION, *CARE)
@@ -48,7 +50,7 @@ COUNTER: Final = (*CARE, StaffRole.PHARMACIST)
 
 ALWAYS: Final = "export.* bundle.* backup.* audit.* case.export evidence.export staff.*"
 """Acts that are held against the table though they write no transaction and have no button."""
-TABLE: Final = (
+TABLE: Final[_Table] = (
     (ANYBODY, "session.* staff.list staff.pin staff.passwd"),
     (PRESCRIBER, "prescription.issue prescription.cancel patient.add patient.amend surgery.plan"),
     (ADMINISTRATOR, "*.load *.remove *.publish vaccines.schedule emergency.key emergency.review"),
@@ -64,12 +66,24 @@ TABLE: Final = (
     (CARE, "consult.* surgery.* forms.* pathways.* import.card"),
 )
 """Who may do which acts; the first row that fits holds. The rest is the administrator's."""
+READING: Final[_Table] = (
+    (ANYBODY, "patient.readers patient.reads patient.audience card.list link.show erase.list"),
+    (ANYBODY, "claim.* emergency.list drugs.verify"),
+    (COUNTER, "prescription.show prescription.sheet prescription.list"),
+    (CARE, "patient.timeline patient.disputes find.record card.emergency proofs.* phone.waiting"),
+    (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations"),
+    (CARE, "vaccines.due vaccines.day"),
+)
+"""Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""
 
 
-def allowed(operation: str, *, changes: bool = True) -> tuple[StaffRole, ...]:
+def allowed(
+    operation: str, *, changes: bool = True, of_patient: bool = False
+) -> tuple[StaffRole, ...]:
     """The roles that may do an act, such as ``prescription.issue``."""
     if not changes and not _fits(operation, ALWAYS):
-        return ANYBODY
+        rest = CARE if of_patient else ANYBODY
+        return next((roles for roles, acts in READING if _fits(operation, acts)), rest)
     listed = next((roles for roles, acts in TABLE if _fits(operation, acts)), None)
     return listed or _declared(operation.partition(".")[0]) or ADMINISTRATOR
 
@@ -81,22 +95,38 @@ def _declared(name: str) -> tuple[StaffRole, ...]:
     )
 
 
+def allowed_for(act: Act) -> tuple[StaffRole, ...]:
+    """The roles that may do a declared act."""
+    names_one = any(each.name == "patient" for each in act.parameters)
+    return allowed(act.operation, changes=act.writes or bool(act.does), of_patient=names_one)
+
+
 def _fits(operation: str, patterns: str) -> bool:
     return any(fnmatchcase(operation, each) for each in patterns.split())
 
 
+def has_role(sessions: Sessions, needed: Collection[StaffRole]) -> bool:
+    """Whether the person for whom this task works has one of these roles, or is not limited."""
+    if needed == ANYBODY or not (person := sessions.actor):
+        return True
+    if not (roles := roles_at(sessions.folder)):
+        return True
+    own = next((roles.get(file.name) for file in sessions.staff() if file.person == person), ())
+    return not own or not set(own).isdisjoint(needed)
+
+
+def require_role(sessions: Sessions, needed: Collection[StaffRole]) -> None:
+    """Raises ``Denied`` unless ``has_role``."""
+    if not has_role(sessions, needed):
+        raise Denied(
+            f"this needs one of these roles: {', '.join(needed)}",
+            hint="ask a colleague; an administrator gives roles with `p2pmed staff role`",
+        )
+
+
 def require(sessions: Sessions, operation: str, *, changes: bool = True) -> None:
     """Raises ``Denied`` unless the person for whom this task works has a role for an act."""
-    needed = allowed(operation, changes=changes)
-    if needed == ANYBODY or not (person := sessions.actor):
-        return
-    if roles := roles_at(sessions.folder):
-        own = next((roles.get(file.name) for file in sessions.staff() if file.person == person), ())
-        if own and set(own).isdisjoint(needed):
-            raise Denied(
-                f"this needs one of these roles: {', '.join(needed)}",
-                hint="ask a colleague; an administrator gives roles with `p2pmed staff role`",
-            )
+    require_role(sessions, allowed(operation, changes=changes))
 
 
 def roles_at(home: Path) -> Roles:

@@ -18,6 +18,7 @@ from p2pmed.functions.saved_tables import json_or_sheet, read_json, table_text
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions
 from p2pmed.node.operations import Arguments, carry_out
+from p2pmed.node.staff_roles import allowed_for, require_role
 from p2pmed.sentences import joined, say
 from p2pmed.web.pages.field_words import asked, called, offered, passed_over
 from p2pmed.web.pages.outcomes import outcome
@@ -62,6 +63,7 @@ def _act(site: Site, request: web.Request) -> tuple[Function, Act]:
         for act in function.acts():
             if act.operation == wanted:
                 site.node.service(function.attribute)  # raises where it is not offered
+                require_role(site.node.sessions, allowed_for(act))
                 return function, act
     raise web.HTTPNotFound
 

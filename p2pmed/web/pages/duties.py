@@ -1,10 +1,11 @@
-"""Which act each page's form stands for, so that staff roles hold on pages as everywhere else."""
+"""Which act each page and its form stand for, so that staff roles hold on pages too."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from p2pmed.node.functions import functions
+from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, allowed
 
 ACTS: Final = {
     **{link.path: link.act for each in functions() for link in each.menu if link.act},
@@ -13,6 +14,7 @@ ACTS: Final = {
     "/p/{handle}/card": "card.issue",
     "/p/{handle}/arrive": "visits.arrive",
     "/p/{handle}/visit/next": "visits.plan",
+    "/p/{handle}/audience": "visits.arrive",
     "/today": "visits.call",
     "/appointments": "appointment.arrive",
     "/p/{handle}/book": "appointment.book",
@@ -32,11 +34,24 @@ ACTS: Final = {
 }
 OPEN: Final = frozenset(
     {"/find", "/codes", "/certificate", "/p/{handle}", "/patients", "/smart/authorize"}
-    | {"/p/{handle}/audience", "/acts/{operation}"}
+    | {"/acts/{operation}"}
 )
 """Forms that only look something up; the last is held against its own act."""
+CLINICAL: Final = ("/p/", "/refer", "/consult", "/theatre", "/vaccines", "/phones", "/smart/")
+"""How the addresses begin that show a record."""
 
 
 def act_of(path: str) -> str:
     """Empty if anybody may send the form; one that is not listed is for those who treat."""
     return "" if path in OPEN else ACTS.get(path, "visits.record")
+
+
+def readers_of(path: str) -> tuple[StaffRole, ...]:
+    """The roles that may open a page: one about a patient or a case is for those who treat, or
+    for those who may send its form.
+    """
+    if path in ACTS and path.startswith("/p/"):
+        return allowed(ACTS[path])
+    if path == "/dispense":
+        return COUNTER
+    return CARE if path.startswith(CLINICAL) else ANYBODY

@@ -25,9 +25,9 @@ from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.node import Node
-from p2pmed.node.staff_roles import require
+from p2pmed.node.staff_roles import allowed, has_role, require, require_role
 from p2pmed.web.guard import is_ours
-from p2pmed.web.pages.duties import act_of
+from p2pmed.web.pages.duties import act_of, readers_of
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import Once, SentBefore, with_tokens
@@ -125,9 +125,23 @@ class Site:
         """
         if late is not None:
             page = self._noted(page)
-        self.app.router.add_get(path, self._for_staff(page, of=of))
+        self.app.router.add_get(path, self._for_staff(self._by_role(path, page), of=of))
         if changes is not None:
+            changes = self._by_role(path, changes)
             self.app.router.add_post(path, self._for_staff(changes, late, of=of, act=act_of(path)))
+
+    def _by_role(self, path: str, page: Page) -> Page:
+        """``page`` for the roles that may read it; others get a patient's name and their tasks."""
+        needed = readers_of(path)
+
+        async def shown(request: web.Request) -> web.StreamResponse:
+            if path == "/p/{handle}" and not has_role(self.node.sessions, needed):
+                person = await self.person(request, strip=True)
+                return self.show(request, "front_desk.html", person=person)
+            require_role(self.node.sessions, needed)
+            return await page(request)
+
+        return shown
 
     def add_for_patients(self, path: str, page: Page, *, changes: Page) -> None:
         """Hang a page at ``path`` for the browser that was handed to patients."""
@@ -176,6 +190,8 @@ class Site:
             "path": request.path,
             "works_with": offered,
             "menu": [link for each in self.functions if each.name in offered for link in each.menu],
+            "may": lambda act: has_role(self.node.sessions, allowed(act)),
+            "reads_records": self.node.desk.reads_records(),
             "closing": self.node.closing,
             "desk": desk_of(self.node),
             "place_named": partial(place_named, self.node),

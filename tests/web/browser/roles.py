@@ -27,6 +27,7 @@ from p2pmed.medical import (
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.record.keyring import Category
+from p2pmed.node.staff_roles import StaffRole, keep_roles
 from p2pmed.testing.homes import until
 
 GTIN = "09506000134352"
@@ -429,7 +430,15 @@ async def volunteer(day: Day) -> None:
     await me.go("/", "trust the clinic")
 
 
+async def receptionist(day: Day) -> None:
+    """Finds a patient, and is shown no record."""
+    home = day.clinic.sessions.folder
+    keep_roles(home, "keeper", [StaffRole.RECEPTION])
+    await day.person.find("0005550119", "a patient at reception")
+    keep_roles(home, "keeper", [])
+
+
 ROLES = (
     *(before, nurse_at_the_door, nurse_with_a_patient, vaccinator, storekeeper, pharmacist),
-    *(doctor, insurer, county_officer, patient, health_worker, volunteer),
+    *(doctor, insurer, county_officer, patient, health_worker, receptionist, volunteer),
 )

@@ -12,7 +12,7 @@ from p2pmed.medical.exchange.fhir_server import routes
 from p2pmed.node import staff_roles
 from p2pmed.node.functions import all_functions
 from p2pmed.node.operations import Arguments, operation_of
-from p2pmed.node.staff_roles import StaffRole, allowed
+from p2pmed.node.staff_roles import StaffRole, allowed_for
 from p2pmed.web.pages import duties
 
 WORDS = "seven other words"
@@ -26,22 +26,33 @@ async def _as(clinic: Any, *roles: StaffRole) -> None:
 
 def test_the_tables_name_acts_that_exist() -> None:
     """A misspelt one would leave its act to the wrong role."""
-    patterns = " ".join([staff_roles.ALWAYS, *(acts for _, acts in staff_roles.TABLE)]).split()
+    patterns = " ".join(
+        [staff_roles.ALWAYS, *(acts for _, acts in (*staff_roles.TABLE, *staff_roles.READING))]
+    ).split()
     for each in (*patterns, *duties.ACTS.values(), *routes.ACTS.values()):
         assert any(fnmatchcase(name, each) for name in ACTS), each
 
 
 @pytest.mark.parametrize("role", StaffRole)
 async def test_every_act_is_refused_to_the_roles_that_lack_it(clinic: Any, role: StaffRole) -> None:
-    """Before any argument is looked at; and no act that writes is open to everybody."""
+    """Before any argument is looked at, as a command, over HTTP and on its generated form;
+    and no act that writes is open to everybody.
+    """
+    node = clinic.node
     await _as(clinic, role)
-    offered = {act.operation for each in clinic.node.offered() for act in each.acts()}
+    own = {"Authorization": f"Bearer {node.tokens.create('own', staff='Ma Aye').secret}"}
+    offered = {act.operation for each in node.offered() for act in each.acts()}
     for name, act in ACTS.items():
-        roles = allowed(name, changes=act.writes or bool(act.does))
+        roles = allowed_for(act)
         assert not act.writes or set(roles) != set(StaffRole) or name.startswith("claim."), name
         if role not in roles and (name in offered or name.startswith("staff.")):
             with pytest.raises(Denied, match="one of these roles"):
-                await operation_of(clinic.node, name)(clinic.node, Arguments({}), lambda told: None)
+                await operation_of(node, name)(node, Arguments({}), lambda told: None)
+        if role not in roles and name in offered:
+            async with clinic.client.post(f"/v1/{name}", json={}, headers=own) as answer:
+                assert answer.status == 403, name
+            status, _, text = await clinic.post(f"/acts/{name}")
+            assert "one of these roles" in text or status == 404, name
 
 
 async def test_reception_registers_and_does_not_prescribe(clinic: Any) -> None:

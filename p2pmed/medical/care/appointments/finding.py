@@ -126,7 +126,7 @@ def visit_of(desk: Desk, slot: Slot, booking: bytes) -> Visit:
         birth_date=visitor.birth if visitor else "",
         phone=visitor.phone if visitor else "",
         clinic=visitor.clinic if visitor else "",
-        why=visitor.why if visitor else "",
+        why=visitor.why if visitor and desk.reads_records() else "",
     )
 
 

@@ -20,6 +20,7 @@ from p2pmed.medical.care.visits.agenda import Agenda
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Person
 from p2pmed.medical.care.visits.facts import What
 from p2pmed.medical.care.visits.lists import ANSWER, DayList, Row, order, rows_of
+from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.care.visits.unfinished import Unfinished
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -28,7 +29,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.consent import grants
 from p2pmed.mesh.membership import member
-from p2pmed.values import Moment, asdict
+from p2pmed.values import Moment, asdict, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.care.referrals.service import Referral
@@ -84,6 +85,9 @@ class DayLists:
         shown = {name: several[:limit] for name, several in lists.items()}
         people = await self.people(who for several in shown.values() for who, _ in several)
         told = {name: _listed(several, people) for name, several in shown.items()}
+        if not self._node.desk.reads_records():
+            for name in told.keys() - {"came", "sent"}:
+                told[name] = tuple(replace(each, text=IN_THE_RECORD) for each in told[name])
         return ClinicDay(
             day=day_text(today),
             waiting=told["waiting"],

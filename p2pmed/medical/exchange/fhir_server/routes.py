@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final
 
@@ -54,7 +55,7 @@ from p2pmed.medical.fhir.rest.operations import OPERATIONS, operation
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome, outcome_of, status_of
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import is_resource_type
-from p2pmed.node.staff_roles import require
+from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, require, require_role
 from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
 from p2pmed.values import replace
 from p2pmed.web.guard import bearer
@@ -74,6 +75,12 @@ ACTS: Final = {
     "Claim": "claim.submit",
 }
 """For staff roles, the act that writing a type stands for; all others are part of a visit."""
+FOR_ANYBODY: Final = frozenset(
+    {"Patient", "RelatedPerson", "Coverage", "Practitioner", "Organization", "Location", "Slot"}
+)
+"""Types that tell no illness."""
+BEYOND: Final = re.compile(r"^_(?:has|include|revinclude|filter)|\.")
+"""Search parameters that look into other resources."""
 
 log = logging.getLogger("p2pmed.web")
 
@@ -84,6 +91,20 @@ def add_fhir(app: web.Application, node: Node) -> None:
     app.on_startup.append(server.subscriptions.begin)
     app.on_shutdown.append(server.subscriptions.close)
     app.router.add_route("*", ROOT + "{tail:.*}", server.handle)
+
+
+def _readers(asked: Asked, method: str, path: tuple[str, ...]) -> tuple[StaffRole, ...]:
+    """The roles that may be shown the answer. What reaches beyond one type is for ``CARE``."""
+    if path[0] in DEFINITIONS or path[-1] == "$validate":
+        return ANYBODY
+    pairs = (*asked.pairs, *pairs_of(asked.headers.get("If-None-Exist", "")))
+    is_within = any(step.startswith("$") or is_resource_type(step) for step in path[1:])
+    if is_within or any(BEYOND.search(name) for name, _ in pairs):
+        return CARE
+    is_new = method == "POST" and len(path) == 1 and path[0] != SUBSCRIPTION
+    if path[0] in FOR_ANYBODY or (is_new and not pairs):
+        return ANYBODY
+    return COUNTER if path[0].startswith(("Medication", "Allergy")) else CARE
 
 
 def _must_heed_conditions(asked: Asked) -> None:
@@ -182,6 +203,7 @@ class _Server:
         return await handler(asked)
 
     def _must_be_allowed(self, asked: Asked, method: str, path: tuple[str, ...]) -> None:
+        require_role(self._node.sessions, _readers(asked, method, path))
         if method in READS or only_reads(path):
             return
         if not asked.may_write:

@@ -124,7 +124,7 @@ async def _page(
 
 def _visits(site: Site, person: Person) -> list[tuple[str, str, str]]:
     """Visits of the last months, the newest first: handle, day, and why."""
-    since = site.node.desk.now_ms() - RECENT_MS
+    since, is_shown = site.node.desk.now_ms() - RECENT_MS, site.node.desk.reads_records()
     found = [
         (item, person.said[item.id])
         for item in reversed(person.items)
@@ -134,6 +134,6 @@ def _visits(site: Site, person: Person) -> list[tuple[str, str, str]]:
         and moment_of(item) > since
     ]
     return [
-        (site.handles.handle(item.id), occurred_day(members), described.what)
+        (site.handles.handle(item.id), occurred_day(members), described.what if is_shown else "")
         for item, (described, members) in found[:VISITS_MAX]
     ]
