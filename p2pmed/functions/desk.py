@@ -14,6 +14,7 @@ from p2pmed.values import Value
 if TYPE_CHECKING:  # commands load this module, and need none of these
     from p2pmed.engine import Entropy
     from p2pmed.functions.calendars import Calendar
+    from p2pmed.functions.views import Views
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.identity.sealing import BoxSecret
     from p2pmed.ledger.state import Readable, Verdict
@@ -234,6 +235,10 @@ class Desk(Protocol):
 
     def describe(self, device: bytes) -> Device:
         """The name and place of the device with this key."""
+
+    @property
+    def views(self) -> Views:
+        """SQL tables that the node derives from records and from the state."""
 
     @property
     def library(self) -> Library:

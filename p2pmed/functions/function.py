@@ -239,6 +239,8 @@ class Function(Value, kw_only=True):
     """Menu entries for those pages."""
     timeline: str = ""
     """A ``TimelineSource`` that shows its transactions in patients' timelines."""
+    views: tuple[str, ...] = ()
+    """Its ``View`` objects: SQL tables that the node derives from records or from the state."""
     erase: str = ""
     """A function that is given an ``Erased``, and deletes what was kept outside the ledger."""
 

@@ -102,6 +102,7 @@ class Gaps:
         self._disk.stage(Space.ENTRY, place, entry.raw)
         if entry.envelope.subject:
             self._disk.stage(Space.SUBJECT, entry.envelope.subject + place, b"")
+        self._logs.note_revised(entry)
         return True
 
     def awaits(self, lane: LaneKey, seq: int) -> bool:
@@ -121,6 +122,7 @@ class Gaps:
         stub = make_stub(entry.id, Why.PRUNED)
         self._disk.stage(Space.ENTRY, place_of(log.number, entry.seq), stub)
         self._logs.forget(entry.id)
+        self._logs.note_revised(entry)
         return len(entry.raw) - len(stub)
 
     def reopen(self, lane: LaneKey, start: int, end: int) -> bool:

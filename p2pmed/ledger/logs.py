@@ -32,13 +32,15 @@ from p2pmed.limits import BLOCK_BYTES_MAX, INCARNATIONS_MAX, LANES_MAX
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
 
-__all__ = ["Lane", "Logs"]
+__all__ = ["REVISED", "Lane", "Logs"]
 
 BRANCHES_WANTED_MAX: Final = 64
 """Branches that blocks order and that are not here, asked for at once."""
 
 _BRANCH: Final = b"branch"
 
+REVISED: Final = b"revised "
+"""Row of ``Space.LOCAL``, before a type's name, a space and a subject: see ``note_revised``."""
 ENTRIES_CACHED_MAX: Final = 8_192
 """Decoded entries kept: two full blocks, so that what was just stored is executed undecoded."""
 
@@ -68,6 +70,8 @@ class Logs:
         self.ahead: dict[bytes, Entry] = {}  # recalls and revocations before their logs, by id
         self.grown = 0
         """How often a log grew since they were opened."""
+        self.revisions = 0
+        """How often an entry about a subject was changed in its place since then."""
         self._load()
 
     def _load(self) -> None:
@@ -331,6 +335,16 @@ class Logs:
             self._disk.stage(Space.ENTRY, place_of(lane.number, entry.seq), entry.raw)
         if entry.id in self._cache:
             self._cache[entry.id] = entry
+        self.note_revised(entry)
+
+    def note_revised(self, entry: Entry) -> None:
+        """Note for those who follow the logs that an entry behind their cursor came, went, or
+        lost or regained its key.
+        """
+        if entry.envelope.subject:
+            self.revisions += 1
+            name = REVISED + entry.kind.encode() + b" " + entry.envelope.subject
+            self._disk.stage(Space.LOCAL, name, b"")
 
     def _dispute(self, lane: Lane) -> None:
         """Find where a frozen log forked. Evidence above its end disputes its last entry."""

@@ -136,6 +136,9 @@ class DurableState:
         self._cache: dict[bytes, bytes | None] = {}
         self.held: HeldState | None = None
         """The state as it was after some block, while a peer reads it."""
+        self.watched: dict[tuple[bytes, object], dict[bytes, None]] = {}
+        """By prefix and watcher: keys that were written. A watcher who lets more than
+        ``ROWS_CACHED_MAX`` gather is dropped."""
 
     def get(self, key: bytes) -> bytes | None:
         """The row's value."""
@@ -175,6 +178,10 @@ class DurableState:
                 self.held = None
         self._disk.stage(Space.STATE, self._ledger + key, value)
         self._keep(key, value)
+        for watch in [each for each in self.watched if key.startswith(each[0])]:
+            self.watched[watch][key] = None
+            if len(self.watched[watch]) > ROWS_CACHED_MAX:
+                del self.watched[watch]
 
     def _keep(self, key: bytes, value: bytes | None) -> None:
         if len(self._cache) >= ROWS_CACHED_MAX:

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.sessions import Sessions
     from p2pmed.node.tokens import Tokens
+    from p2pmed.node.views.service import Views
     from p2pmed.sync.attachments.events import AttachmentEvent
     from p2pmed.wire.codec import Wire
 
@@ -101,6 +102,7 @@ class Records(Writing, Protocol):
     consent: Sharing
     patients: Reception
     people: People
+    views: Views
 
     # Only for a function that names them in its ``needs``:
     arrivals: Arrivals

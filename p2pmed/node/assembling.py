@@ -52,6 +52,8 @@ class Parts(Value, kw_only=True):
     replica: Replica
     begin: Callable[[Replica | None], Replica]
     """Makes the next replica from the disk, where a step of one failed."""
+    views: list[Callable[[bytes], bool]]
+    """The node, which is made after its replica, adds what erases a patient from its views."""
 
     def shell(self, node: Node) -> Shell:
         """What drives the replica of ``node``."""
@@ -117,6 +119,8 @@ async def _parts(
     shelf = await asyncio.to_thread(Shelf, folder / FOLDER)
     shelf.settle(partial(is_told, opened.disk))
 
+    views: list[Callable[[bytes], bool]] = []
+
     def begin(former: Replica | None) -> Replica:
         return Replica(
             world=world,
@@ -125,7 +129,10 @@ async def _parts(
             policy=settings.mesh,
             files=shelf,
             attachments=settings.attachments,
-            records=medical_rules(partial(forget, (*all_functions(), *functions))),
+            records=medical_rules(
+                partial(forget, (*all_functions(), *functions)),
+                lambda patient: all(erase(patient) for erase in views),
+            ),
         )
 
     opened.disk.mark()
@@ -142,6 +149,7 @@ async def _parts(
         shelf=shelf,
         replica=replica,
         begin=begin,
+        views=views,
     )
 
 

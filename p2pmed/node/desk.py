@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from p2pmed.node.library import Library
     from p2pmed.node.node import Node
     from p2pmed.node.proving import Prover
+    from p2pmed.node.views.service import Views
     from p2pmed.storage.shelf import Shelf
     from p2pmed.world import Clock, Disk
 
@@ -321,6 +322,11 @@ class NodeDesk:
         """For people."""
         known = member(self._node.state(), device)
         return Device(device, known.name if known else None, known.place if known else None)
+
+    @property
+    def views(self) -> Views:
+        """The node's read model."""
+        return self._node.views
 
     @cached_property
     def library(self) -> Library:

@@ -74,6 +74,7 @@ from p2pmed.node.news import Happening
 from p2pmed.node.progress import progress_text
 from p2pmed.node.sessions import Sessions
 from p2pmed.node.vault.child import spawn
+from p2pmed.node.views.service import Views
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.bundle import OrderFrame, StateFrame
@@ -228,6 +229,7 @@ class Node:
         self._services: dict[Function, Any] = {}
         self.sessions = sessions_of(self)
         self.opener = Opener(self)
+        self.views = Views(self)
         self.neighbours = Neighbours(self)
         self.people = People(self)
         self.arrivals = Arrivals(self)
@@ -779,7 +781,7 @@ class Node:
 
 
 def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], parts: Parts) -> Node:
-    return Node(
+    node = Node(
         parts.shell,
         replica=parts.replica,
         world=parts.world,
@@ -787,6 +789,8 @@ def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], pa
         functions=own,
         sessions_of=sessions_of,
     )
+    parts.views.append(node.views.erase)
+    return node
 
 
 @asynccontextmanager
@@ -842,6 +846,7 @@ async def open_node(
                 _keeping(node, folder, network=network),
                 _watching(node),
             ):
+                await node.views.finish_erasures()
                 yield node
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
@@ -855,6 +860,7 @@ def _shut(node: Node, folder: Path) -> None:
         (folder / MARK).touch()
     node.sessions.lock("the node is closed")
     node.sessions.closed = True
+    node.views.close()
     with suppress(P2pmedError):
         node.last_status = {**node.status(), "running": False}
     node.inner.on_stopped(LocalProtocolError("the node is closed"))
@@ -878,6 +884,7 @@ async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[
         chores = (
             (
                 node.arrivals.keep,
+                node.views.keep,
                 *node._hooks(attrgetter("tasks")),
                 partial(keep_pruning, node),
                 partial(keep_backing_up, folder),

@@ -49,6 +49,7 @@ from p2pmed.medical.record.telling import SECRET_BYTES, name_of
 from p2pmed.node.core import events
 from p2pmed.node.core.record_rules import ErasureContext, Erasures, RecordRules
 from p2pmed.node.core.step import Turn
+from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Space
 
@@ -57,13 +58,19 @@ SHREDDING: Final = frozenset({SHRED, "name.shred"})
 HEARD: Final = b"shred"
 """Row of ``Space.LOCAL``, before pseudonym and id of a shred: empty, or ``ANSWERED``."""
 ANSWERED: Final = b"\x01"
+IN_VIEWS: Final = b"in views "
+"""Row of ``Space.LOCAL``, before pseudonym and id of a shred that came while the views were locked:
+the receipt to sign once the patient is deleted from them."""
 HEARD_MAX: Final = 1_000_000
 
 
-def medical_rules(forget: Callable[[Erased], bool] = lambda erased: True) -> RecordRules:
-    """For the replica of a medical node; ``forget`` is as for ``Shredding``."""
+def medical_rules(
+    forget: Callable[[Erased], bool] = lambda erased: True,
+    views: Callable[[bytes], bool] = lambda patient: True,
+) -> RecordRules:
+    """For the replica of a medical node; the arguments are those of ``Shredding``."""
     return RecordRules(
-        erasures=partial(Shredding, forget=forget),
+        erasures=partial(Shredding, forget=forget, views=views),
         must_keep=leads_on,
         facility_of=facility_of,
         cursors=(CURSOR,),
@@ -73,11 +80,19 @@ def medical_rules(forget: Callable[[Erased], bool] = lambda erased: True) -> Rec
 class Shredding(Erasures):
     """Carries out erasures on one node.
 
-    ``forget`` runs the functions' erasure hooks, and says whether all of them succeeded.
+    ``forget`` runs the functions' erasure hooks, and says whether all of them succeeded. ``views``
+    deletes a patient from the node's views, and says whether it could.
     """
 
-    def __init__(self, context: ErasureContext, *, forget: Callable[[Erased], bool]) -> None:
+    def __init__(
+        self,
+        context: ErasureContext,
+        *,
+        forget: Callable[[Erased], bool],
+        views: Callable[[bytes], bool] = lambda patient: True,
+    ) -> None:
         super().__init__(context)
+        self._erase_views = views
         self._forget_copies = forget
         self._disk = context.disk
         self._logs = context.logs
@@ -227,11 +242,12 @@ class Shredding(Erasures):
     ) -> None:
         """Say that it is done: nothing of it is on this disk any more."""
         registration = patient_row(self._state(), patient)
+        in_views = not self._erase_views(patient)
         for shred in shreds:
             if self._heard[patient].get(shred) or registration is None:
                 continue
             refs = tuple(dict.fromkeys((registration.entry, shred)))
-            body = ShredReceipt(shred=shred, erased=erased, left=left)
+            body = ShredReceipt(shred=shred, erased=erased, left=left + in_views)
             drafts = (
                 Draft(body=body, subject=patient, refs=refs),
                 *self._names_under(patient, shred),
@@ -243,6 +259,9 @@ class Shredding(Erasures):
             self._heard[patient][shred] = True
             self._disk.stage(Space.LOCAL, HEARD + patient + shred, ANSWERED)
             self._disk.stage(Space.LOCAL, NAMES + shred, None)
+            if in_views:
+                last = codec.encode(ShredReceipt(shred=shred, erased=erased, left=left))
+                self._disk.stage(Space.LOCAL, IN_VIEWS + patient + shred, last)
 
     def _names_under(self, patient: bytes, shred: bytes) -> Iterator[Draft]:
         """What erases everything that names the patient by other names."""

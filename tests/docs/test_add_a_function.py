@@ -41,7 +41,8 @@ def ward(tmp_path, monkeypatch):
 
 
 async def admitted(node):
-    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
+    name, names = node.patients.new_pseudonym(), (PatientName(text="Wang"),)
+    who = Demographics(patient=name, names=names, birth_date="2021-05-04")
     patient, _ = await node.patients.register(who)
     await node.service("beds").take(patient, "B", 3, diet="no salt")
     return patient
@@ -72,16 +73,19 @@ async def test_an_application_brings_a_page_and_its_link(ward):
     assert '<a href="/beds">Beds</a>' in text
 
 
-async def test_an_application_brings_a_timeline_entry_and_its_erasure(ward):
+async def test_an_application_brings_a_timeline_entry_a_view_and_its_erasure(ward):
     """Its own copy is gone by the time the receipt is signed."""
     async with local_network("hospital", functions=[ward.BEDS]) as network:
         [node] = network.nodes
         patient = await admitted(node)
         assert any("Bed B3" in row.text for row in (await node.timelines.by_date(patient)).records)
         assert ward.DIETS[patient] == "no salt"
+        assert ward.BIRTHS in node.views.declared()
+        assert await node.service("beds").born("2020-01-01") == ward.Counted(1, 0)
         shred = await erased(node, patient)
         await until(lambda: node.key in receipts(node.state(), shred), "the receipt")
         assert not ward.DIETS
+        assert await node.service("beds").born("2020-01-01") == ward.Counted(0, 0)
 
 
 async def test_no_receipt_is_signed_while_an_erasure_hook_fails(ward, monkeypatch, caplog):

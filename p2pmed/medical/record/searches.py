@@ -59,8 +59,14 @@ def make_search(
     keys: Sequence[CategoryKey], *, purpose: str, now_ms: int, entropy: Entropy
 ) -> AuditSearch:
     """The announcement of records by the ``keys`` that open them, one for each record."""
-    day, nonce = max(0, now_ms) // DAY_MS, entropy.token(16)
-    tags = [_tag(day_key(key, day), nonce) for key in keys]
+    day = max(0, now_ms) // DAY_MS
+    return search_of([day_key(key, day) for key in keys], purpose=purpose, day=day, entropy=entropy)
+
+
+def search_of(of_day: Sequence[bytes], *, purpose: str, day: int, entropy: Entropy) -> AuditSearch:
+    """The same, from what ``day_key`` gave for each key."""
+    nonce = entropy.token(16)
+    tags = [_tag(key, nonce) for key in of_day]
     tags += [entropy.token(TAG_BYTES) for _ in range(-len(tags) % STEP)]
     return AuditSearch(purpose=purpose, day=day, nonce=nonce, tags=b"".join(sorted(tags)))
 

@@ -13,7 +13,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
@@ -32,12 +40,14 @@ from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
 from p2pmed.medical.record.patients import patient_keys
 from p2pmed.medical.record.reads import READS_MAX, AuditRead, make_read, open_details
 from p2pmed.medical.record.searches import (
+    DAY_MS,
     SEARCHED_MAX,
     SEARCHES,
     AuditSearch,
     day_key,
     is_told,
     make_search,
+    search_of,
 )
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, Moment
@@ -164,6 +174,39 @@ class Reads:
             drafts += self._drafts(apart, purpose, b"")
             async with self._open(batch, drafts):
                 yield
+
+    @contextlib.asynccontextmanager
+    async def indexed(
+        self,
+        records: Mapping[bytes, Sequence[tuple[Category, Entry]]],
+        pause: Callable[[], Awaitable[None]],
+    ) -> AsyncIterator[None]:
+        """As ``searched``, for the records that feed the views, by patient: upkeep, with one tag
+        for each patient and category. ``pause`` is awaited between patients.
+        """
+        desk, purpose = self._node.desk, Purpose.UPKEEP
+        day, keys = max(0, desk.clock.wall_ms()) // DAY_MS, list[bytes]()
+        batch, drafts = Batch(), list[Draft]()
+        for patient, entries in records.items():
+            await pause()
+            told = [(kind, entry.id) for kind, entry in entries if not self._is_recent(entry)]
+            with contextlib.suppress(Denied):  # closed meanwhile
+                if told and self._is_apart(patient, told):
+                    drafts += self._drafts({patient: told}, purpose, b"")
+                elif told:
+                    ring = self._node.opener.ring(patient)
+                    newest = {key.category: key for key in ring if key.key}
+                    if not newest.keys() >= dict(told).keys():
+                        continue
+                    keys += [day_key(newest[category], day) for category in dict(told)]
+                batch[patient] = [(category, entry.id) for category, entry in entries]
+        for at in range(0, len(keys), SEARCHED_MAX):
+            some = keys[at : at + SEARCHED_MAX]
+            body = search_of(some, purpose=purpose.value, day=day, entropy=desk.entropy)
+            drafts.append(Draft(body=body, subject=SEARCHES))
+        async with self._open(batch, drafts):
+            await pause()
+            yield
 
     def _is_apart(self, patient: bytes, rows: Sequence[tuple[Category, bytes]]) -> bool:
         opener = self._node.opener

@@ -18,7 +18,7 @@ def erased(answer: Mapping[str, Any]) -> list[str]:
         lines.append(say("not yet heard from: {0}", joined(", ", waiting)))
     if left:
         lines.append(
-            say("{0} old transactions have no key to destroy: see `p2pmed erase list`", left)
+            say("{0} copies are left: old ones without a key, or on devices that are locked", left)
         )
     return lines
 

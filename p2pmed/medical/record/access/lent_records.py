@@ -59,10 +59,14 @@ class LentRecords:
 
     def received(self, patient: bytes) -> list[bytes]:
         """Referrals of ``patient`` to this place that are open now."""
+        return list(self.ends(patient))
+
+    def ends(self, patient: bytes) -> dict[bytes, int]:
+        """The same, each with the moment at which it ends, or 0."""
         state = self._node.state()
-        if is_erased(state, patient):
-            return []
-        return [name for name, row in REFERRALS.scan(state, patient) if self._is_open(row)]
+        rows = REFERRALS.scan(state, patient)
+        found = {name: row.until for name, row in rows if self._is_open(row)}
+        return {} if found and is_erased(state, patient) else found
 
     def _is_open(self, row: ReferralRow) -> bool:
         me = member(self._node.state(), self._node.key)

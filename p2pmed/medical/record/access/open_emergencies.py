@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable, Mapping
+from contextvars import ContextVar
+from typing import Final
 
 from p2pmed.errors import Locked
 from p2pmed.functions.desk import Desk
@@ -17,6 +19,9 @@ from p2pmed.medical.record.emergency import EmergencyRow, emergency_row
 from p2pmed.medical.record.vault.face import KeptTogether, Vault
 
 _Broken = tuple[bytes, dict[bytes, KeptTogether], tuple[bytes, ...]]
+
+LASTING: Final = ContextVar("lasting", default=False)
+"""Set by ``Opener.lasting``: this task does not use cards, emergencies and passphrases."""
 
 
 class Glass:
@@ -63,7 +68,7 @@ class Glass:
 
     def row(self, patient: bytes) -> EmergencyRow | None:
         """The emergency that is open for ``patient`` here now, by what is stored here."""
-        opening = self.opening(patient)
+        opening = b"" if LASTING.get() else self.opening(patient)
         row = emergency_row(self._desk.state(), patient, opening) if opening else None
         return row if row is not None and row.is_open(self._desk.now_ms()) else None
 

@@ -25,7 +25,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.bodies import RECORDS, Bodies
 from p2pmed.medical.record.access.lent_records import LentRecords
-from p2pmed.medical.record.access.open_emergencies import Glass
+from p2pmed.medical.record.access.open_emergencies import LASTING, Glass
 from p2pmed.medical.record.access.opened import Opening
 from p2pmed.medical.record.access.pieces import must_be_whole, parts_of
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
@@ -88,6 +88,8 @@ class Opener:
         self.lent_records = LentRecords(node)
         self._unlocked: OrderedDict[tuple[bytes, Category], bytes] = OrderedDict()
         self._facility: tuple[Stamp, dict[bytes, KeptBox], int] = ((), {}, -1)
+        self._unshared: set[bytes] = set()
+        """Patients whose keys were opened within ``lasting``, and asked for by nobody else."""
         self.bodies = Bodies(node.body)
         self.gate = Gate()
         self.watchers: list[Callable[[Opening], None]] = []
@@ -117,8 +119,38 @@ class Opener:
                 with contextlib.suppress(Locked):
                     vault.take_back(names)
 
+    @contextlib.contextmanager
+    def lasting(self) -> Iterator[None]:
+        """In the block, this task opens only what the device's own grants and referrals open:
+        nothing by a card, an emergency or a patient's passphrase. For what is stored.
+        """
+        token = LASTING.set(True)
+        try:
+            yield
+        finally:
+            LASTING.reset(token)
+
+    def opens_more(self, patient: bytes) -> bool:
+        """Whether a card, an emergency or a passphrase opens a patient's record for this task."""
+        return bool(self.hand(patient) or self.glass.row(patient) or self._passphrases(patient))
+
+    def _passphrases(self, patient: bytes) -> list[tuple[Category, bytes]]:
+        said = () if LASTING.get() else self._unlocked.items()
+        return [(category, secret) for (who, category), secret in said if who == patient]
+
+    def release(self, patient: bytes, *, drop: bool) -> None:
+        """A patient was read within ``lasting``. With ``drop``, keys that nobody else has asked
+        for leave the vault, which would otherwise fill with everybody's.
+        """
+        if patient in self._unshared:
+            self._unshared.remove(patient)
+            if drop and not self.opens_more(patient):
+                self.forget(patient)
+
     def hand(self, patient: bytes) -> PatientSecrets | None:
         """The patient's own secrets while a card is here, for the task that lent it alone."""
+        if LASTING.get():
+            return None
         return next((card for card in _cards.get(()) if card in self._lent.get(patient, ())), None)
 
     def secrets(self, patient: bytes = b"") -> dict[bytes, KeptBox]:
@@ -187,7 +219,11 @@ class Opener:
             raise Denied("all of this patient was erased", hint="register the patient again")
         grants = self.grants(patient)
         epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
-        lent = self.hand(patient)
+        lent = self.hand(patient), len(self._passphrases(patient))
+        if not LASTING.get():
+            self._unshared.discard(patient)
+        elif patient not in self._held:
+            self._unshared.add(patient)
         stamp: Stamp = (*(grant.id for grant in grants), b"", *epochs, self._facility[0], lent)
         held, seen = self._held.get(patient), self._seen()
         if held is None or held.stamp != stamp or any(map(self._node.find, held.missing)):
@@ -234,10 +270,9 @@ class Opener:
             ring = self._joined(ring, [row.entry, *epochs] if row else epochs, own)
         newer = self._joined(KeyRing(patient), epochs, set(secrets) - own)
         ring = ring.joined(newer.only(allowed))
-        for (subject, category), secret in self._unlocked.items():
-            if subject == patient:
-                with contextlib.suppress(Denied):
-                    ring = ring.unlocked(category, secret)
+        for category, secret in self._passphrases(patient):
+            with contextlib.suppress(Denied):
+                ring = ring.unlocked(category, secret)
         return ring
 
     def _joined(self, ring: KeyRing, entries: Iterable[bytes], grantees: set[bytes]) -> KeyRing:
@@ -286,6 +321,7 @@ class Opener:
             return
         self._held.clear()
         self._unlocked.clear()
+        self._unshared.clear()
         self._lent.clear()
         self.glass.clear()
         self.lent_records.forget()

@@ -1,0 +1,110 @@
+"""Declares views: SQL tables that a node keeps up to date from records or from the ledger's state.
+
+A view is a copy. It names its tables and a pure mapping; ``node.views`` feeds it, and deletes its
+rows when their source is amended, withdrawn, closed to this device or erased. No rule of the ledger
+reads a view.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+
+from p2pmed.errors import ConfigError
+from p2pmed.values import Discreet, Value
+
+if TYPE_CHECKING:
+    from p2pmed.kinds.tables import Table
+
+Row: TypeAlias = tuple[Any, ...]
+"""From a mapping: the table's name, then a value for each column. From a query: the values."""
+
+
+class OpenedRecord(Discreet, kw_only=True):
+    """A decrypted record that stands: neither withdrawn, nor replaced by an amendment."""
+
+    id: bytes
+    """The transaction's id."""
+    first: bytes
+    """The id of its first version. Two amendments that were made apart both stand, and share it."""
+    patient: bytes
+    type: str
+    """The FHIR resource type. ``Patient`` is the registration with all its corrections."""
+    raw: bytes
+    """The FHIR JSON."""
+    category: str
+    """The privacy category under whose key it is sealed."""
+    author: bytes
+    """The key of the device that wrote it."""
+    written_ms: int
+    ours: bool
+    """Whether it was written at this device's facility."""
+
+
+class View(Value, kw_only=True, eq=False):
+    """SQL tables that are derived from patients' records, or from a table of the ledger's state.
+
+    Give one of ``record``, ``patient`` and ``state``. A mapping yields ``("table", value, ...)``.
+    Tables of records are encrypted and get the columns ``patient``, ``record`` and ``category``;
+    tables of the state are not encrypted, and get the column ``key``.
+    """
+
+    name: str
+    version: int = 1
+    """Raise it when the mapping changes: the view is then built again, as for changed tables."""
+    tables: Mapping[str, str]
+    """Columns by table: ``{"diagnosis": "code TEXT, day INT"}``. All views share one name space."""
+    indexes: tuple[str, ...] = ()
+    """Such as ``"diagnosis (day, code)"``."""
+    record: Callable[[OpenedRecord], Iterable[Row]] | None = None
+    """Maps one record. Only new and amended records are opened."""
+    patient: Callable[[Sequence[OpenedRecord]], Iterable[Row]] | None = None
+    """Maps all records of one registration, oldest first. All are opened again at each change."""
+    summary: Callable[[Mapping[str, Sequence[Row]]], Iterable[Row]] | None = None
+    """Beside ``record``: maps its rows of one registration, by table, to more rows."""
+    categories: Collection[str] | None = None
+    """Only records of these privacy categories are opened, and the ``Patient``; ``None``: all."""
+    ours_only: bool = False
+    """Leave out patients who were neither registered nor seen at this facility."""
+    source: Table[Any] | None = None
+    """The table of the ledger's state that ``state`` maps."""
+    state: Callable[[Any, bytes, Any], Iterable[Row]] | None = None
+    """Maps the ``Desk``, a row's key and the row. It is called again only when that row changes."""
+
+    def __post_init__(self) -> None:
+        forms = [each for each in (self.record, self.patient, self.state) if each]
+        is_paired = (self.source is None) == (self.state is None)
+        if len(forms) != 1 or not is_paired or (self.summary and not self.record):
+            raise ConfigError(
+                "a view needs exactly one mapping",
+                hint="give `record` (perhaps with `summary`), `patient`, or `state` with `source`",
+            )
+
+
+class Views(Protocol):
+    """The read model of a node: ``node.views`` and ``desk.views``."""
+
+    async def refresh(
+        self,
+        *views: View,
+        patients: Iterable[bytes] | None = None,
+        patience_s: float | None = None,
+    ) -> int:
+        """Bring views up to date; returns how many patients are still unread, 0 when complete.
+
+        With ``patients``, only these are read. With ``patience_s``, a long backlog is waited for
+        that long, and then read in the background. Raises ``Locked`` for a view of records.
+        """
+
+    def query(self, view: View, sql: str, values: Sequence[Any] = ()) -> list[Row]:
+        """Run a ``SELECT``. Rows that this device may no longer read are deleted first.
+
+        A view of the state is always complete; one of records is after ``refresh``. Views of
+        records can be joined with each other and with ``registration (patient, person, ours)``,
+        where linked registrations have the same ``person``.
+        """
+
+    def closed(self, view: View, *, since_ms: int = 0, ours: bool = False) -> int:
+        """Count the records that a view lacks because they do not open here, or could not be
+        mapped: those written from ``since_ms`` on, and with ``ours`` only at this facility.
+        """

@@ -1,0 +1,294 @@
+"""Opens the records that are queued, once for all views, and stores what their mappings yield.
+
+Only what opens by the device's own lasting permission is read: nothing that needs a card, an
+emergency or a patient's passphrase. One ``audit.search`` announces a whole batch. A patient who
+changes while being read stays in the queue.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import time
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.errors import Denied
+from p2pmed.functions.views import OpenedRecord, Row, View
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.display.stored import is_directory
+from p2pmed.medical.record.access.bodies import open_all
+from p2pmed.medical.record.access.people import Life
+from p2pmed.medical.record.access.pieces import is_erased
+from p2pmed.medical.record.keyring import Category, KeyRing
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.person import put_together
+from p2pmed.medical.record.records import first_version, record_row
+from p2pmed.medical.record.shredding import is_erased as is_wholly_erased
+from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.node.views.following import Follower, is_ours, permission
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+log = logging.getLogger("p2pmed.node")
+
+RECORDS: Final = frozenset({"record.add", "record.amend"})
+PATIENTS_MAX: Final = 192
+"""In one batch: their keys stay in the opener's cache, beside those of the day's patients."""
+RECORDS_MAX: Final = 1_024
+"""In one batch, except that a patient is never divided."""
+OPENED_AT_ONCE: Final = 32
+SLICE_S: Final = 0.01
+
+
+@dataclass(slots=True, repr=False)
+class _Plan:
+    """What is to be read of one patient."""
+
+    patient: bytes
+    queued: dict[View, set[bytes]]
+    """Records by view; the empty id stands for all."""
+    ours: bool = False
+    permission: tuple[bytes, int | None] | None = None
+    """``None`` for a patient who is erased or unknown: no row is kept."""
+    life: Life = ()
+    standing: list[Entry] = field(default_factory=list)
+    """The registration and the records that any of the views wants."""
+    readable: list[tuple[Category, Entry]] = field(default_factory=list)
+    categories: dict[bytes, Category] = field(default_factory=dict)
+    """Of the records whose category this device can tell."""
+
+    def wants(self, view: View, entry: Entry) -> bool:
+        records, category = self.queued[view], self.categories.get(entry.id)
+        if (view.ours_only and not self.ours) or not (b"" in records or entry.id in records):
+            return False
+        if entry.kind not in RECORDS or view.categories is None:
+            return True
+        return bool(view.categories) and (category is None or category in view.categories)
+
+
+class Batch:
+    """Reads some patients for some views."""
+
+    def __init__(self, node: Node, follower: Follower, views: Collection[View]) -> None:
+        self._node, self._follower, self._views = node, follower, views
+        self._store = follower.store
+        self._changed: set[bytes] = set()
+        self._paused = time.monotonic()
+
+    async def read(self, patients: Iterable[bytes]) -> None:
+        """Read the first of ``patients``, as many as fit. Raises ``Locked``; may be cancelled."""
+        node, plans, size = self._node, list[_Plan](), 0
+        self._follower.watching.append(self._changed)
+        try:
+            with node.sessions.unattended(), node.opener.lasting():
+                for patient in patients:
+                    plans.append(await self._plan(patient))
+                    size += len(plans[-1].standing)
+                    if size >= RECORDS_MAX or len(plans) == PATIENTS_MAX:
+                        break
+                readable = {plan.patient: plan.readable for plan in plans}
+                async with node.reads.indexed(readable, self._pause):
+                    for plan in plans:
+                        await self._feed(plan)
+        finally:
+            self._follower.watching[:] = [
+                each for each in self._follower.watching if each is not self._changed
+            ]
+            for plan in plans:
+                node.opener.bodies.drop(entry.id for entry in plan.standing)
+                node.opener.release(plan.patient, drop=len(plans) > OPENED_AT_ONCE)
+
+    async def _pause(self) -> None:
+        """Let other tasks run if the slice is used up. Raises ``Locked``."""
+        if time.monotonic() - self._paused > SLICE_S:
+            await self._node.sessions.give_way()
+            await self._follower.catch_up()
+            self._paused = time.monotonic()
+
+    # --- choosing -----------------------------------------------------------------------------
+
+    async def _plan(self, patient: bytes) -> _Plan:
+        await self._pause()
+        node, state = self._node, self._node.state()
+        sql = "SELECT record FROM queued WHERE view = ? AND patient = ?"
+        queued = {
+            view: records
+            for view in self._views
+            if (records := {row[0] for row in self._store.sql.execute(sql, (view.name, patient))})
+        }
+        plan, row = _Plan(patient, queued), patient_row(state, patient)
+        if row is None or is_wholly_erased(state, patient):
+            return plan
+        plan.permission, registration = permission(node, patient), node.find(row.entry)
+        plan.ours = await self._is_ours(patient, registration)
+        wanted = {view: names for view, names in queued.items() if plan.ours or not view.ours_only}
+        if not wanted:
+            return plan
+        ring = KeyRing(patient)
+        with contextlib.suppress(Denied):
+            ring = node.opener.ring(patient)
+        if registration is not None and any(b"" in records for records in wanted.values()):
+            plan.life = node.people.versions(patient)
+            plan.standing.append(registration)
+            for _, entry in plan.life:
+                self._choose(plan, entry, ring, is_person=True)
+        for entry in self._candidates(patient, wanted):
+            if entry.kind in RECORDS and self._stands(entry):
+                self._choose(plan, entry, ring)
+            await self._pause()
+        return plan
+
+    async def _is_ours(self, patient: bytes, registration: Entry | None) -> bool:
+        known = self._store.one("SELECT ours FROM registration WHERE patient = ?", patient)
+        if known is not None or (registration and is_ours(self._node, registration)):
+            return known != 0
+        for entry in self._follower.logs.about(patient):
+            if entry.kind in RECORDS and is_ours(self._node, entry):
+                return True
+            await self._pause()
+        return False
+
+    def _candidates(self, patient: bytes, wanted: Mapping[View, set[bytes]]) -> Iterable[Entry]:
+        names = {name for view, some in wanted.items() if view.categories != () for name in some}
+        if b"" in names:
+            return self._follower.logs.about(patient)
+        return filter(None, map(self._node.find, sorted(names)))
+
+    def _stands(self, entry: Entry) -> bool:
+        state = self._node.state()
+        row = record_row(state, entry.id)
+        if row is None or row.retracted or (row.superseded_by and rivals_of(state, entry.id)):
+            return False
+        return not self._node.people.is_about(entry) and not is_erased(self._node.desk, entry)
+
+    def _choose(self, plan: _Plan, entry: Entry, ring: KeyRing, *, is_person: bool = False) -> None:
+        opener = self._node.opener
+        if not is_person:
+            opener.bodies.keep(entry)
+        category = opener.category_of(entry, ring)
+        if category is not None:
+            plan.categories[entry.id] = category
+        if not is_person:
+            if not any(plan.wants(view, entry) for view in plan.queued):
+                opener.bodies.drop([entry.id])
+                return
+            plan.standing.append(entry)
+        if category is not None or opener.lent_records.key(entry):
+            plan.readable.append((category or Category.GENERAL, entry))
+
+    # --- opening and storing ------------------------------------------------------------------
+
+    async def _feed(self, plan: _Plan) -> None:
+        await self._pause()
+        entries, opened = [entry for _, entry in plan.readable], dict[bytes, tuple[str, bytes]]()
+        for at in range(0, len(entries), OPENED_AT_ONCE):
+            some = open_all(self._node.opener, plan.patient, entries[at : at + OPENED_AT_ONCE])
+            opened |= {name: found[:2] for name, found in some.items()}
+            await self._pause()
+        if plan.life:
+            people = {name: raw for name, (kind, raw) in opened.items() if kind == "Patient"}
+            who = put_together((version, people.get(version.id)) for version, _ in plan.life)
+            opened.pop(plan.standing[0].id, None)
+            opened |= {plan.standing[0].id: ("Patient", who)} if who else {}
+        records = {
+            entry.id: self._record(plan, entry, *opened[entry.id])
+            for entry in plan.standing
+            if entry.id in opened
+        }
+        mapped = {view: await self._map(plan, view, records) for view in plan.queued}
+        self._follower.follow()
+        if plan.patient not in self._changed:
+            self._write(plan, mapped)
+
+    def _record(self, plan: _Plan, entry: Entry, kind: str, raw: bytes) -> OpenedRecord:
+        is_amendment = entry.kind == "record.amend"
+        return OpenedRecord(
+            id=entry.id,
+            first=first_version(self._node.state(), entry.id) if is_amendment else entry.id,
+            patient=plan.patient,
+            type=kind,
+            raw=raw,
+            category=plan.categories.get(entry.id, Category.GENERAL).value,
+            author=entry.author,
+            written_ms=entry.envelope.hlc >> 16,
+            ours=is_ours(self._node, entry),
+        )
+
+    async def _map(
+        self, plan: _Plan, view: View, records: Mapping[bytes, OpenedRecord]
+    ) -> tuple[dict[tuple[bytes, str], list[Row]], list[Entry]]:
+        """A view's rows by record and category, and the records that are closed to it."""
+        wanted = [entry for entry in plan.standing if plan.wants(view, entry)]
+        closed = [entry for entry in wanted if entry.id not in records]
+        given = [
+            (entry, record)
+            for entry in wanted
+            if (record := records.get(entry.id))
+            if record.type != "Patient"
+            or (entry.kind not in RECORDS and not is_directory(record.raw))
+        ]
+        rows: dict[tuple[bytes, str], list[Row]] = {}
+        if view.patient is not None and given:
+            ordered = sorted(given, key=lambda pair: (pair[0].envelope.hlc, pair[0].id))
+            found = _tried(view, view.patient, [record for _, record in ordered])
+            return ({}, wanted) if found is None else ({(b"", ""): found}, closed)
+        for entry, record in given:
+            assert view.record is not None
+            if (found := _tried(view, view.record, record)) is None:
+                closed.append(entry)
+            elif found:
+                rows[record.id, record.category] = found
+            await self._pause()
+        return rows, closed
+
+    def _write(
+        self,
+        plan: _Plan,
+        mapped: Mapping[View, tuple[Mapping[tuple[bytes, str], list[Row]], Sequence[Entry]]],
+    ) -> None:
+        store, patient = self._store, plan.patient
+        for others in self._follower.watching:
+            others.add(patient)
+        if plan.permission is None:
+            self._follower.delete(patient)
+            return
+        self._follower.register(patient, plan.ours, *plan.permission)
+        for view, (rows, closed) in mapped.items():
+            mine = view.name, patient
+            if b"" in plan.queued[view]:
+                store.sql.execute("DELETE FROM closed WHERE view = ? AND patient = ?", mine)
+                store.delete(view.name, "patient = ?", (patient,))
+            elif view.summary:
+                store.delete(view.name, "patient = ? AND record = x''", (patient,))
+            for source, some in rows.items():
+                store.insert(view, (patient, *source), some)
+            for entry in closed:
+                row = *mine, entry.id, entry.envelope.hlc >> 16, is_ours(self._node, entry)
+                store.sql.execute("INSERT OR IGNORE INTO closed VALUES (?, ?, ?, ?, ?)", row)
+            if view.summary:
+                self._summarise(view, view.summary, patient)
+            store.sql.execute("DELETE FROM queued WHERE view = ? AND patient = ?", mine)
+
+    def _summarise(self, view: View, summary: Callable[[Any], Iterable[Row]], who: bytes) -> None:
+        sql = "SELECT * FROM {} WHERE patient = ? ORDER BY record, rowid"
+        own = {
+            table: [row[3:] for row in self._store.sql.execute(sql.format(table), (who,))]
+            for table in view.tables
+        }
+        if any(own.values()):
+            rows = _tried(view, summary, own)
+            self._store.insert(view, (who, b"", ""), rows or ())
+            closed = "INSERT OR IGNORE INTO closed VALUES (?, ?, x'', 0, 1)"
+            self._store.sql.executemany(closed, [(view.name, who)] if rows is None else [])
+
+
+def _tried(view: View, mapping: Callable[[Any], Iterable[Row]], given: Any) -> list[Row] | None:
+    """What a mapping yields; ``None`` if it fails, so that one odd record stops no other."""
+    try:
+        return list(mapping(given))
+    except Exception as error:
+        log.error("the view %s could not map a record: %s", view.name, type(error).__name__)
+        return None

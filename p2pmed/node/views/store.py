@@ -1,0 +1,201 @@
+"""One database of views: its file, and the tables of the views in it.
+
+It is a copy: if it cannot be read, it is deleted and built again. A power cut may lose the newest
+commits, each together with the position up to which it had followed the ledger.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.views import Row, View
+from p2pmed.values import Value
+
+try:
+    from sqlcipher3 import dbapi2 as sqlcipher
+except ImportError:  # the extra ``index`` is not installed
+    sqlcipher = None
+
+ERRORS: Final = (sqlite3.Error, *([sqlcipher.Error] if sqlcipher else []))
+LAYOUT: Final = 1
+"""Of the frame's own tables. A file with another one is built again."""
+SETTINGS: Final = (
+    "locking_mode = EXCLUSIVE",
+    "journal_mode = WAL",
+    "synchronous = NORMAL",
+    "secure_delete = ON",
+    "temp_store = MEMORY",
+    "cache_size = -16384",
+)
+CATALOGUE: Final = (
+    "CREATE TABLE view (name TEXT PRIMARY KEY, shape BLOB, listed INT)",
+    "CREATE TABLE mark (name BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID",
+)
+
+
+class Shape(Value, kw_only=True):
+    """What is stored of a view's declaration: enough to delete its rows without its function."""
+
+    version: int
+    tables: dict[str, str]
+    indexes: tuple[str, ...]
+    whole: bool
+    """Its mapping takes all of a patient's records together."""
+    categories: tuple[str, ...] | None
+    ours_only: bool
+
+
+def _shape(view: View) -> Shape:
+    return Shape(
+        version=view.version,
+        tables=dict(view.tables),
+        indexes=view.indexes,
+        whole=view.patient is not None,
+        categories=None if view.categories is None else tuple(sorted(map(str, view.categories))),
+        ours_only=view.ours_only,
+    )
+
+
+class Store:
+    """A database at ``path``, or in memory; encrypted if there is a ``key``.
+
+    ``schema`` makes the frame's tables. ``columns`` are put before each view's own, and the first
+    ``indexed`` of them get an index. A transaction is always open; ``commit`` begins the next.
+    """
+
+    def __init__(
+        self,
+        path: Path | None,
+        *,
+        key: bytes = b"",
+        schema: Sequence[str],
+        columns: Sequence[str],
+        indexed: int,
+    ) -> None:
+        self.path = path
+        self._columns, self._indexed = columns, indexed
+        self._checked: set[View] = set()
+        self.shapes: dict[str, Shape] = {}
+        """The views that have tables here, by name."""
+        try:
+            self._open(key, schema)
+        except ERRORS:
+            self.discard()
+            self._open(key, schema)
+
+    def _open(self, key: bytes, schema: Sequence[str]) -> None:
+        if self.path is not None:
+            self.path.touch(mode=0o600)
+        connect = sqlcipher.connect if key else sqlite3.connect
+        self.sql: sqlite3.Connection = connect(str(self.path or ":memory:"), isolation_level=None)
+        if key:
+            self.sql.execute(f"PRAGMA key = \"x'{key.hex()}'\"")
+            self.sql.execute("PRAGMA cipher_log_level = NONE")
+        for setting in SETTINGS:
+            self.sql.execute(f"PRAGMA {setting}")
+        layout = self.sql.execute("PRAGMA user_version").fetchone()[0]
+        if layout not in (0, LAYOUT):
+            raise sqlite3.DatabaseError("another layout")
+        self.sql.execute("BEGIN")
+        if not layout:
+            for statement in (*CATALOGUE, *schema, f"PRAGMA user_version = {LAYOUT}"):
+                self.sql.execute(statement)
+        rows = self.sql.execute("SELECT name, shape FROM view")
+        self.shapes = {name: msgspec.msgpack.decode(raw, type=Shape) for name, raw in rows}
+        self.is_closed = False
+
+    def declare(self, view: View) -> bool:
+        """Make a view's tables, unless they are there as declared; whether they are new."""
+        if view in self._checked:
+            return False
+        shape, before = _shape(view), self.shapes.get(view.name)
+        if shape != before:
+            self.sql.execute("SAVEPOINT declaring")
+            try:
+                self._make(view.name, shape, before)
+            except ERRORS as error:
+                if is_damage(error):
+                    raise
+                self.sql.execute("ROLLBACK TO declaring")
+                raise ConfigError(f"the view {view.name} cannot be made: {error}") from None
+            self.sql.execute("RELEASE declaring")
+            self.shapes[view.name] = shape
+            self._checked = {each for each in self._checked if each.name != view.name}
+        self._checked.add(view)
+        return shape != before
+
+    def _make(self, name: str, shape: Shape, before: Shape | None) -> None:
+        for table in before.tables if before else ():
+            self.sql.execute(f"DROP TABLE {table}")
+        own, indexed = ", ".join(self._columns), ", ".join(self._columns[: self._indexed])
+        for table, columns in shape.tables.items():
+            self.sql.execute(f"CREATE TABLE {table} ({own}, {columns})")
+        for number, index in enumerate(
+            (*(f"{t} ({indexed})" for t in shape.tables), *shape.indexes)
+        ):
+            self.sql.execute(f'CREATE INDEX "{name} {number}" ON {index}')
+        row = name, msgspec.msgpack.encode(shape)
+        self.sql.execute("INSERT OR REPLACE INTO view VALUES (?, ?, 0)", row)
+
+    def insert(self, view: View, source: Row, rows: Iterable[Row]) -> None:
+        """Add what a mapping yielded; ``source`` has the values of the frame's columns."""
+        for table, *values in rows:
+            assert table in view.tables, "a mapping yields rows of its own tables"
+            marks = ", ".join("?" * (len(source) + len(values)))
+            self.sql.execute(f"INSERT INTO {table} VALUES ({marks})", (*source, *values))
+
+    def delete(self, view: str, where: str, values: Row) -> None:
+        """Delete rows from all tables of a view."""
+        for table in self.shapes[view].tables:
+            self.sql.execute(f"DELETE FROM {table} WHERE {where}", values)
+
+    def one(self, sql: str, *values: Any) -> Any:
+        """The first value of the first row; ``None`` if there is no row."""
+        row = self.sql.execute(sql, values).fetchone()
+        return row[0] if row else None
+
+    def mark(self, name: bytes) -> bytes | None:
+        """A value that the frame has noted."""
+        found: bytes | None = self.one("SELECT value FROM mark WHERE name = ?", name)
+        return found
+
+    def note(self, name: bytes, value: bytes) -> None:
+        """Note a value; it is committed with the rows that it describes."""
+        self.sql.execute("INSERT OR REPLACE INTO mark VALUES (?, ?)", (name, value))
+
+    def commit(self, *, scrub: bool = False) -> None:
+        """Keep what was written; with ``scrub`` durably, and leaving no older copy of any page."""
+        self.sql.execute("COMMIT")
+        if scrub:
+            self.sql.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+        self.sql.execute("BEGIN")
+
+    def close(self) -> None:
+        """Close it; what was not committed is lost."""
+        self.is_closed = True
+        self.sql.close()
+
+    def discard(self) -> None:
+        """Close it and delete its files."""
+        if hasattr(self, "sql"):
+            self.close()
+        if self.path is not None:
+            delete_files(self.path)
+
+
+def delete_files(path: Path) -> None:
+    """Delete a database with its write-ahead log."""
+    for end in ("-wal", "-shm", ""):
+        path.with_name(path.name + end).unlink(missing_ok=True)
+
+
+def is_damage(error: Exception) -> bool:
+    """Whether an error of SQLite is the file's or the disk's fault, and not the statement's."""
+    signs = ("malformed", "not a database", "disk", "SQL logic error", "unable to open")
+    return any(sign in str(error) for sign in signs)
