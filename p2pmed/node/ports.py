@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
-from p2pmed.medical.ports import Writing
+from p2pmed.medical.ports import Records, Writing
 
 if TYPE_CHECKING:
     from p2pmed.ledger.genesis import Genesis
@@ -36,6 +36,10 @@ class Machine(Writing, Protocol):
     def is_anchored(self, entry: Entry) -> bool: ...
     def meaning(self, verdict: str) -> str: ...
     def status(self) -> dict[str, Any]: ...
+
+
+class Viewed(Machine, Records, Protocol):
+    """And its records: for the views, which are derived from both."""
 
 
 class Operator(Machine, Protocol):

@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,7 +30,7 @@ from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.node.views.following import Follower, is_ours, permission
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import Viewed
 
 log = logging.getLogger("p2pmed.node")
 
@@ -72,14 +72,24 @@ class _Plan:
 class Batch:
     """Reads some patients for some views."""
 
-    def __init__(self, node: Node, follower: Follower, views: Collection[View]) -> None:
+    def __init__(
+        self,
+        node: Viewed,
+        follower: Follower,
+        views: Collection[View],
+        give_way: Callable[[], Awaitable[None]],
+    ) -> None:
+        self._give_way = give_way
         self._node, self._follower, self._views = node, follower, views
         self._store = follower.store
         self._changed: set[bytes] = set()
         self._paused = time.monotonic()
 
-    async def read(self, patients: Iterable[bytes]) -> None:
-        """Read the first of ``patients``, as many as fit. Raises ``Locked``; may be cancelled."""
+    async def read(self, patients: Iterable[bytes]) -> int:
+        """Read the first of ``patients``, as many as fit; how many records that were.
+
+        Raises ``Locked``; may be cancelled.
+        """
         node, plans, size = self._node, list[_Plan](), 0
         self._follower.watching.append(self._changed)
         try:
@@ -93,6 +103,7 @@ class Batch:
                 async with node.reads.indexed(readable, self._pause):
                     for plan in plans:
                         await self._feed(plan)
+            return size
         finally:
             self._follower.watching[:] = [
                 each for each in self._follower.watching if each is not self._changed
@@ -104,7 +115,7 @@ class Batch:
     async def _pause(self) -> None:
         """Let other tasks run if the slice is used up. Raises ``Locked``."""
         if time.monotonic() - self._paused > SLICE_S:
-            await self._node.sessions.give_way()
+            await self._give_way()
             await self._follower.catch_up()
             self._paused = time.monotonic()
 

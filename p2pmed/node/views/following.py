@@ -40,7 +40,7 @@ from p2pmed.node.views.store import Store
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import Viewed
 
 SCHEMA: Final = (
     """CREATE TABLE registration (patient BLOB PRIMARY KEY, person BLOB, ours INT,
@@ -72,7 +72,7 @@ NEVER: Final = 2**62
 class Follower:
     """Keeps a ``Store`` of records in step with one replica's logs."""
 
-    def __init__(self, node: Node, store: Store) -> None:
+    def __init__(self, node: Viewed, store: Store) -> None:
         self._node, self.store, self._sql = node, store, store.sql
         self.logs = node.desk.logs
         self.watching: list[set[bytes]] = []
@@ -330,7 +330,7 @@ def _matters(entry: Entry) -> bool:
     return bool(entry.envelope.subject) and not entry.kind.startswith(QUIET)
 
 
-def is_ours(node: Node, entry: Entry) -> bool:
+def is_ours(node: Viewed, entry: Entry) -> bool:
     """Whether a record or a registration was written at this device's facility."""
     if entry.author == node.key:
         return True
@@ -339,7 +339,7 @@ def is_ours(node: Node, entry: Entry) -> bool:
     return me is not None and theirs is not None and me.place == theirs.place != ""
 
 
-def permission(node: Node, patient: bytes) -> tuple[bytes, int | None]:
+def permission(node: Viewed, patient: bytes) -> tuple[bytes, int | None]:
     """A hash of all that opens a patient's records to this device, and when that next changes by
     the clock alone. Call it within ``opener.lasting``.
     """
@@ -353,7 +353,7 @@ def permission(node: Node, patient: bytes) -> tuple[bytes, int | None]:
     return stamp, min(moments, default=None)
 
 
-def _moments(node: Node, patient: bytes) -> Iterator[int]:
+def _moments(node: Viewed, patient: bytes) -> Iterator[int]:
     """When this device's grants, and the delegations under which they were given, begin and end."""
     state, mine = node.state(), node.opener.secrets()
     for grant in readers(state, patient):

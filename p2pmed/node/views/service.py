@@ -37,7 +37,7 @@ from p2pmed.wire import codec
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import Viewed
 
 log = logging.getLogger("p2pmed.node")
 
@@ -48,13 +48,14 @@ DOMAIN: Final = "views"
 KEY_BYTES: Final = 32
 LOOK_S: Final = 1.0
 FEW: Final = 256
-"""So many patients are read while the caller waits, whatever its patience."""
+FEW_RECORDS: Final = 2_048
+"""So many patients with so many records are read while the caller waits, whatever its patience."""
 
 
 class Views:
     """The node's read model; ``functions/views.py`` describes the methods that functions use."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Viewed) -> None:
         self._node = node
         self._follower: Follower | None = None
         self._public: Store | None = None
@@ -63,6 +64,9 @@ class Views:
         self._background: dict[View, None] = {}
         self._feeding: asyncio.Task[None] | None = None
         self._batch_done: asyncio.Future[None] | None = None
+        self._yielding: asyncio.Task[None] | None = None
+        self._read = 0
+        """How many records the feeding has read."""
         node.sessions.at_lock.append(self._close_sealed)
 
     # --- for functions ------------------------------------------------------------------------
@@ -88,7 +92,8 @@ class Views:
             else:
                 unread, wanted = 0, list(patients)
                 while some := [each for each in wanted if _is_queued(follower, sealed, each)]:
-                    await Batch(self._node, follower, sealed).read(wanted := some)
+                    give_way = self._node.sessions.give_way
+                    await Batch(self._node, follower, sealed, give_way).read(wanted := some)
                     await follower.catch_up()
             follower.commit()
             return unread
@@ -130,17 +135,20 @@ class Views:
 
     async def _wait(self, follower: Follower, views: list[View], patience_s: float | None) -> int:
         loop = asyncio.get_running_loop()
-        until = None
+        until, soon = None, self._read + FEW_RECORDS
         if patience_s is not None:
             until = loop.time() + self._node.sessions.patience(patience_s)
         self._awaited.update(views)
         try:
             while unread := len(_queued(follower, views, FEW + 1)):
                 feeding, batch_done = self._start(follower)
-                left = None if until is None or unread <= FEW else until - loop.time()
+                is_little = unread <= FEW and self._read < soon
+                left = None if until is None or is_little else until - loop.time()
                 if left is not None and left <= 0:
                     self._background |= dict.fromkeys(views)
                     return _count_queued(follower, views)
+                if self._yielding is not None:
+                    self._yielding.cancel()
                 either: list[asyncio.Future[None]] = [feeding, batch_done]
                 await asyncio.wait(either, timeout=left, return_when=asyncio.FIRST_COMPLETED)
                 if feeding.done() and not feeding.cancelled():
@@ -171,7 +179,16 @@ class Views:
                 if not (patients := patients or _queued(follower, views, PATIENTS_MAX)):
                     self._background.clear()
                     return
-                await Batch(self._node, follower, views).read(patients)
+                self._read += await Batch(self._node, follower, views, self._give_way).read(
+                    patients
+                )
+
+    async def _give_way(self) -> None:
+        """Let pages come first, until somebody waits for the feeding itself."""
+        await asyncio.sleep(0)
+        if not self._awaited:
+            self._yielding = asyncio.create_task(self._node.sessions.give_way())
+            await asyncio.wait([self._yielding])
 
     # --- erasure ------------------------------------------------------------------------------
 

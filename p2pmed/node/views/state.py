@@ -17,7 +17,7 @@ from p2pmed.ledger.stored import DurableState
 from p2pmed.node.views.store import Store
 
 if TYPE_CHECKING:
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import Viewed
 
 SCHEMA: Final = (
     """CREATE TABLE source (view TEXT, key BLOB, hash BLOB, PRIMARY KEY (view, key))
@@ -32,7 +32,7 @@ MAPPED_AT_ONCE: Final = 32
 class StateView:
     """Keeps one view of the state."""
 
-    def __init__(self, node: Node, store: Store, view: View) -> None:
+    def __init__(self, node: Viewed, store: Store, view: View) -> None:
         assert view.source is not None
         self._node, self._store, self._view, self._source = node, store, view, view.source
         self._name = view.name.encode()
