@@ -96,6 +96,7 @@ _ID: Final = {"type": "string", "description": "in hex"}
 _PLAIN: Final[Mapping[Any, Json]] = {
     str: {"type": "string"},
     int: {"type": "integer"},
+    float: {"type": "number"},
     bool: {"type": "boolean"},
     bytes: _ID,
     Moment: {"type": "string", "format": "date-time"},

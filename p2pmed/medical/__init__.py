@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from p2pmed.kinds.registry import Act, Kind, Member, Refusal, Registry
     from p2pmed.kinds.tables import Table
     from p2pmed.medical.care.certificates.papers import Fitness
+    from p2pmed.medical.care.episodes.resources import Loss
     from p2pmed.medical.care.surgery.checklist import Phase, TeamRole
     from p2pmed.medical.care.vaccines.doses import NotVaccinated, VaccineSite
     from p2pmed.medical.care.vaccines.events import SeriousReaction
@@ -149,6 +150,7 @@ __all__ = [
     "Kind",
     "LineResult",
     "LogOpen",
+    "Loss",
     "LotReach",
     "MedicalMachine",
     "MedicationRequest",

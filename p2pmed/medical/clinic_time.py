@@ -62,5 +62,11 @@ class ClinicDays:
         return here if is_ours else (moment_ms + DAY_MS // 2) // DAY_MS
 
 
+def local_time(moment_ms: int) -> str:
+    """A moment as FHIR writes it, by the clinic's clock and with its zone."""
+    moment = datetime.fromtimestamp(moment_ms / 1_000, UTC)
+    return moment.astimezone().isoformat(timespec="seconds")
+
+
 def _date(moment_ms: int) -> date:
     return datetime.fromtimestamp(moment_ms / 1_000, UTC).astimezone().date()

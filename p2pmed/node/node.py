@@ -86,6 +86,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.appointments.service import Appointments
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
+    from p2pmed.medical.care.episodes.service import Episodes
     from p2pmed.medical.care.forms.service import Forms
     from p2pmed.medical.care.pathways.service import Pathways
     from p2pmed.medical.care.phones.service import Phones
@@ -170,6 +171,7 @@ class Node:
     cards: CardDesk
     cases: Cases
     certificates: Certificates
+    episodes: Episodes
     claims: Claims
     codes: Codes
     cold: ColdChain

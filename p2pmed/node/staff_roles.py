@@ -54,7 +54,7 @@ TABLE: Final[_Table] = (
     (ANYBODY, "session.* staff.list staff.pin staff.passwd"),
     (PRESCRIBER, "prescription.issue prescription.cancel patient.add patient.amend surgery.plan"),
     (ADMINISTRATOR, "*.load *.remove *.publish vaccines.schedule emergency.key emergency.review"),
-    (ADMINISTRATOR, "patient.policy patient.facility"),
+    (ADMINISTRATOR, "visits.growth patient.policy patient.facility"),
     (DESK, "patient.register patient.correct patient.grant patient.revoke patient.delegate"),
     (DESK, "patient.request patient.passphrase patient.dispute card.* link.* appointment.*"),
     (DESK, "visits.arrive visits.leave visits.call visits.question visits.plan"),
@@ -63,7 +63,7 @@ TABLE: Final[_Table] = (
     ((*COUNTER, *ADMINISTRATOR), "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
     ((*COUNTER, *ADMINISTRATOR), "price.*"),
     (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
-    (CARE, "consult.* surgery.* forms.* pathways.* import.card"),
+    (CARE, "episodes.* consult.* surgery.* forms.* pathways.* import.card"),
 )
 """Who may do which acts; the first row that fits holds. The rest is the administrator's."""
 READING: Final[_Table] = (

@@ -15,6 +15,8 @@ ACTS: Final = {
     "/p/{handle}/arrive": "visits.arrive",
     "/p/{handle}/visit/next": "visits.plan",
     "/p/{handle}/audience": "visits.arrive",
+    "/p/{handle}/end": "episodes.stop",
+    "/p/{handle}/e/{entry}/move": "visits.move",
     "/today": "visits.call",
     "/appointments": "appointment.arrive",
     "/p/{handle}/book": "appointment.book",

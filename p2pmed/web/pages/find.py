@@ -43,7 +43,7 @@ def add_finding(site: Site) -> None:
 async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResponse:
     """The one whom ``typed`` names, or a list."""
     node, is_name = site.node, any(map(str.isalpha, typed))
-    people = [(one, await node.people.known(one)) for one in _by_card(node, typed)]
+    people = [(one, await node.people.known(one)) for one in by_card(node, typed)]
     more, closed, unread = False, 0, 0
     is_sure = bool(people) or not is_name
     if not people:
@@ -70,7 +70,7 @@ async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResp
     )
 
 
-def _by_card(node: Node, typed: str) -> list[bytes]:
+def by_card(node: Node, typed: str) -> list[bytes]:
     """Whose card it is, by the text that a scanner reads or by its number of seven digits.
 
     Raises ``Denied`` for a card that was reported lost.

@@ -16,6 +16,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import ALLERGY, GONE, Chart, spoken_age
+from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.cards import CardKind, fallback_number
 from p2pmed.medical.record.timeline import Mark
@@ -50,14 +51,24 @@ class Person(Discreet, kw_only=True):
     cards: tuple[str, ...]
     """Numbers of cards that are not lost."""
     allergies: Allergies
-    items: tuple[TimelineItem, ...]
-    """The whole record, causes first, and what imports note beside it."""
-    said: Mapping[bytes, Said]
-    """By record: what it says, for all that is open here."""
+    opened: Opened
     chart: Chart
     """Of a page that shows the strip alone, it has age, death and allergies only."""
-    has_closed: bool
-    """Whether something is closed to this reader."""
+
+    @property
+    def items(self) -> tuple[TimelineItem, ...]:
+        """The whole record, causes first, and what imports note beside it."""
+        return self.opened.items
+
+    @property
+    def said(self) -> Mapping[bytes, Said]:
+        """By record: what it says, for all that is open here."""
+        return self.opened.said
+
+    @property
+    def has_closed(self) -> bool:
+        """Whether something is closed to this reader."""
+        return self.opened.closed
 
     def standing(self) -> Iterator[tuple[TimelineItem, Said]]:
         """Records that hold today, with what they say, and whether the patient objects."""
@@ -107,10 +118,8 @@ async def person_of(
             if not row.revoked and row.kind == CardKind.PATIENT
         ),
         allergies=Allergies(),
-        items=tuple(items),
-        said=opened.said,
+        opened=opened,
         chart=node.charts.of(opened),
-        has_closed=opened.closed,
     )
     return replace(person, allergies=allergies(each for _, each in person.standing()))
 

@@ -10,9 +10,11 @@ from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, 
 from p2pmed.medical.care.certificates.pages import drawn
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits.numbers import Question
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
+from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import read_together
 from p2pmed.web.pages.charts import charts
@@ -21,14 +23,13 @@ from p2pmed.web.pages.mending import (
     REASONS,
     answer_objections,
     correct,
-    left_of_visit,
     may_mend,
     numbers_of,
     objections_to,
-    parts_of_visit,
     take_back,
 )
 from p2pmed.web.pages.now import now
+from p2pmed.web.pages.people import Row, rows_of
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.pictures import pictures
@@ -92,11 +93,17 @@ async def _page(
         for each in site.node.referrals.all(patient=patient)
         if not each.row.closed
     ]
+    chart, ended = person.chart, person.chart.pregnancy.ended
     return site.show(
         request,
         "patient.html",
         person=person,
         pregnancy=person.chart.pregnancy,
+        weeks_after=(today(site.node) - ended).days // 7 if ended else None,
+        barred=list(
+            dict.fromkeys(e.name for e in chart.medicines.past if e.ended is Ended.ALLERGY)
+        ),
+        relatives=await _relatives(site, person),
         days=days(story(site.node, person, shown)),
         left=count - len(shown),
         count=count,
@@ -113,6 +120,13 @@ async def _page(
         withheld=site.node.visits.withheld(patient=person.patient).entries,
         handle=site.handles.handle,
     )
+
+
+async def _relatives(site: Site, person: Person) -> list[tuple[str, Row]]:
+    """Mother and children who are known here, each with the role."""
+    found = [e for e in person.chart.relatives if site.node.patients.is_known(e.patient)]
+    people = [(each.patient, await site.node.people.known(each.patient)) for each in found]
+    return list(zip((each.role for each in found), await rows_of(site, people), strict=True))
 
 
 def _in_order(person: Person) -> list[tuple[int, Any]]:
@@ -142,7 +156,7 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
         if not may_mend(site.node, person, item):
             raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
         if form.get("act") == "error":
-            await take_back(site.node, person, item, form.get("reason", ""))
+            await take_back(site.node, item, form.get("reason", ""))
             if item.kind == "Encounter" and any(_left(site, person, item)):
                 raise web.HTTPSeeOther(request.path)  # it says what stays
         else:
@@ -163,7 +177,7 @@ def _left(site: Site, person: Person, item: TimelineItem) -> tuple[list[Timeline
     if item.kind != "Encounter":
         return [], False, False
     waiting = site.node.visits.withheld(patient=item.patient).entries
-    return left_of_visit(site.node, person, item), person.has_closed, bool(waiting)
+    return list(site.node.visits.whole(person.opened, item).stays), person.has_closed, bool(waiting)
 
 
 async def _entry(
@@ -199,7 +213,7 @@ async def _entry(
         xrays=await xrays_of(site.node, files),
         handle=site.handles.handle,
         may_mend=may_mend(site.node, person, item),
-        parts=story(site.node, person, parts_of_visit(site.node, person, item)),
+        parts=story(site.node, person, site.node.visits.whole(person.opened, item).parts),
         left=story(site.node, person, left),
         closed=closed,
         waits=waits,

@@ -180,6 +180,9 @@ async def nurse_at_the_door(day: Day) -> None:
     assert [each.text for each in (await day.clinic.visits.before(waiting.patient)).measured] == [
         "38.5 °C"
     ]
+    await me.go(child)
+    await me.press(".log .said a[href*='/e/']")
+    await me.go(f"{await me.path()}/move", "move a visit")
     await me.go("/no-such-page", "no such page", 404)
 
 
@@ -191,6 +194,7 @@ async def nurse_with_a_patient(day: Day) -> None:
     await me.tap("[name=give]")
     await me.send(".save .go", "today, a visit is saved", upper="138", lower="84")
     await me.press("[href$='/slip']", "slip")
+    await me.go(f"{at}/end", "what has ended")
     await me.go(at)
     await me.press(".log a.button", "ECG")
     await me.go(f"{at}/file", "add a file")

@@ -195,11 +195,11 @@ def check_birth(mother_born: str, day: int, *, hour: str, weight: str) -> None:
     clock = re.fullmatch(r"(\d{1,2})[:.h](\d\d)", unicodedata.normalize("NFKC", hour).strip())
     if hour.strip() and not (clock and int(clock[1]) < 24 and int(clock[2]) < 60):
         raise ConfigError("hour: that is no time of day", hint="such as 04:30")
-    if weight.strip() and not NEWBORN_GRAMS[0] <= _grams(weight) <= NEWBORN_GRAMS[1]:
+    if weight.strip() and not NEWBORN_GRAMS[0] <= newborn_grams(weight) <= NEWBORN_GRAMS[1]:
         raise ConfigError("weight: no newborn weighs that", hint="such as 3100 g")
 
 
-def _grams(weight: str) -> float:
+def newborn_grams(weight: str) -> float:
     """0 if it cannot be read; a bare number is kilograms where it is small."""
     typed = unicodedata.normalize("NFKC", weight).casefold().strip()
     found = re.fullmatch(r"(\d+(?:[.,]\d+)?) ?([^\d ]*)(?: ?\d+ ?oz)?", typed)

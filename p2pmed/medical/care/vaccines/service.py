@@ -50,8 +50,7 @@ from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import vial_number
-from p2pmed.medical.care.visits.service import local_time
-from p2pmed.medical.clinic_time import doubts_of_today, today
+from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import Pregnancy, age_of, could_bear
 from p2pmed.medical.record.typed import Immunization

@@ -16,10 +16,13 @@ __all__ = [
     "BeforeVisit",
     "ClinicDay",
     "Corrected",
+    "GrowthLoaded",
     "Listed",
     "Measured",
     "Person",
     "Recorded",
+    "Undone",
+    "VisitEntry",
     "Withheld",
 ]
 
@@ -91,6 +94,37 @@ class Recorded(Written, Discreet, kw_only=True):
     """Texts that other places read only if the patient allows it."""
     left_open: tuple[str, ...] = ()
     """Delicate texts that all readers of the record see, because safe treatment needs them."""
+
+
+class VisitEntry(Discreet, kw_only=True):
+    """A record, and what it says."""
+
+    record: bytes
+    text: str
+
+
+class Undone(Written, Discreet, kw_only=True):
+    """A visit that was withdrawn, or moved to another patient."""
+
+    parts: tuple[VisitEntry, ...]
+    """What went with it."""
+    stays: tuple[VisitEntry, ...]
+    """What is or may be of it, and still stands: a pack, a prescription, another place's entry."""
+    closed: bool
+    """Whether records are closed to this device; parts among them stay."""
+    withheld: tuple[Withheld, ...]
+    """What still waits for the card of the patient whose visit it was."""
+    moved_to: bytes = b""
+    danger: Danger | None = None
+    """What its numbers mean for that patient."""
+    against: tuple[str, ...] = ()
+    """What speaks against its medicines for that patient."""
+
+
+class GrowthLoaded(Discreet, kw_only=True):
+    """The growth tables that this device has now."""
+
+    rows: int
 
 
 class Corrected(Written, Discreet, kw_only=True):

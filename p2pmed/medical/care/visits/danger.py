@@ -6,11 +6,12 @@ when it saves. Nothing here suggests a dose. The signs and values themselves are
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
-from itertools import pairwise
+from functools import partial
 from typing import Final
 
+from p2pmed.medical.care.visits.growth import GrowthTables, coarse_limit, z_score
 from p2pmed.medical.care.visits.numbers import METER_WORDS, Reading
 from p2pmed.medical.care.visits.usual import Alarm, Level, Who, usual
 from p2pmed.medical.patient.chart import TICK_WORDS, Age
@@ -22,6 +23,12 @@ ADULT_MONTHS: Final = 144
 YOUNG: Final = {"baby": (0, BABY_MONTHS), "child": (BABY_MONTHS, CHILD_MONTHS)}
 OUTCOME: Final = "Is she still pregnant? Record her last period, or how the pregnancy ended"
 THIN: Final = "Very thin for the length"
+MODERATE: Final = "Thin for the length: ask about feeding, and weigh again in two weeks"
+REMEASURE: Final = "Weight and length hardly fit together: measure both again"
+SEVERE_SD: Final = -3
+MODERATE_SD: Final = -2
+DOUBTED_SD: Final = 5
+"""The WHO's limits of weight for length: severe and moderate wasting, and a likely mistake."""
 PREGNANT: Final = TICK_WORDS
 """Told beside the signs: others count for such a woman."""
 BREATHES_FAST: Final = "Breathes fast"
@@ -37,6 +44,8 @@ class Danger(Discreet, kw_only=True):
     words: tuple[str, ...] = ()
     again: tuple[str, ...] = ()
     """What to measure once more, and when."""
+    z_score: float | None = None
+    """Of a small child's weight for length, where the WHO's tables are loaded."""
 
 
 def groups_of(months: Age | int | None, *, pregnant: bool = False) -> tuple[Who, ...]:
@@ -81,6 +90,8 @@ def find_danger(
     pregnant: bool = False,
     earlier: Mapping[str, Decimal] | None = None,
     told_earlier: Iterable[str] = (),
+    growth: GrowthTables | None = None,
+    gender: str = "",
 ) -> Danger:
     """What puts somebody before others.
 
@@ -110,11 +121,16 @@ def find_danger(
             found[what] = Level.FIRST if found.get(what) == Level.FIRST else alarm.level
         elif alarm.again:
             again[alarm.again] = None
-    if age.may_be(0, CHILD_MONTHS) and _is_thin(measured, earlier or {}):
+    z_of = partial(z_score, growth, gender=gender, age=age) if growth else None
+    is_small = age.may_be(0, CHILD_MONTHS)
+    is_thin, z = _wasting(measured, earlier or {}, z_of) if is_small else (False, None)
+    if is_thin:
         found[THIN] = Level.FIRST
+    if z is not None and (abs(z) > DOUBTED_SD or SEVERE_SD <= z < MODERATE_SD):
+        again[REMEASURE if abs(z) > DOUBTED_SD else MODERATE] = None
     worst = Level.FIRST if Level.FIRST in found.values() else Level.NEXT
     every = (*found, *(words for words in told if words not in found)) if found else ()
-    return Danger(level=worst if found else None, words=every, again=tuple(again))
+    return Danger(level=worst if found else None, words=every, again=tuple(again), z_score=z)
 
 
 def _alarms(
@@ -141,14 +157,19 @@ def _alarms(
                 yield reading, alarm, always or alarm.who not in YOUNG
 
 
-def _is_thin(measured: Sequence[Reading], earlier: Mapping[str, Decimal]) -> bool:
-    """Whether a small child is severely wasted, by a number of now and the other of that day."""
+def _wasting(
+    measured: Sequence[Reading],
+    earlier: Mapping[str, Decimal],
+    z_of: Callable[[float, float], float | None] | None,
+) -> tuple[bool, float | None]:
+    """Whether a small child is severely wasted, by a number of now and the other of that day; and
+    its z-score, if tables have one.
+    """
     now = {each.name: each.value for each in measured if each.name in ("weight", "height")}
     weight, length = (now.get(name, earlier.get(name)) for name in ("weight", "height"))
-    if not now or weight is None or length is None:
-        return False
-    for (shorter, low), (longer, high) in pairwise(usual().thin):
-        if shorter <= length <= longer:
-            least = low + (high - low) * (length - shorter) / (longer - shorter)
-            return weight < least * (length / 100) ** 2
-    return False
+    if not now or not weight or not length:
+        return False, None
+    z = z_of(float(weight), float(length)) if z_of else None
+    if z is not None:
+        return z < SEVERE_SD, z
+    return weight < (coarse_limit(length) or 0), None

@@ -7,9 +7,11 @@ of it. Nothing that somebody typed stops the rest from being saved.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import UTC, date, datetime, timedelta
+from datetime import date, timedelta
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, Unpack
+
+import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, P2pmedError
@@ -20,7 +22,14 @@ from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.prescriptions.precautions import given_despite
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
-from p2pmed.medical.care.visits.answers import BeforeVisit, Corrected, Measured, Person, Recorded
+from p2pmed.medical.care.visits.answers import (
+    BeforeVisit,
+    Corrected,
+    GrowthLoaded,
+    Measured,
+    Person,
+    Recorded,
+)
 from p2pmed.medical.care.visits.asked import (
     After,
     AfterVisit,
@@ -32,6 +41,7 @@ from p2pmed.medical.care.visits.asked import (
 )
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.danger import (
+    CHILD_MONTHS,
     OUTCOME,
     PREGNANT,
     Danger,
@@ -40,7 +50,7 @@ from p2pmed.medical.care.visits.danger import (
     signs_in,
 )
 from p2pmed.medical.care.visits.day import DayLists
-from p2pmed.medical.care.visits.facts import Fact, What, until, when
+from p2pmed.medical.care.visits.facts import SIGN, Fact, What, until, when
 from p2pmed.medical.care.visits.fields import asked_first
 from p2pmed.medical.care.visits.follow_up import (
     days_until_again,
@@ -50,6 +60,7 @@ from p2pmed.medical.care.visits.follow_up import (
     next_contact,
     offered,
 )
+from p2pmed.medical.care.visits.growth import GrowthTables, read_table
 from p2pmed.medical.care.visits.known import known_of
 from p2pmed.medical.care.visits.lists import EARLY_DAYS
 from p2pmed.medical.care.visits.numbers import (
@@ -63,9 +74,12 @@ from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_se
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.usual import Level, usual
+from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
-from p2pmed.medical.clinic_time import doubts_of_today
+from p2pmed.medical.clinic_time import doubts_of_today, local_time
+from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
     TICK_WORDS,
@@ -79,6 +93,7 @@ from p2pmed.medical.patient.chart import (
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.values import Discreet, asdict, replace
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -110,6 +125,8 @@ class Standing(Discreet, kw_only=True):
     """Values of the same day."""
     told: tuple[str, ...]
     """Danger signs of that day that put nobody first by themselves."""
+    growth: GrowthTables | None
+    """For a child that may be under five, where they are loaded."""
 
 
 Words: TypeAlias = Annotated[str, Says(help="in plain words", limit=2_000)]
@@ -131,6 +148,9 @@ Closed: TypeAlias = Annotated[
     Texts,
     Says(option="closed-test", help="a test that others read only if the patient allows it"),
 ]
+GROWTH: Final = b"growth-tables"
+"""The row of ``Space.LOCAL`` that holds them."""
+TABLE_CHARS_MAX: Final = 200_000
 LEAVES: Final = "left without being seen"
 
 
@@ -179,9 +199,14 @@ class Visits:
         self.agenda = self._lists.agenda
         self.unfinished = self._lists.unfinished
         self._withheld = WithheldEntries(node, self.unfinished)
+        self._whole = WholeVisits(node, self.agenda.is_ours, self._rejudge)
 
     forget = delegate("_lists", DayLists.forget)
     today = delegate("_lists", DayLists.today)
+    withdraw = delegate("_whole", WholeVisits.withdraw)
+    move = delegate("_whole", WholeVisits.move)
+    whole = delegate("_whole", WholeVisits.whole)
+    is_own = delegate("_whole", WholeVisits.is_own)
     people = delegate("_lists", DayLists.people)
 
     @act(example="3f2a", words=words.before)
@@ -284,9 +309,11 @@ class Visits:
         plans = [f for f in mine if f.what is What.PLANNED and abs(f.day - day) <= EARLY_DAYS]
         known = [f for f in facts if f.what is What.MEASURED and f.value is not None]
         known.sort(key=when)
+        age = age_of(person.birth_date, EPOCH + timedelta(days=day))
         return Standing(
             person=person,
-            age=age_of(person.birth_date, EPOCH + timedelta(days=day)),
+            age=age,
+            growth=self._growth() if age.may_be(0, CHILD_MONTHS) else None,
             about=About(patient=patient, visit=visit, at=text),
             day=day,
             facts=facts,
@@ -629,6 +656,47 @@ class Visits:
             note=usual().note,
         )
 
+    async def _rejudge(
+        self, written: Together, patient: bytes, visit: str, moved: Sequence[bytes]
+    ) -> tuple[Danger, tuple[str, ...]]:
+        """What a visit that is ``moved`` means for ``patient``; its Encounter is the last."""
+        resources = [parse(raw, "record") for raw in moved]
+        start, days = resources[-1]["period"]["start"], self._node.desk.days
+        day = (date.fromisoformat(start[:10]) - EPOCH).days
+        now = await self._standing(
+            patient, occurred_ms(start, "at") if "T" in start else days.begins_ms(day)
+        )
+        now = replace(now, about=replace(now.about, visit=visit))
+        found = [each for each in resources if each["resourceType"] == "Observation"]
+        readings = [reading for each in found for reading in fhir.readings_of(each)]
+        told = tuple(e["valueString"] for e in found if SIGN in codes_in(e.get("code")))
+        pregnancy = await self._pregnancy(now, moved)
+        danger = _danger(replace(now, told=(*now.told, *told)), pregnancy, (), readings)
+        marked = " ".join(e["code"]["text"] for e in resources if e["resourceType"] == "Flag")
+        if not all(words in marked for words in danger.words):
+            self._mark(written, now, danger)
+        return danger, ()
+
+    @act(name="growth", example="wflanthro.txt wfhanthro.txt", words=words.growth, does="Load")
+    async def load_growth(
+        self,
+        lying: Annotated[str, Says(form="text", limit=TABLE_CHARS_MAX, help="weight for length")],
+        standing: Annotated[
+            str, Says(form="text", limit=TABLE_CHARS_MAX, help="weight for height")
+        ],
+    ) -> GrowthLoaded:
+        """Load the WHO's tables of weight for length and height on this device."""
+        tables = GrowthTables(
+            length=read_table(lying, "length"), height=read_table(standing, "height")
+        )
+        self._node.desk.disk.stage(Space.LOCAL, GROWTH, msgspec.msgpack.encode(tables))
+        await self._node.desk.flush()
+        return GrowthLoaded(rows=sum(map(len, (*tables.length.values(), *tables.height.values()))))
+
+    def _growth(self) -> GrowthTables | None:
+        raw = self._node.desk.disk.get(Space.LOCAL, GROWTH)
+        return msgspec.msgpack.decode(raw, type=GrowthTables) if raw else None
+
     def _read(self, numbers: Numbers, now: Standing, *, sure: bool) -> list[Reading]:
         typed = {name: str(text) for name, text in numbers.items() if text}
         return read_numbers(typed, months=now.age, last=now.last, sure=sure)
@@ -651,12 +719,6 @@ class Visits:
             danger = Danger(level=Level(fact.code), words=(fact.text,))
             raw = fhir.danger_flag(now.about, danger, ended=done.words, start=self._time(fact))
             written.add(raw, instead=fact.record, reason="settled")
-
-
-def local_time(moment_ms: int) -> str:
-    """By the clinic's clock, with its zone."""
-    moment = datetime.fromtimestamp(moment_ms / 1_000, UTC)
-    return moment.astimezone().isoformat(timespec="seconds")
 
 
 def _offer_numbers(
@@ -715,6 +777,8 @@ def _danger(
         pregnant=ticked or pregnancy.alarms,
         earlier=now.earlier,
         told_earlier=now.told,
+        growth=now.growth,
+        gender=now.person.gender,
     )
     asks = pregnancy.ask_outcome and not ticked
     return replace(danger, again=(*danger.again, OUTCOME)) if asks else danger

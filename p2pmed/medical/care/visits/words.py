@@ -118,3 +118,27 @@ def before(answer: Mapping[str, Any]) -> list[str]:
     ]
     lines += [say("next visit: {0}", answer["planned"])] if answer["planned"] else []
     return lines
+
+
+def undone(answer: Mapping[str, Any]) -> list[str]:
+    """What went with a visit, and what did not."""
+    to, danger = answer["moved_to"][:8], answer["danger"] or {"words": (), "again": ()}
+    return [
+        say("the visit was moved to {0}", to) if to else say("the visit was withdrawn"),
+        *(say("with it: {0}", each["text"]) for each in answer["parts"]),
+        *(say("CAREFUL: {0}", each) for each in (*danger["words"], *danger["again"])),
+        *(say("CAREFUL: {0}", each) for each in answer["against"]),
+        *(
+            say("still stands, check it: {0} {1}", each["record"][:8], each["text"])
+            for each in answer["stays"]
+        ),
+        *(say("still waits for the card: {0}", each["text"]) for each in answer["withheld"]),
+        *([say("Some records are closed here: ask the patient.")] * answer["closed"]),
+    ]
+
+
+def growth(answer: Mapping[str, Any]) -> list[str]:
+    """That the tables are loaded."""
+    return [
+        say("{0} rows loaded: this device now judges weight for length by them", answer["rows"])
+    ]

@@ -88,7 +88,7 @@ def medicines_of(
     same: dict[str, list[tuple[str, Item]]] = {}
     for each in found:  # a refill is as old as its prescription
         begun = next((orders[n].day for n in orders_of(each.resource) if n in orders), each.day)
-        same.setdefault(_medicine(each), []).append((begun, each))
+        same.setdefault(medicine_of(each), []).append((begun, each))
     kept = [item for group in same.values() for item in _not_replaced(group, today)]
     ends = [end for end in (_stop(*each) for each in stops) if "" < end.day <= str(today)]
     kept = [_after(each, ends, [one for one in barred if bars(one, each)]) for each in kept]
@@ -155,7 +155,7 @@ def _after(item: Item, stops: Sequence[Item], barred: Sequence[Item]) -> Item:
 def _is_stopped_by(item: Item, stop: Item) -> bool:
     """A stop ends no other strength, and of its own moment only the dose that it names."""
     strengths = {_strength(item), _strength(stop)} - {""}
-    if _medicine(item) != _medicine(stop) or len(strengths) > 1:
+    if medicine_of(item) != medicine_of(stop) or len(strengths) > 1:
         return False
     is_named = (item.name, dose_text(item.resource)) == (stop.name, dose_text(stop.resource))
     return item.is_before(stop, if_unsure=is_named)
@@ -189,9 +189,9 @@ def _not_replaced(group: Sequence[tuple[str, Item]], today: date) -> list[Item]:
     return [each for begun, each in group if stands(begun, each)]
 
 
-def _medicine(item: Item) -> str:
+def medicine_of(item: Item) -> str:
     """Its base name and its route. Any other word makes another medicine."""
-    routes = (concept_text(each.get("route")) for each in _dosages(item.resource))
+    routes = (concept_text(each.get("route")) for each in dosages_of(item.resource))
     return " ".join((_base_name(item), *routes)).strip()
 
 
@@ -205,13 +205,14 @@ def _strength(item: Item) -> str:
     return " ".join(map("".join, _STRENGTH.findall(item.name.casefold())))
 
 
-def _dosages(members: Mapping[str, Any]) -> list[dict[str, Any]]:
+def dosages_of(members: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """The dosages of an order, a statement or what was handed out."""
     return [*objects(members.get("dosageInstruction")), *objects(members.get("dosage"))]
 
 
 def dose_text(members: Mapping[str, Any]) -> str:
     """How it is to be taken, as it was written."""
-    return "; ".join(plain(each.get("text")) for each in _dosages(members))
+    return "; ".join(plain(each.get("text")) for each in dosages_of(members))
 
 
 def _supply(members: Mapping[str, Any]) -> int | None:

@@ -11,7 +11,8 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.drafts import record_drafts
-from p2pmed.medical.record.records import seal_record
+from p2pmed.medical.record.records import own_versions, seal_record
+from p2pmed.medical.record.retracting import retraction
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -58,6 +59,11 @@ class Together:
         )
         self._ends.append(len(self._drafts) - 1)
         return len(self._ends) - 1
+
+    def withdraw(self, record: bytes, patient: bytes, *, reason: str) -> None:
+        """Also withdraw a record of ``patient``, with its versions."""
+        for each in own_versions(self._node.state(), record):
+            self._drafts.append(retraction(self._node, each, patient, reason=reason))
 
     async def write(self) -> list[Receipt]:
         """All receipts, in order; durable on return."""

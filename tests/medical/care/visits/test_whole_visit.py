@@ -9,6 +9,7 @@ import aiohttp
 import pytest
 from window import PASSPHRASE
 
+from p2pmed.errors import ConfigError
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.web.pages import opened_forms
 from p2pmed.web.server import serve_http
@@ -124,3 +125,40 @@ async def test_a_prescription_s_sheet_says_for_how_many_days(clinic: Any) -> Non
     form = {"medicine": "Paracetamol 500 mg", "dose": "1", "times": "3", "days": "5"}
     _, _, page = await clinic.post(f"{path}/prescribe", **form, because="asked the patient")
     assert "For how many days: <b>5</b>" in page
+
+
+async def test_a_visit_is_moved_whole_and_judged_for_the_right_patient(clinic: Any) -> None:
+    """170/115 is no danger sign in a man, and is one in the pregnant woman whose it was."""
+    path, wrong = await _registered(clinic)
+    node, day = clinic.node, clinic.node.desk.days.this_day()
+    await clinic.post("/register", name="Su Su", sex="female", years="27")
+    [right] = set(node.patients.known()) - {wrong}
+    await node.visits.record(right, last_period=day - 240)
+    saved = await node.visits.record(
+        wrong,
+        reasons=("Thirsty",),
+        diagnoses=("Diabetes", "Syphilis"),
+        gives=("Metformin 500 mg, 60 tablets",),
+        upper="170",
+        lower="115",
+        next_visit=day + 28,
+    )
+    with pytest.raises(ConfigError):
+        await node.visits.move(saved.receipt.id, wrong)
+    move = f"{await _entry(clinic, path, 'Thirsty')}/move"
+    _, _, page = await clinic.post(move, who="Su Su")
+    to = page.partition('name="to" value="')[2].partition('"')[0]
+    _, _, page = await clinic.post(move, to=to)
+    assert "170" in page.partition("For the right patient")[2]
+    left = [each for each in await node.timelines.of(wrong) if Mark.RETRACTED not in each.marks]
+    assert [each.kind for each in left] == ["Patient"]
+    hers = await node.visits.before(right)
+    assert (set(hers.problems), len(hers.medicines)) == ({"Diabetes", "Syphilis"}, 1)
+    assert (bool(hers.danger), hers.planned) == (True, saved.planned)
+    assert not (await node.visits.before(wrong)).planned
+    with pytest.raises(ConfigError):
+        await node.visits.move(saved.receipt.id, right)
+    moved = [each for each in await node.timelines.of(right) if each.kind == "Encounter"][-1]
+    await node.visits.withdraw(moved.id, reason="never-happened")
+    hers = await node.visits.before(right)
+    assert (hers.problems, hers.danger, hers.planned) == ((), (), "")

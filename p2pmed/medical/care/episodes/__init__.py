@@ -1,0 +1,21 @@
+"""Things end: an illness is cured, a medicine is stopped or changed, a pregnancy ends.
+
+Each end is a record of its own, which the chart reads. So any clinic can end what another one
+wrote, and withdrawing that record undoes the end. ``resources.py`` makes the records.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import CLINICS, Function
+
+FUNCTION: Final = Function(
+    name="episodes",
+    help="end an illness, a medicine or a pregnancy",
+    service="p2pmed.medical.care.episodes.service:Episodes",
+    attribute="episodes",
+    places=CLINICS,
+    takes_node=True,
+    pages=("p2pmed.medical.care.episodes.pages:add_episodes",),
+)

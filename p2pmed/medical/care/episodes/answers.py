@@ -1,0 +1,31 @@
+"""What ``node.episodes`` answers."""
+
+from __future__ import annotations
+
+from p2pmed.functions.answers import Written
+from p2pmed.values import Discreet
+
+__all__ = ["Born", "EpisodeEnded"]
+
+
+class EpisodeEnded(Written, Discreet, kw_only=True):
+    """An end that was recorded."""
+
+    ended: tuple[str, ...]
+    """What has ended, in the record's words."""
+    cancelled: tuple[str, ...] = ()
+    """Numbers of the medicine's prescriptions that were cancelled with it."""
+    still_open: tuple[str, ...] = ()
+    """Numbers of those that can still be filled: only the place that wrote one can cancel it."""
+    takes: str = ""
+    """The medicine that replaces it."""
+    unchecked: tuple[str, ...] = ()
+    """What could not be checked of that."""
+
+
+class Born(Written, Discreet, kw_only=True):
+    """A birth that was recorded in the mother's record."""
+
+    child: bytes
+    """The newborn's pseudonym."""
+    name: str

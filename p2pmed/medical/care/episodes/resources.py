@@ -1,0 +1,107 @@
+"""The ends of illnesses, medicines and pregnancies as FHIR R4. Pure."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.patient.chart import Item
+from p2pmed.medical.patient.chart.family import RELATIVE, ROLES
+from p2pmed.medical.patient.chart.medicines import dosages_of
+from p2pmed.medical.record.typed_fields import (
+    ICD_10,
+    TERMINOLOGY,
+    Coding,
+    concept,
+    fhir_json,
+    filled,
+    reference,
+)
+
+
+class Loss(StrEnum):
+    """How a pregnancy ended without a living child."""
+
+    MISCARRIAGE = "miscarriage"
+    STILLBIRTH = "stillbirth"
+    TERMINATION = "termination"
+
+
+OUTCOMES: Final = {
+    None: ("Childbirth", "Z37.9"),
+    Loss.MISCARRIAGE: ("Miscarriage", "O03.9"),
+    Loss.STILLBIRTH: ("Stillbirth", "Z37.1"),
+    Loss.TERMINATION: ("Termination of pregnancy", "O04.9"),
+}
+"""Words and ICD-10 code. A birth's code does not say how many were born: twins come one by one."""
+_RESOLVED: Final = concept(Coding("resolved", TERMINOLOGY + "condition-clinical"))
+
+
+def cured(patient: bytes, illness: Item, at: str) -> bytes:
+    """The end of an illness, in the words of the record that named it."""
+    return fhir_json(
+        resourceType="Condition",
+        meta=_labels(illness),
+        clinicalStatus=_RESOLVED,
+        code=_named(illness, "code"),
+        bodySite=illness.resource.get("bodySite"),
+        subject=reference(patient),
+        abatementDateTime=at,
+        recordedDate=at,
+    )
+
+
+def stopped(patient: bytes, medicine: Item, at: str, why: str) -> bytes:
+    """That the patient no longer takes a medicine, with the dose that it had."""
+    doses = [
+        filled(text=e.get("text"), route=e.get("route")) for e in dosages_of(medicine.resource)
+    ]
+    return fhir_json(
+        resourceType="MedicationStatement",
+        meta=_labels(medicine),
+        status="stopped",
+        statusReason=[{"text": why}] if why else None,
+        medicationCodeableConcept=_named(medicine, "medicationCodeableConcept"),
+        subject=reference(patient),
+        effectiveDateTime=at,
+        dosage=[each or {"sequence": 1} for each in doses],
+    )
+
+
+def outcome(mother: bytes, day: str, loss: Loss | None = None) -> bytes:
+    """How a pregnancy ended: by a birth, or by a ``loss``."""
+    text, code = OUTCOMES[loss]
+    return fhir_json(
+        resourceType="Condition",
+        clinicalStatus=_RESOLVED,
+        code={**concept(Coding(code, ICD_10)), "text": text},
+        subject=reference(mother),
+        onsetDateTime=day,
+    )
+
+
+def relative(patient: bytes, role: str, other: bytes) -> bytes:
+    """That ``other`` is the ``mother`` or a ``child`` of ``patient``."""
+    code = next(code for code, name in ROLES.items() if name == role)
+    return fhir_json(
+        resourceType="RelatedPerson",
+        identifier=[{"system": RELATIVE, "value": other.hex()}],
+        patient=reference(patient),
+        relationship=[concept(Coding(code, TERMINOLOGY + "v3-RoleCode", role))],
+    )
+
+
+def _named(item: Item, member: str) -> dict[str, Any]:
+    codings = [
+        c for each in objects([item.resource.get(member)]) for c in objects(each.get("coding"))
+    ]
+    return filled(coding=codings, text=item.name)
+
+
+def _labels(item: Item) -> dict[str, Any] | None:
+    """An end is as secret as what it ends."""
+    labels = [
+        c for each in objects([item.resource.get("meta")]) for c in objects(each.get("security"))
+    ]
+    return {"security": labels} if labels else None

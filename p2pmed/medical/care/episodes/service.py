@@ -1,0 +1,234 @@
+"""``node.episodes``: record that an illness, a medicine or a pregnancy has ended.
+
+An end is written only if the chart, read with it, no longer has what it ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Annotated, TypeAlias
+
+from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.functions.asked import Day, Patient, When
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.function import Says, act
+from p2pmed.medical.care.certificates.papers import check_birth, newborn_grams
+from p2pmed.medical.care.episodes import resources as fhir
+from p2pmed.medical.care.episodes import words
+from p2pmed.medical.care.episodes.answers import Born, EpisodeEnded
+from p2pmed.medical.care.episodes.resources import Loss
+from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
+from p2pmed.medical.care.prescriptions.sheet import number_of
+from p2pmed.medical.care.visits.numbers import read_numbers
+from p2pmed.medical.care.visits.resources import About, numbers
+from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.fhir.display.parts import objects
+from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.patient.chart import Chart, Ended, Item, Listed, could_bear
+from p2pmed.medical.patient.chart.medicines import medicine_of
+from p2pmed.medical.patient.chart.service import Opened
+from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.typed import Demographics, PatientName
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+Named: TypeAlias = Annotated[str, Says(help="its name in `chart show`, or words of it", limit=400)]
+Why: TypeAlias = Annotated[str, Says(help="in your own words", limit=400)]
+
+
+class Episodes:
+    """``node.episodes``: end an illness, a medicine or a pregnancy."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+
+    @act(example="3f2a tuberculosis", words=words.ended)
+    async def cure(self, patient: Patient, illness: Named, *, at: When = None) -> EpisodeEnded:
+        """Record that an illness is over."""
+        opened, moment = await self._node.charts.open(patient), self._moment(at)
+        problems = self._node.charts.of(opened).problems.items
+        found = _named(problems, illness, lambda each: each.name.casefold())
+        ends = {fhir.cured(patient, each, moment): each for each in found}
+        written = self._ending(patient, opened, ends, lambda chart: chart.problems)
+        return EpisodeEnded(receipt=(await written.write())[-1], ended=_names(found))
+
+    @act(example="3f2a amlodipine --why 'swollen ankles'", words=words.ended)
+    async def stop(
+        self, patient: Patient, medicine: Named, *, why: Why = "", at: When = None
+    ) -> EpisodeEnded:
+        """Record that a medicine is no longer taken, and cancel its prescriptions."""
+        opened = await self._node.charts.open(patient)
+        found = self._taken(opened, medicine)
+        ends = {fhir.stopped(patient, each, self._moment(at), why.strip()): each for each in found}
+        written = self._ending(patient, opened, ends, lambda chart: chart.medicines)
+        return await self._stopped(written, opened, list(ends))
+
+    @act(example="3f2a 2027-03-04 --sex female --weight 3.1", words=words.born)
+    async def birth(
+        self,
+        mother: Patient,
+        day: Day,
+        *,
+        name: Annotated[str, Says(help="the child's, if it has one", limit=80)] = "",
+        sex: Annotated[
+            str, Says(choices={each: each for each in Demographics.GENDERS})
+        ] = "unknown",
+        weight: Annotated[str, Says(help="at birth, such as 3100 g", limit=32)] = "",
+        child: Annotated[Patient | None, Says(help="if the child is registered already")] = None,
+    ) -> Born:
+        """End a pregnancy by a birth, register the newborn, and link the two.
+
+        Record twins one after the other, each with a name.
+        """
+        node, born = self._node, day_text(day)
+        who, chart = await self._mother(mother, day, weight)
+        kilograms = {"weight": f"{newborn_grams(weight) / 1_000:g}"} if weight.strip() else {}
+        weighed = read_numbers(kilograms, months=0, last={}, sure=True)
+        hers = Together(node, mother)
+        hers.add(fhir.outcome(mother, born))
+        name = await self._newborn(mother, chart, born, name.strip() or f"Baby of {who}", child)
+        newborn = child or node.patients.new_pseudonym()
+        hers.add(fhir.relative(mother, "child", newborn))  # refused before anything is written
+        if child is None:
+            names = (PatientName(text=name),)
+            new = Demographics(patient=newborn, names=names, birth_date=born, gender=sex)
+            await node.patients.register(new)
+        own = Together(node, newborn)
+        own.add(fhir.relative(newborn, "mother", mother))
+        for _, raw in numbers(About(patient=newborn, visit="", at=born), weighed):
+            own.add(raw)
+        await own.write()
+        return Born(receipt=(await hers.write())[0], child=newborn, name=name)
+
+    @act(example="3f2a 2027-03-04 miscarriage", words=words.ended)
+    async def loss(self, mother: Patient, day: Day, how: Loss) -> EpisodeEnded:
+        """End a pregnancy without a living child."""
+        await self._mother(mother, day)
+        written = Together(self._node, mother)
+        written.add(fhir.outcome(mother, day_text(day), how))
+        return EpisodeEnded(receipt=(await written.write())[0], ended=("Pregnancy",))
+
+    def _moment(self, at_ms: int | None) -> str:
+        """As FHIR writes it; a day that was typed without an hour stays a day."""
+        days, now = self._node.desk.days, self._node.desk.now_ms()
+        if at_ms is not None and at_ms > now:
+            raise ConfigError("at: that is still to come", hint="look at the machine's clock")
+        text = local_time(at_ms or now)
+        is_day = at_ms is not None and at_ms == days.begins_ms(days.begun(at_ms))
+        return text[:10] if is_day else text
+
+    def _taken(self, opened: Opened, words: str) -> list[Item]:
+        """What the patient takes, or may still take although an allergy bars it."""
+        medicines = self._node.charts.of(opened).medicines
+        barred = (each for each in medicines.past if each.ended is Ended.ALLERGY)
+        return _named([*medicines.items, *barred], words, medicine_of)
+
+    def _ending(
+        self,
+        patient: bytes,
+        opened: Opened,
+        ends: dict[bytes, Item],
+        listed: Callable[[Chart], Listed],
+    ) -> Together:
+        """The submission of ``ends``: resources, each with an item that it ends."""
+        after = listed(self._node.charts.of(opened, unwritten=ends))
+        left = (*after.items, *(each for each in after.past if each.ended is Ended.ALLERGY))
+        if {each.name for each in left} & {each.name for each in ends.values()}:
+            hint = "compare the dates in `p2pmed chart show --json`"
+            raise ConfigError("the record has it on a later day than this end", hint=hint)
+        written = Together(self._node, patient)
+        for raw, item in ends.items():
+            written.add(raw, about=item.record)
+        return written
+
+    async def _stopped(
+        self, written: Together, opened: Opened, stops: Sequence[bytes]
+    ) -> EpisodeEnded:
+        """Write the ``stops``, and cancel the prescriptions of what they end."""
+        before, after = (self._node.charts.of(opened, unwritten=e).medicines for e in ((), stops))
+        over = {each.record for each in before.past if each.ended is not Ended.ALLERGY}
+        ended = [e for e in after.past if e.ended is Ended.RECORD and e.record not in over]
+        receipt = (await written.write())[-1]
+        done: dict[bool, list[str]] = {True: [], False: []}
+        for item in filter(_is_open_prescription, ended):
+            done[await self._cancel(item.record)].append(number_of(item.record))
+        return EpisodeEnded(
+            receipt=receipt,
+            ended=_names(ended),
+            cancelled=tuple(done[True]),
+            still_open=tuple(done[False]),
+        )
+
+    async def _cancel(self, prescription: bytes) -> bool:
+        try:
+            answer = await self._node.prescriptions.cancel(prescription.hex(), "medicine-stopped")
+        except P2pmedError:  # another place's: the answer names it
+            return False
+        return answer.receipt.verdict.applied
+
+    async def _mother(self, mother: bytes, day: int, weight: str = "") -> tuple[str, Chart]:
+        """Her name and chart. Raises ``ConfigError`` if no pregnancy of hers can end on ``day``."""
+        opened = await self._node.charts.open(mother)
+        who = describe_person(opened.registration, today(self._node).isoformat())
+        chart = self._node.charts.of(opened)
+        if opened.registration == b"{}":
+            hint = "ask the patient for a grant"
+            raise Denied("who this patient is is closed to this device", hint=hint)
+        if day > self._node.desk.days.this_day():
+            raise ConfigError("day: that is still to come", hint="look at the machine's clock")
+        if not could_bear(who["gender"], chart.age):
+            hint = "is it the right patient? Sex and birth date can be corrected"
+            raise ConfigError("by sex and age this patient cannot be pregnant", hint=hint)
+        check_birth(who["birth_date"], day, hour="", weight=weight)
+        return who["name"], chart
+
+    async def _newborn(
+        self, mother: bytes, chart: Chart, born: str, name: str, child: bytes | None
+    ) -> str:
+        """The child's name. Raises ``ConfigError`` if this birth is recorded already, or if a
+        registered ``child`` cannot be hers.
+        """
+        node = self._node
+        for other in (each.patient for each in chart.relatives if each.role == "child"):
+            who = describe_person(await node.people.known(other) or b"{}")
+            if other == child or (not child and (who["name"], who["birth_date"]) == (name, born)):
+                raise ConfigError("this birth is recorded already", hint="give a twin another name")
+        if child is None:
+            return name
+        opened = await node.charts.open(child)
+        who, hers = describe_person(opened.registration), node.linking.person(mother)
+        mothers = {e.patient for e in node.charts.of(opened).relatives if e.role == "mother"}
+        if child in (mother, *hers) or not born.startswith(who["birth_date"]):
+            raise ConfigError(
+                "child: that patient was born on another day", hint="compare the two dates"
+            )
+        if mothers - {mother, *hers}:
+            raise ConfigError("child: that patient's record names another mother")
+        return who["name"]
+
+
+def _named(items: Sequence[Item], words: str, same: Callable[[Item], str]) -> list[Item]:
+    """The items with the name ``words``; else those that have them, if all are the ``same``."""
+    wanted = " ".join(words.casefold().split())
+    found = [each for each in items if " ".join(each.name.casefold().split()) == wanted] or [
+        each for each in items if wanted and f" {wanted}" in f" {each.name.casefold()}"
+    ]
+    if not found:
+        raise ConfigError("the chart has nothing of that name today", hint="`p2pmed chart show`")
+    if len(set(map(same, found))) > 1:
+        raise ConfigError("the chart has several with these words", hint="give the whole name")
+    return found
+
+
+def _is_open_prescription(item: Item) -> bool:
+    ours = {"system": SYSTEM, "value": item.record.hex()}
+    is_active = (item.resource.get("resourceType"), item.resource.get("status")) == (
+        REQUEST,
+        "active",
+    )
+    return is_active and ours in objects(item.resource.get("identifier"))
+
+
+def _names(items: Sequence[Item]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(each.name for each in items))

@@ -1,0 +1,31 @@
+"""The answers of ``node.episodes`` as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.sentences import say
+
+
+def ended(answer: Mapping[str, Any]) -> list[str]:
+    """What has ended, and what became of its prescriptions."""
+    return [
+        *(say("ended: {0}", each) for each in answer["ended"]),
+        *([say("takes now: {0}", answer["takes"])] if answer["takes"] else []),
+        *(say("not checked: {0}", each) for each in answer["unchecked"]),
+        *(say("prescription {0} was cancelled", each) for each in answer["cancelled"]),
+        *(
+            say(
+                "CAREFUL: prescription {0} can still be filled. Tell the place that wrote it.", each
+            )
+            for each in answer["still_open"]
+        ),
+    ]
+
+
+def born(answer: Mapping[str, Any]) -> list[str]:
+    """Who was born."""
+    return [
+        say("the pregnancy has ended; the child is {0} {1}", answer["child"][:8], answer["name"])
+    ]

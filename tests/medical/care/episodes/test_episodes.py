@@ -1,0 +1,116 @@
+"""Illnesses, medicines and pregnancies end: in Python, as acts, and on the page."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical import Demographics, Loss, PatientName
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.record.category_keys import Category
+
+
+async def woman(node, name="Mei", gender="female"):
+    born = f"{today(node).year - 28}-01-01"
+    names, new = (PatientName(text=name),), node.patients.new_pseudonym()
+    who = Demographics(patient=new, names=names, birth_date=born, gender=gender)
+    return (await node.patients.register(who))[0]
+
+
+def ago(node, days):
+    return node.desk.days.begins_ms(node.desk.days.this_day() - days)
+
+
+async def names(node, patient, listed):
+    return sorted(each.name for each in getattr(await node.charts.read(patient), listed).items)
+
+
+async def test_a_cure_ends_an_illness_and_is_as_secret_as_it(opened_at, ask):
+    """The summary follows; withdrawing the cure undoes it; unclear words end nothing."""
+    node = await opened_at("clinic")
+    patient = await woman(node)
+    illnesses = ("Back pain", "Knee pain", "Syphilis")
+    await node.visits.record(patient, diagnoses=illnesses, at=ago(node, 9))
+    for words, at in (("pain", None), ("gout", None), ("", None), ("knee", ago(node, 20))):
+        with pytest.raises(ConfigError):
+            await node.episodes.cure(patient, words, at=at)
+    await ask(node, "episodes.cure", patient=patient.hex(), illness="knee")
+    cure = await node.episodes.cure(patient, "syphilis")
+    assert node.patients.category_of(cure.receipt.entry) is Category.HIV_STI
+    assert await names(node, patient, "problems") == ["Back pain"]
+    summary = {e.section.name: e.lines for e in (await node.summaries.assemble(patient)).headings}
+    assert len(summary["problems"]) == 1
+    await node.patients.retract(cure.receipt.id, reason="typing-error")
+    assert await names(node, patient, "problems") == ["Back pain", "Syphilis"]
+
+
+async def test_a_stop_ends_a_medicine_and_its_prescription(opened_at):
+    """No list offers it again, and the summary does not have it."""
+    node = await opened_at("clinic")
+    patient = await woman(node, gender="male")
+    await node.visits.record(patient, takes=("Amlodipine 5 mg", "Metformin"), at=ago(node, 9))
+    await node.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="a refill")
+    ended = await node.episodes.stop(patient, "amlo", why="swollen ankles")
+    assert (len(ended.cancelled), ended.still_open) == (1, ())
+    assert (await node.visits.before(patient)).medicines == ("Metformin",)
+    summary = {e.section.name: e.lines for e in (await node.summaries.assemble(patient)).headings}
+    assert [line for line in summary["medications"] if "Metformin" not in line] == []
+
+
+async def test_a_birth_ends_the_pregnancy_and_links_mother_and_twins(opened_at):
+    """The same birth is not recorded twice, and the danger limits hold for six weeks."""
+    node = await opened_at("clinic")
+    mother, day = await woman(node), node.desk.days.this_day()
+    await node.visits.record(mother, last_period=day - 290, at=ago(node, 30))
+    born = await node.episodes.birth(mother, day - 15, sex="female", weight="3100 g")
+    twin = await node.episodes.birth(mother, day - 15, name="Bo")
+    known = len(node.patients.known())
+    for wrong in ({}, {"child": twin.child}, {"child": mother}, {"name": "A", "weight": "31"}):
+        with pytest.raises(ConfigError):
+            await node.episodes.birth(mother, day - 15, **wrong)
+    assert len(node.patients.known()) == known
+    hers, childs = await node.charts.show(mother), await node.charts.show(born.child)
+    assert (hers.pregnancy.state, hers.weeks_after) == ("none", 2)
+    assert {each.patient for each in hers.relatives} == {born.child, twin.child}
+    assert [(each.role, each.patient) for each in childs.relatives] == [("mother", mother)]
+    assert (childs.name, childs.age, childs.grams) == ("Baby of Mei", (15, "days"), 3_100)
+    assert (await node.visits.record(mother, upper="170", lower="115")).danger.level == "first"
+
+
+@pytest.mark.parametrize("how", Loss)
+async def test_a_loss_ends_the_pregnancy(opened_at, how):
+    """Not on a day to come, and not of a man."""
+    node = await opened_at("clinic")
+    mother, day = await woman(node), node.desk.days.this_day()
+    await node.visits.record(mother, diagnoses=("Pregnancy check",), last_period=day - 70)
+    for patient, when in ((mother, day + 1), (await woman(node, "Bo", "male"), day)):
+        with pytest.raises(ConfigError):
+            await node.episodes.loss(patient, when, how)
+    await node.episodes.loss(mother, day, how)
+    chart = await node.charts.read(mother)
+    assert (chart.pregnancy.state, chart.problems.items) == ("none", ())
+
+
+async def test_the_page_ends_each_of_them(clinic):
+    """The patient's page follows, and leads from the mother to the child and back."""
+    node = clinic.node
+    _, path, _ = await clinic.post("/register", name="Khin Oo", sex="female", years="27")
+    [mother], day = node.patients.known(), node.desk.days.this_day()
+    await node.visits.record(
+        mother, diagnoses=("Gout",), takes=("Iron",), last_period=day - 270, at=ago(node, 9)
+    )
+    assert "week 38" in await clinic.get(path)
+    born = (today(node) - timedelta(days=8)).isoformat()
+    status, _, page = await clinic.post(
+        f"{path}/end", how="birth", day=born, weight="31", name="Su"
+    )
+    assert (status, 'value="Su"' in page) == (400, True)
+    await clinic.post(f"{path}/end", cure="Gout")
+    await clinic.post(f"{path}/end", stop="Iron")
+    _, _, page = await clinic.post(f"{path}/end", how="birth", day=born, weight="3.1", name="Su")
+    assert ('id="problems"' in page, 'id="medicines"' in page) == (False, False)
+    assert "A pregnancy ended on" in page
+    child = page.partition('Child: <a href="')[2].partition('"')[0]
+    assert f'Mother: <a href="{path}"' in await clinic.get(child)

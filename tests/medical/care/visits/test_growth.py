@@ -1,0 +1,74 @@
+"""Weight for length by the WHO's tables, which are found as the other real data is."""
+
+from __future__ import annotations
+
+import os
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.visits.danger import MODERATE, THIN
+from p2pmed.medical.care.visits.growth import GrowthTables, read_table, z_score
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.patient.chart import Age
+
+DATA = Path(
+    os.environ.get("P2PMED_DATA") or Path(__file__).resolve().parents[5] / "shared" / "data"
+)
+FOLDER = DATA / "who-growth"
+
+pytestmark = pytest.mark.skipif(not FOLDER.is_dir(), reason="no growth tables; set P2PMED_DATA")
+
+
+def text(name):
+    return (FOLDER / f"{name}anthro.txt").read_text()
+
+
+def test_z_scores_are_those_of_the_who():
+    """The first two were worked out from the files' rows, one beyond 3 SD."""
+    tables = GrowthTables(
+        length=read_table(text("wfl"), "length"), height=read_table(text("wfh"), "height")
+    )
+    assert z_score(tables, 11.0, 95, gender="female", age=Age.of(36)) == -2.72
+    assert z_score(tables, 5.0, 69, gender="male", age=Age.of(8)) == -5.85
+    assert z_score(tables, 5.0, 69, gender="unknown", age=Age()) == -5.85
+    assert z_score(tables, 2.0, 44, gender="male", age=Age.of(0)) is None
+
+
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        lambda _: "",
+        lambda _: text("wfh"),
+        lambda _: text("wei"),
+        lambda good: good[: len(good) // 2],
+        lambda good: good.replace("8.1955", "81.955"),
+        lambda good: good.replace("8.1955", "nan"),
+    ],
+)
+def test_another_or_a_damaged_table_is_refused(spoil):
+    """No child is judged by it."""
+    with pytest.raises(ConfigError):
+        read_table(spoil(text("wfl")), "length")
+
+
+async def test_a_boy_whom_the_coarse_limit_misses_is_seen_first_by_the_tables(opened_at):
+    """6.3 kg at 69 cm is under -3 SD for a boy; 6.8 kg is moderate wasting."""
+    node = await opened_at("clinic")
+    born = (today(node) - timedelta(days=250)).isoformat()
+    names, new = (PatientName(text="Bo"),), node.patients.new_pseudonym()
+    await node.patients.register(
+        Demographics(patient=new, names=names, birth_date=born, gender="male")
+    )
+
+    async def danger(weight):
+        return (await node.visits.record(new, weight=weight, height="69", sure=True)).danger
+
+    assert (await danger("6.3")).level is None
+    await node.visits.load_growth(text("wfl"), text("wfh"))
+    severe, moderate = await danger("6.3"), await danger("6.8")
+    assert (severe.words, severe.z_score) == ((THIN,), -3.33)
+    assert (moderate.level, moderate.again) == (None, (MODERATE,))
