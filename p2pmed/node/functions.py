@@ -26,6 +26,7 @@ OWN: Final = (
         help="let programs use this node over HTTP",
         service="p2pmed.node.tokens:Tokens",
         attribute="tokens",
+        erase="p2pmed.node.repeats:erase",
         takes_node=True,
     ),
     Function(

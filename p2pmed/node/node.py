@@ -72,6 +72,7 @@ from p2pmed.node.known_roots import keep_retirements
 from p2pmed.node.neighbours import Neighbours
 from p2pmed.node.news import Happening
 from p2pmed.node.progress import progress_text
+from p2pmed.node.repeats import noting
 from p2pmed.node.sessions import Sessions
 from p2pmed.node.vault.child import spawn
 from p2pmed.node.views.service import Views
@@ -411,6 +412,7 @@ class Node:
             if isinstance(draft.body, Wire):
                 check_fields(draft.body)
         signed = tuple(self._signed(draft) for draft in drafts)
+        local = noting(self, signed, local)
         reply = await self.inner.ask(lambda request: node_events.Submit(request, signed, local))
         return [Receipt(self, entry) for entry in reply.entries]
 

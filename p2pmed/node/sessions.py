@@ -1,15 +1,16 @@
-"""Who is at the device: patients' records open only while a staff member has unlocked it.
+"""Who is signed in, and for whom a task works: ``node.sessions``.
 
-Rule of this file: the node gossips, votes and syncs unattended; what opens records is in a vault
-(``node/vault``) that exists only between ``unlock`` and ``lock``. A session ends by command, when
-nobody has asked for anything for a while, when the machine was asleep, and with the node. The
-next person gets a vault of their own. ``node.sessions``.
+The node gossips, votes and syncs unattended. What opens records is in a vault (``node/vault``) that
+exists from the first sign-in until the last person has left. Several people may be signed in, each
+with a vault of their own for what they sign. A person leaves by signing out or by asking for
+nothing for a while; everybody does by ``lock``, when the machine was asleep, and with the node.
+
+A request is bound to its person (``serving``), and so is every task that it starts. What is bound
+to nobody, such as a command, works for whoever unlocked the terminal. Nothing that somebody asked
+for is carried on in a colleague's name.
 
 What locking cannot do: take plaintext back out of this process's memory. References are dropped
 and freed memory is given back, but Python overwrites nothing; the keys themselves were never here.
-
-Rule of this file: one person has the device at a time, and tasks take time. What somebody asked for
-is never carried on in the name of whoever comes next.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import asyncio
 import contextlib
 import ctypes
 import gc
+import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextvars import ContextVar
@@ -42,21 +44,31 @@ if TYPE_CHECKING:
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"
 HURRY_S: Final = 1.0
 """A page that takes longer waits for something, perhaps for the very work that gives way."""
-
-_unattended: ContextVar[bool] = ContextVar("unattended", default=False)
-_acting: ContextVar[bytes | None] = ContextVar("acting", default=None)
-_served: ContextVar[bytes] = ContextVar("served", default=b"")
-
-
 IDLE_S: Final = 300.0
 """Five minutes: a nurse called away locks without thinking of it."""
 LOOK_S: Final = 1.0
 SLEPT_S: Final = 2.0
 """A machine that was suspended longer than this comes back locked."""
 
+_unattended: ContextVar[bool] = ContextVar("unattended", default=False)
+_acting: ContextVar[bytes | None] = ContextVar("acting", default=None)
+_served: ContextVar[SignedIn | None] = ContextVar("served", default=None)
+
+
+class SignedIn:
+    """One person, from signing in until leaving."""
+
+    def __init__(self, begun: Begun, vault: Vault) -> None:
+        self.begun = begun
+        self.vault = vault
+        self.touched = time.monotonic()
+        self.mark = secrets.token_bytes(8)
+        """Tells this sign-in from every other, also of the same person."""
+        self.on_pages = False
+
 
 class Sessions:
-    """``node.sessions``: lock and unlock records; one staff member is signed in at a time."""
+    """``node.sessions``: lock and unlock records; several staff members may be signed in."""
 
     def __init__(
         self,
@@ -67,21 +79,21 @@ class Sessions:
         idle_s: float | None = None,
         cost: Cost = USUAL,
     ) -> None:
-        self._begun: Begun | None = None
-        """Whoever is at the device."""
+        self._here: dict[bytes, SignedIn] = {}
+        self._first: SignedIn | None = None
+        """Whose vault holds the keys of records for everybody; it outlasts that person's stay."""
+        self._terminal: SignedIn | None = None
         self._hurrying: dict[object, tuple[asyncio.Future[None], float]] = {}
         """For each task that makes a page: its completion, and when long work stops waiting."""
         self._node = node
         self._home = home
         self._vault_of = vault
         self._cost = cost
-        self._vault: Vault | None = None
         self._pin_peppers: dict[bytes, bytes] = {}
         self._changing = asyncio.Lock()
-        self._touched = time.monotonic()
         self._why = "nobody has unlocked it yet"
         self.number = 0
-        """How many sessions there have been: another number is another person, or a later time."""
+        """How often the locked node was unlocked: what was opened under another number is gone."""
         self.at_lock: list[Callable[[], None]] = []
         """What else is dropped when a session ends: by parts that keep what was opened in it."""
         self.closed = False
@@ -90,23 +102,37 @@ class Sessions:
         """Seconds without a request after which the session ends; ``None``: never."""
 
     @property
+    def current(self) -> SignedIn | None:
+        """The person for whom this task works, while that person is signed in."""
+        who = _served.get() or self._terminal
+        return who if who and self.is_here(who) else None
+
+    def is_here(self, who: SignedIn) -> bool:
+        """Whether this sign-in still holds."""
+        return self._here.get(who.begun.person) is who
+
+    def signed_in(self) -> list[str]:
+        """The names of everybody who is signed in."""
+        return [each.begun.name for each in self._here.values()]
+
+    @property
     def actor(self) -> bytes:
         """The key of the person to whom new transactions are attributed; empty for nobody.
 
-        Raises ``Locked`` if the task was ``serving`` somebody else.
+        Raises ``Locked`` if that person has left and a colleague has the node unlocked.
         """
-        begun = self._begun
-        if begun is None or _unattended.get():
+        if _unattended.get():
             return b""
         self.refuse_another()
         if (acting := _acting.get()) is not None:
             return acting
-        return b"" if begun.anonymous else begun.person
+        who = _served.get() or self._terminal
+        return b"" if who is None or who.begun.anonymous else who.begun.person
 
     @property
     def person(self) -> bytes:
-        """The key of the person who is signed in, ``keeper`` included; empty while locked."""
-        return self._begun.person if self._begun else b""
+        """The key of the person for whom this task works, ``keeper`` included; else empty."""
+        return who.begun.person if (who := self.current) else b""
 
     @property
     def is_attended(self) -> bool:
@@ -126,27 +152,26 @@ class Sessions:
     def acting(self, person: bytes) -> Iterator[None]:
         """Attribute what this task does in the block to ``person`` (a key; empty for the device).
 
-        Raises ``Locked`` unless that person, or the home's own keeper, has the node unlocked: what
-        it reads is open by their keys.
+        Raises ``Locked`` unless that person, or the home's own keeper, is signed in.
         """
-        begun = self._begun
-        if person and not (begun and (begun.anonymous or begun.person == person)):
+        keeper = next((each for each in self._here.values() if each.begun.anonymous), None)
+        who = self._here.get(person) or keeper
+        if person and who is None:
             raise Locked("the person in whose name this is done has not unlocked it", hint=HINT)
         token = _acting.set(person)
         try:
-            with self.serving():
+            with self.serving(who):
                 yield
         finally:
             _acting.reset(token)
 
     @contextlib.contextmanager
-    def serving(self) -> Iterator[None]:
-        """Bind this task to the person who is signed in.
+    def serving(self, who: SignedIn | None = None) -> Iterator[None]:
+        """Bind this task, and those that it starts, to ``who`` or to whom it works for now.
 
-        Once somebody else signs in, it can no longer read or write in that person's name
-        (``Locked``).
+        Once that person has left, it reads nothing by a colleague's session (``Locked``).
         """
-        token = _served.set(self._begun.person if self._begun else b"")
+        token = _served.set(who or _served.get() or self._terminal)
         try:
             yield
         finally:
@@ -178,9 +203,9 @@ class Sessions:
                 await asyncio.wait([ended], timeout=left)
 
     def refuse_another(self) -> None:
-        """Raise ``Locked`` if this task began for another person than is signed in now."""
-        begun, served = self._begun, _served.get()
-        if begun and served and served != begun.person and self.is_attended:
+        """Raise ``Locked`` if this task's person has left, and a colleague is signed in."""
+        served = _served.get()
+        if served and self._here and self.is_attended and served.begun.person not in self._here:
             raise Locked("another person has taken over this device", hint="unlock it again")
 
     def __repr__(self) -> str:
@@ -191,17 +216,32 @@ class Sessions:
     @property
     def unlocked(self) -> bool:
         """Whether somebody's session is open."""
-        return self._vault is not None
+        return self._first is not None
 
     @property
     def vault(self) -> Vault:
         """The store of the open session's secret keys. Raises ``Locked``."""
         self._refuse_if_closed()
-        if self._vault is None:
-            why = f": {self._why}" if self._why else ""
-            raise Locked(f"this device is locked{why}", hint=HINT)
+        is_nobody = not (_served.get() or self._terminal) and _acting.get() is None
+        if self._first is None or (is_nobody and self.is_attended):
+            raise self._locked()
         self.refuse_another()
-        return self._vault
+        return self._first.vault
+
+    @property
+    def own_vault(self) -> Vault:
+        """The store of the personal keys of whom this task works for. Raises ``Locked``."""
+        return self._own().vault
+
+    def _own(self) -> SignedIn:
+        self.must_be_open()
+        if (who := self.current) is None:
+            raise self._locked()
+        return who
+
+    def _locked(self) -> Locked:
+        why = f": {self._why}" if self._why else ""
+        return Locked(f"this device is locked{why}", hint=HINT)
 
     def _refuse_if_closed(self) -> None:
         if self.closed:
@@ -213,37 +253,47 @@ class Sessions:
 
     def boxes(self) -> dict[bytes, KeptBox]:
         """The device's secret X25519 keys by ``box_id``. Raises ``Locked``."""
-        vault, begun = self.vault, self._begun
-        assert begun is not None  # set and cleared with the vault
-        return vault.kept(begun.boxes)
+        vault = self.vault
+        assert self._first is not None  # ``vault`` has looked
+        return vault.kept(self._first.begun.boxes)
 
     @property
     def person_box(self) -> bytes:
-        """The X25519 public key of whoever is at the device. Raises ``Locked``."""
+        """The X25519 public key of the person for whom this task works. Raises ``Locked``."""
+        return self._own().begun.person_box
+
+    @property
+    def first_box(self) -> bytes:
+        """That of whoever unlocked the node, to whom indexes are sealed. Raises ``Locked``."""
         self.must_be_open()
-        assert self._begun is not None
-        return self._begun.person_box
+        assert self._first is not None
+        return self._first.begun.person_box
 
     def countersign(self, purpose: str, digest: bytes) -> Countersignature:
-        """Sign ``digest`` (32 bytes) as the person who is signed in. Raises ``Locked``."""
-        return self.vault.countersign(self._node.network, purpose, digest)
+        """Sign ``digest`` (32 bytes) as the person for whom this task works. Raises ``Locked``."""
+        return self.own_vault.countersign(self._node.network, purpose, digest)
 
     def status(self) -> dict[str, Any]:
-        """Who is unlocked, as plain values."""
-        begun, now = self._begun, time.monotonic()
-        left = None if self.idle_s is None else max(0, int(self.idle_s - (now - self._touched)))
+        """For whom this task works, as plain values."""
+        return self._status(self.current)
+
+    def _status(self, who: SignedIn | None) -> dict[str, Any]:
+        begun, left = who.begun if who else None, None
+        if who and self.idle_s is not None:
+            left = max(0, int(self.idle_s - (time.monotonic() - who.touched)))
         return {
             "locked": begun is None,
             "staff": begun.name if begun else None,
             "person": begun.person.hex() if begun and not begun.anonymous else None,
-            "locks_in_s": left if begun else None,
+            "locks_in_s": left,
             "memory_locked": begun.memory_locked if begun else None,
             "why": "" if begun else self._why,
         }
 
     def touch(self) -> None:
-        """Note activity, which postpones the automatic lock."""
-        self._touched = time.monotonic()
+        """Note this person's activity, which postpones their automatic sign-out."""
+        if who := self.current:
+            who.touched = time.monotonic()
 
     @property
     def recoverable(self) -> bool:
@@ -258,19 +308,60 @@ class Sessions:
     # --- beginning and ending ---------------------------------------------------------------
 
     async def unlock(self, words: str, *, name: str = "", by_pin: bool = False) -> dict[str, Any]:
-        """Begin the session of the staff member ``name``, in the place of any other.
+        """Let commands and programs work as the staff member ``name``, in the place of any other.
 
-        Takes 0.1 to 0.5 s. Raises ``Locked`` (other words, or a PIN that is shut or needs the
-        passphrase first), ``ConfigError`` (nobody of that name). A failed or cancelled call
-        leaves the earlier session as it was.
+        Whoever works on the pages goes on. Takes 0.1 to 0.5 s. Raises ``Locked`` (other words, or a
+        PIN that is shut or needs the passphrase first), ``ConfigError`` (nobody of that name). A
+        failed or cancelled call changes nothing.
         """
         async with self._changing:
             vault, begun = await self._opened(words, name, by_pin=by_pin)
-            self.lock("another person takes over")
-            self._vault, self._begun = vault, begun
+            if (before := self._terminal) and not before.on_pages:
+                self.sign_out(before, "another person takes over")
+            self._terminal = self._joined(vault, begun)
+        return self._status(self._terminal)
+
+    async def sign_in(self, words: str, name: str) -> SignedIn:
+        """Let a person work on the pages beside any others, by PIN or passphrase.
+
+        Whoever opens a locked node has its terminal too. Raises as ``unlock``.
+        """
+        async with self._changing:
+            vault, begun = await self._opened(words, name, by_pin=self.is_pin(words, name))
+            who = self._joined(vault, begun)
+            who.on_pages = True
+        return who
+
+    def _joined(self, vault: Vault, begun: Begun) -> SignedIn:
+        if who := self._here.get(begun.person):
+            vault.end()
+            who.touched = time.monotonic()
+            return who
+        who = self._here[begun.person] = SignedIn(begun, vault)
+        if self._first is None:
+            self._first = self._terminal = who
             self.number += 1
-            self.touch()
-        return self.status()
+        return who
+
+    def sign_out(self, who: SignedIn, why: str = "", *, heir: SignedIn | None = None) -> None:
+        """End one person's stay, and with the last one the session. Safe to repeat.
+
+        ``heir`` has taken that person's place at a screen, and so gets the terminal if they had it.
+        """
+        if not self.is_here(who):
+            return
+        if len(self._here) == 1:
+            self.lock(why)
+            return
+        del self._here[who.begun.person]
+        self._node.opener.forget_passphrases(who.begun.person)
+        if who is self._terminal:
+            self._terminal, self._why = heir, why
+        if who is self._first:
+            with contextlib.suppress(Locked):  # its process has died, and the keys with it
+                who.vault.forget_person()
+        else:
+            who.vault.end()
 
     async def _opened(self, words: str, name: str, *, by_pin: bool) -> tuple[Vault, Begun]:
         """A new vault, opened by somebody's words."""
@@ -338,12 +429,13 @@ class Sessions:
         return vault, begun
 
     def lock(self, why: str = "") -> None:
-        """End the session: the vault is gone, and what was open is dropped. Safe to repeat."""
-        vault, self._vault, self._begun = self._vault, None, None
-        self._why = why
-        if vault is None:
+        """Sign everybody out: the vaults are gone, and what was open is dropped. Safe to repeat."""
+        first, here = self._first, self._here
+        self._first, self._terminal, self._here, self._why = None, None, {}, why
+        if first is None:
             return
-        vault.end()
+        for who in {first, *here.values()}:
+            who.vault.end()
         self._node.opener.forget()
         self._node.search.forget_keys()
         self._node.visits.forget()
@@ -360,11 +452,9 @@ class Sessions:
             slept, before = slept_s(), slept
             if slept - before > SLEPT_S:
                 self.lock("the machine was asleep")
-            elif self.unlocked and self._is_idle():
-                self.lock("nobody has used it for a while")
-
-    def _is_idle(self) -> bool:
-        return self.idle_s is not None and time.monotonic() - self._touched > self.idle_s
+            for who in list(self._here.values()):
+                if self.idle_s is not None and time.monotonic() - who.touched > self.idle_s:
+                    self.sign_out(who, "nobody has used it for a while")
 
     # --- people -----------------------------------------------------------------------------
 
@@ -378,7 +468,7 @@ class Sessions:
         It must be unlocked: an unlocked session hands the device's secret on.
         Raises ``Locked`` or ``ConfigError``.
         """
-        home, vault = self.folder, self.vault
+        home, vault = self.folder, self.own_vault
         raw = await asyncio.to_thread(
             vault.add_staff,
             name,
@@ -395,9 +485,9 @@ class Sessions:
         What the device may read the person may read again. Their own signature is another one:
         whoever qualified the old key qualifies the new one. Raises ``Locked``, ``ConfigError``.
         """
-        home, vault = self.folder, self.vault
+        home, vault = self.folder, self.own_vault
         old, _ = files.file_of(home, name)
-        if self._begun is not None and old.person == self._begun.person:
+        if old.person == self.person:
             raise ConfigError("that is who is unlocked", hint="use `p2pmed staff passwd`")
         raw = await asyncio.to_thread(
             vault.add_staff,
@@ -408,7 +498,7 @@ class Sessions:
             cost=self._cost,
         )
         file = files.keep_staff(home, raw, former=old.person)
-        self._pin_peppers.pop(old.person, None)
+        self._end_keys(old.person)
         return file.person
 
     def remove(self, name: str) -> bytes:
@@ -425,17 +515,20 @@ class Sessions:
                 "the last staff member cannot be removed", hint="add another one first"
             )
         files.remove_staff(home, file.person)
-        self._pin_peppers.pop(file.person, None)
-        if self._begun is not None and self._begun.person == file.person:
-            self.lock("that person was removed")
+        self._end_keys(file.person)
         return file.person
+
+    def _end_keys(self, person: bytes) -> None:
+        self._pin_peppers.pop(person, None)
+        if who := self._here.get(person):
+            self.sign_out(who, "that person was removed")
 
     async def new_words(self, words: str) -> None:
         """Change the passphrase of the person who is signed in.
 
         Raises ``Locked``, ``ConfigError``.
         """
-        home, vault = self.folder, self.vault
+        home, vault = self.folder, self.own_vault
         raw = await asyncio.to_thread(
             vault.new_words, words, pepper=files.pepper_of(home), cost=self._cost
         )
@@ -446,7 +539,7 @@ class Sessions:
 
         Raises ``Locked``, ``ConfigError``.
         """
-        home, vault = self.folder, self.vault
+        home, vault = self.folder, self.own_vault
         raw = await asyncio.to_thread(vault.new_pin, pin, cost=self._cost)
         file = files.keep_staff(home, raw)
         files.forget_tries(home, file.person)

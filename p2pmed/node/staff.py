@@ -109,7 +109,7 @@ class Staff:
     @act(words=words.people)
     def list(self) -> Everybody:
         """Who may unlock this device."""
-        here = self._node.sessions.status()["staff"]
+        here = self._node.sessions.signed_in()
         roles = roles_at(self._node.sessions.folder)
         return Everybody(
             tuple(
@@ -120,7 +120,7 @@ class Staff:
                     "created_ms": file.created_ms,
                     "pin": file.pin is not None,
                     "default": file.anonymous and file.name == files.DEFAULT_NAME,
-                    "unlocked": file.name == here,
+                    "unlocked": file.name in here,
                     "roles": [each.value for each in roles.get(file.name, ())],
                 }
                 for file in self._node.sessions.staff()

@@ -29,6 +29,7 @@ from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.node.tokens import EVENTS, Token
 from p2pmed.web.event_ids import event_id, read_event_id
 from p2pmed.web.guard import bearer
+from p2pmed.web.idempotency import Idempotent
 from p2pmed.web.openapi import openapi
 from p2pmed.web.problems import problem, refused
 
@@ -45,6 +46,7 @@ log = logging.getLogger("p2pmed.web")
 def add_api(app: web.Application, node: Node) -> None:
     """Add the routes below ``/v1`` to ``app``."""
     app[CLOSING] = asyncio.Event()
+    once = Idempotent(node, problem, refused)
 
     async def close(app: web.Application) -> None:
         app[CLOSING].set()
@@ -54,7 +56,7 @@ def add_api(app: web.Application, node: Node) -> None:
         return _json(openapi(node.offered(), server))
 
     async def act(request: web.Request) -> web.StreamResponse:
-        return await _act(node, request)
+        return await _act(node, request, once)
 
     async def events(request: web.Request) -> web.StreamResponse:
         return await _events(node, request)
@@ -77,7 +79,7 @@ def _token(node: Node, request: web.Request, operation: str) -> Token | web.Resp
     return token
 
 
-async def _act(node: Node, request: web.Request) -> web.StreamResponse:
+async def _act(node: Node, request: web.Request, once: Idempotent) -> web.StreamResponse:
     operation = request.match_info["operation"]
     token = _token(node, request, operation)
     if isinstance(token, web.Response):
@@ -92,7 +94,12 @@ async def _act(node: Node, request: web.Request) -> web.StreamResponse:
                 return problem(404, f"no act is called {operation}", "see /v1/openapi.json")
             _refuse_unknown(found[1], values)
             arguments = Arguments(values, local=False)
-            return _json(await carry_out(*found, node, arguments, lambda progress: None))
+
+            async def serve() -> web.Response:
+                return _json(await carry_out(*found, node, arguments, lambda progress: None))
+
+            body, changes = await request.read(), found[1].writes or bool(found[1].does)
+            return await once.answer(request, token.id, body, serve, changes=changes)
     except P2pmedError as error:
         return refused(error)
     except OSError as error:  # a file that the caller named, mostly

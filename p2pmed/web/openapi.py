@@ -18,12 +18,22 @@ _PROBLEM: Final = {
     },
     "required": ["type", "status", "title", "detail"],
 }
+_IDEMPOTENCY: Final = {
+    "name": "Idempotency-Key",
+    "in": "header",
+    "required": False,
+    "description": "new for each request; a repeat within 7 days gets the first answer",
+    "schema": {"type": "string", "pattern": "^[!#-~]{1,255}$"},
+}
 _FAULTS: Final = {
     "400": "an argument is wrong; the title names it",
     "401": "no token, or one that does not hold",
     "403": "this token, or this reader, may not",
+    "409": "the first request with this Idempotency-Key is still being served",
+    "410": "it was booked under this Idempotency-Key, and the answer is gone",
     "415": "the arguments are not JSON",
     "421": "the request names another host",
+    "422": "this Idempotency-Key was used for another request",
     "423": "nobody who may has unlocked the node",
     "500": "a fault of the node",
 }
@@ -91,6 +101,7 @@ def _operation(act: Act) -> dict[str, Any]:
         "tags": [act.function],
         "summary": act.help,
         "description": act.text,
+        **({"parameters": [_IDEMPOTENCY]} if act.writes or act.does else {}),
         "requestBody": {"required": True, "content": {"application/json": {"schema": asked}}},
         "responses": {
             "200": {

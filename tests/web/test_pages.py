@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 import pytest
 
-from p2pmed.errors import Locked
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.mesh.membership import member
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
@@ -69,38 +66,6 @@ async def test_what_a_place_needs_is_listed_first(served: Any) -> None:
     assert 'id="f-claims"' in here
     visits = elsewhere if "insurer" in member(node.state(), node.key).roles else here
     assert 'id="f-visits"' in visits
-
-
-async def test_nothing_is_written_in_the_name_of_whoever_comes_next(
-    served: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """A form takes long to arrive, and a colleague signs in meanwhile at another screen."""
-    node, client, origin = served
-    await sign_in(client, origin)
-    await node.sessions.add("Ma Aye", "seven other words")
-
-    serving, begun = node.sessions.serving, asyncio.Event()
-
-    def noted() -> Any:
-        begun.set()
-        return serving()
-
-    monkeypatch.setattr(node.sessions, "serving", noted)
-
-    async def slow() -> AsyncIterator[bytes]:
-        yield b"family=Wa"
-        await begun.wait()
-        await node.sessions.unlock("seven other words", name="Ma Aye")
-        yield b"ng"
-
-    headers = {"Origin": origin, "Content-Type": "application/x-www-form-urlencoded"}
-    async with client.post("/acts/patient.register", data=slow(), headers=headers) as page:
-        assert "another person has taken over" in await page.text()
-    assert not node.patients.known()
-    with node.sessions.serving():
-        await node.sessions.unlock(PASSPHRASE, name="keeper")
-        with pytest.raises(Locked, match="another person"):
-            assert node.sessions.actor
 
 
 async def test_after_signing_in_one_stays_on_this_site(served: Any) -> None:

@@ -1,56 +1,92 @@
-"""Names of patients in addresses: random, and good only while one person has the node unlocked.
+"""Names of patients in addresses, which open something only until their person signs out.
 
 A browser keeps the addresses that it opened, and a shared laptop shows them to whoever comes next.
 So no address has a name, a card number or a pseudonym in it. Entries of a record, referrals and
 shipments are named in the same way: their ids lead to a patient, too.
+
+A handle is the id and a mark of the sign-in, encrypted by a key of this device. One that has ended
+still tells the node, and nobody else, whose draft a late form is.
 """
 
 from __future__ import annotations
 
-import secrets
+import re
+from typing import Final
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
 from p2pmed.errors import LocalProtocolError
-from p2pmed.node.sessions import Sessions
+from p2pmed.identity.sealing import derive
+from p2pmed.node.node import Node
+
+LETTERS: Final = "bcdfghjklqrsvwxz"
+"""In place of hex digits, so that a handle never spells a word or a number."""
+MARK_BYTES: Final = 4
+_HANDLE: Final = re.compile(f"(?<![a-z])(?:[{LETTERS}]{{2}}){{{16 + MARK_BYTES},}}(?![a-z])")
+_SPELL: Final = str.maketrans("0123456789abcdef", LETTERS)
+_READ: Final = str.maketrans(LETTERS, "0123456789abcdef")
 
 
 class UnknownHandle(LocalProtocolError):
-    """An address of an earlier session, or a mistyped one."""
+    """An address of an earlier sign-in, or a mistyped one."""
 
 
 class Handles:
-    """Handles of patients in the session that is open."""
+    """Makes and reads handles for the person whom the task serves."""
 
-    def __init__(self, sessions: Sessions) -> None:
-        self._sessions = sessions
-        self._session = 0
-        self._patients: dict[str, bytes] = {}
-        self._handles: dict[bytes, str] = {}
+    def __init__(self, node: Node) -> None:
+        self._sessions = node.sessions
+        self._cipher = AESSIV(derive(node.keys.signing_seed, salt=b"", info=b"p2pmed handles")[:32])
 
     def handle(self, patient: bytes) -> str:
-        """The handle of ``patient``, the same until the node locks."""
-        self._renew()
-        if patient not in self._handles:
-            handle = secrets.token_urlsafe(12)
-            self._handles[patient], self._patients[handle] = handle, patient
-        return self._handles[patient]
+        """The handle of ``patient``, the same until this person signs out."""
+        return self._cipher.encrypt(self._mark() + patient, None).hex().translate(_SPELL)
 
     def __contains__(self, handle: str) -> bool:
-        self._renew()
-        return handle in self._patients
+        return (
+            self._sessions.current is not None and self._read(handle)[:MARK_BYTES] == self._mark()
+        )
 
     def patient(self, handle: str) -> bytes:
         """Whose handle it is. Raises ``UnknownHandle``."""
-        self._renew()
-        if handle not in self._patients:
+        if handle not in self:
             raise UnknownHandle(
                 "this page was opened before the screen was locked",
                 hint="open it again; a person by card, name or telephone",
             )
-        return self._patients[handle]
+        return self._read(handle)[MARK_BYTES:]
 
-    def _renew(self) -> None:
-        """Forget the handles of an earlier session."""
-        if self._session != self._sessions.number:
-            self._session = self._sessions.number
-            self._patients.clear()
-            self._handles.clear()
+    def named(self, text: str) -> list[bytes]:
+        """The ids of all handles in ``text``, ended ones included."""
+        return [raw[MARK_BYTES:] for raw in map(self._read, _HANDLE.findall(text)) if raw]
+
+    def has_ended(self, text: str) -> bool:
+        """Whether ``text`` holds a handle of another sign-in."""
+        return self.renewed(text) != text
+
+    def renewed(self, text: str) -> str:
+        """``text`` with the handles of this sign-in."""
+
+        def renew(found: re.Match[str]) -> str:
+            raw = self._read(found[0])
+            return self.handle(raw[MARK_BYTES:]) if raw else found[0]
+
+        return _HANDLE.sub(renew, text)
+
+    def lasting(self, text: str) -> bytes:
+        """``text`` as it is the same for every sign-in: only for comparing, or for a digest."""
+        plain = _HANDLE.sub(lambda found: self._read(found[0])[MARK_BYTES:].hex(), text)
+        return plain.encode(errors="replace")
+
+    def _mark(self) -> bytes:
+        who = self._sessions.current
+        return who.mark[:MARK_BYTES] if who else bytes(MARK_BYTES)
+
+    def _read(self, handle: str) -> bytes:
+        if not _HANDLE.fullmatch(handle):
+            return b""
+        try:
+            return self._cipher.decrypt(bytes.fromhex(handle.translate(_READ)), None)
+        except InvalidTag:
+            return b""

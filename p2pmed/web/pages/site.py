@@ -6,8 +6,8 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
@@ -21,16 +21,18 @@ from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.function import Function
+from p2pmed.medical.care.visits.unfinished import NOBODY
 from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.node.functions import functions, not_offered
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import allowed, has_role, require, require_role
 from p2pmed.web.guard import is_ours
+from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
 from p2pmed.web.pages.duties import act_of, readers_of
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
-from p2pmed.web.pages.once import Once, SentBefore, with_tokens
+from p2pmed.web.pages.once import FIELD, Once, SentBefore, with_tokens
 from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desk_of, place_named
 from p2pmed.web.pages.uploads import take_choices
@@ -42,12 +44,14 @@ STATIC: Final = {"style.css": "text/css", "page.js": "text/javascript"}
 
 Page = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
+Shared = Callable[[web.Request], bytes]
 
 PROGRAMS: Final = "/smart/"
 """Below it, an address has a question of a program's."""
 NAMELESS: Final = frozenset({"appointment", "drugs", "prescription"})
 """Functions whose entries name no patient; nor do the readings of their pages."""
 T = TypeVar("T")
+MAIN: Final = '<main id="main">'
 LANGUAGE: Final = "language"
 """The cookie that keeps which language somebody chose; it says nothing else."""
 
@@ -91,10 +95,11 @@ class Site:
     def __init__(self, node: Node, app: web.Application) -> None:
         self.node = node
         self.visitors = Visitors(node)
-        self.handles = Handles(node.sessions)
+        self.handles = Handles(node)
         self.functions = (*functions(), *node.functions)
         self._folders = template_folders(self.functions)
-        self._once = Once(node)
+        self._once = Once(node, self.handles)
+        self.drafts = Drafts(node, self.handles)
         self.app = app
         self._shared: dict[Callable[[Site], Any], Any] = {}
         app.router.add_get("/static/{name}", self.file)
@@ -102,6 +107,7 @@ class Site:
         app.router.add_post("/signin", self._sign_in)
         app.router.add_post("/lock", self._lock)
         app.router.add_post("/language", self._language)
+        self.add("/drafts", self._unfinished, changes=self._discarded)
 
     def shared(self, make: Callable[[Site], T]) -> T:
         """The one ``make(site)`` of this site, for state that several pages use."""
@@ -116,19 +122,21 @@ class Site:
         page: Page,
         *,
         changes: Page | None = None,
-        late: Page | None = None,
+        shared: Shared | None = None,
         of: str = "",
     ) -> None:
-        """Hang a page at ``path``, for those who are signed in; ``changes`` takes its form, and
-        ``late`` one whose session has ended: by the lock, a colleague or a restart. A place that
-        does not offer the function ``of`` has no such page.
+        """Hang a page at ``path``, for those who are signed in; ``changes`` takes its form. A place
+        that does not offer the function ``of`` has no such page.
+
+        Its forms keep their drafts by themselves. With ``shared`` all staff have one draft for a
+        patient, under the name that it gives, and the page fills it in from ``visits.unfinished``.
         """
-        if late is not None:
-            page = self._noted(page)
         self.app.router.add_get(path, self._for_staff(self._by_role(path, page), of=of))
         if changes is not None:
             changes = self._by_role(path, changes)
-            self.app.router.add_post(path, self._for_staff(changes, late, of=of, act=act_of(path)))
+            self.app.router.add_post(
+                path, self._for_staff(changes, shared, of=of, act=act_of(path))
+            )
 
     def _by_role(self, path: str, page: Page) -> Page:
         """``page`` for the roles that may read it; others get a patient's name and their tasks."""
@@ -154,9 +162,9 @@ class Site:
                     return self.show(
                         request, "sorry.html", 403, title="This page is from elsewhere"
                     )
-                self.node.sessions.touch()
+                self.visitors.touch(request)
                 try:
-                    with self.node.sessions.serving(), self.node.sessions.hurrying():
+                    with self._serving(request), self.node.sessions.hurrying():
                         return await self._served_once(request, asked)
                 except Locked:
                     raise web.HTTPSeeOther("/signin") from None
@@ -181,11 +189,12 @@ class Site:
     ) -> web.Response:
         """A page made from a template. With ``person`` it has the strip that names the patient."""
         for_patients = self.visitors.serves_patients(request)
-        offered = self._offered()
+        offered, who = self._offered(), self.visitors.who(request)
         known = {
             "clinic": self._clinic(),
             "practice": self.node.is_practice,
-            "staff": "" if for_patients else self.node.sessions.status()["staff"],
+            "staff": who.begun.name if who and not for_patients else "",
+            "unfinished_forms": self.drafts.count,
             "for_patients": for_patients,
             "path": request.path,
             "works_with": offered,
@@ -196,8 +205,20 @@ class Site:
             "desk": desk_of(self.node),
             "place_named": partial(place_named, self.node),
         }
-        text = self._templates(request).get_template(template).render(known | words)
-        return web.Response(text=with_tokens(text), status=status, content_type="text/html")
+        templates = self._templates(request)
+        with self._serving(request):
+            text = with_tokens(templates.get_template(template).render(known | words))
+            if known["staff"] and status == web.HTTPOk.status_code:
+                text, restored = self.drafts.restored(request, text)
+                if restored:
+                    notice = templates.get_template("restored.html").render(
+                        restored=restored, to=request.path_qs, handle=self.handles.handle
+                    )
+                    text = text.replace(MAIN, MAIN + notice, 1)
+        return web.Response(text=text, status=status, content_type="text/html")
+
+    def _serving(self, request: web.Request) -> AbstractContextManager[None]:
+        return self.node.sessions.serving(self.visitors.who(request))
 
     async def person(self, request: web.Request, *, strip: bool = False) -> Person:
         """The patient whom the address names, ``{handle}``. Raises ``UnknownHandle``.
@@ -206,32 +227,6 @@ class Site:
         """
         handle = request.match_info["handle"]
         return await person_of(self.node, self.handles.patient(handle), handle, strip=strip)
-
-    def typed_about(self, request: web.Request) -> bytes:
-        """Whom a form is about, also one of an earlier session: only for keeping it as a draft.
-        Raises ``UnknownHandle``.
-        """
-        return self._opened_about(request) or self.handles.patient(request.match_info["handle"])
-
-    def _opened_about(self, request: web.Request) -> bytes | None:
-        cookie = None if self.visitors.knows(request) else self.visitors.cookie(request)
-        return self.visitors.opened.patient(cookie, request.path)
-
-    def _noted(self, page: Page) -> Page:
-        async def shown(request: web.Request) -> web.StreamResponse:
-            answer = await page(request)
-            patient = self.handles.patient(request.match_info["handle"])
-            await self.visitors.opened.note(self.visitors.name(request), request.path, patient)
-            return answer
-
-        return shown
-
-    def _is_late(self, request: web.Request) -> bool:
-        """Whether it is a form that staff opened in a session which has ended."""
-        is_named = request.match_info["handle"] in self.handles
-        if is_named and self.visitors.knows(request):
-            return False
-        return (is_named and self.visitors.knew(request)) or bool(self._opened_about(request))
 
     def _templates(self, request: web.Request) -> Environment:
         accepted = request.headers.get("Accept-Language", "")
@@ -244,35 +239,47 @@ class Site:
     def _offered(self) -> frozenset[str]:
         return frozenset(each.name for each in self.node.offered())
 
-    async def _served_once(self, request: web.Request, page: Page) -> web.StreamResponse:
+    async def _served_once(
+        self, request: web.Request, page: Page, ends: Sequence[bytes] = ()
+    ) -> web.StreamResponse:
         try:
             with choosing():
                 await take_choices(request)
-                return await self._once.serve(request, page)
+                return await self._once.serve(request, page, ends)
         except SentBefore as again:
             if again.led_to:
                 raise web.HTTPSeeOther(again.led_to) from None
             return self.show(request, "sent.html")
 
     def _for_staff(
-        self, page: Page, late: Page | None = None, *, of: str = "", act: str = ""
+        self, page: Page, shared: Shared | None = None, *, of: str = "", act: str = ""
     ) -> Page:
         async def served(request: web.Request) -> web.StreamResponse:
-            if late is not None and is_ours(request) and self._is_late(request):
-                return await late(request)
+            name = shared(request) if shared else None
+            is_form = request.method == "POST" and is_ours(request)
+            with self._serving(request):
+                if is_form and (late := await self._late(request, name, act)) is not None:
+                    return late
+                return await in_time(request, name)
+
+        async def in_time(request: web.Request, name: bytes | None) -> web.StreamResponse:
             if not self.visitors.knows(request):
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}")
             if request.method != "GET" and not is_ours(request):
                 return self.show(request, "sorry.html", 403, title="This page is from elsewhere")
-            self.node.sessions.touch()
+            self.visitors.touch(request)
             try:
                 if of and of not in self._offered():
                     raise not_offered(of)
                 unnamed = self.node.reads.unnamed() if of in NAMELESS else nullcontext()
-                with self.node.sessions.serving(), self.node.sessions.hurrying(), unnamed:
+                with self.node.sessions.hurrying(), unnamed:
                     if act:
                         require(self.node.sessions, act)
-                    return await self._served_once(request, page)
+                    if request.method != "POST":
+                        return await self._served_once(request, page)
+                    return await self.drafts.serve(
+                        request, name, partial(self._served_once, request, page)
+                    )
             except Locked:
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}") from None
             except P2pmedError as error:
@@ -280,6 +287,45 @@ class Site:
                 return self.show(request, "sorry.html", status, title=str(error), hint=error.hint)
 
         return served
+
+    # --- drafts -----------------------------------------------------------------------------
+
+    async def _late(
+        self, request: web.Request, shared: bytes | None, act: str
+    ) -> web.StreamResponse | None:
+        """Keep a form that comes as a draft, or after its sign-in has ended; else ``None``."""
+        is_draft, is_in = HEADER in request.headers, self.visitors.knows(request)
+        if is_in and not is_draft:
+            is_plain = not request.content_type.startswith("multipart/")
+            texts = repr(await texts_sent(request)) if is_plain else ""
+            if not self.handles.has_ended(f"{request.path_qs} {texts}"):
+                return None
+        person, page = self.visitors.last_person(request), "/"
+        if not person or not (act or request.path.startswith("/acts/")):
+            return web.Response(status=204) if is_draft else None
+        typed = await texts_sent(request)
+        is_booked = self._once.has_booked(next(iter(typed.get(FIELD, ())), ""))
+        if not is_booked:
+            page = await self.drafts.keep(request, typed, person, shared)
+        if is_draft:
+            return web.Response(status=204)
+        if is_booked:
+            return self.show(request, "sent.html")
+        raise web.HTTPSeeOther(self.handles.renewed(page) if is_in else "/signin?kept=1")
+
+    async def _unfinished(self, request: web.Request) -> web.StreamResponse:
+        drafts = [*self.drafts.own()]
+        people = await self.node.visits.people(
+            [each.patient for each in drafts if each.patient != NOBODY]
+        )
+        rows = [(each, people.get(each.patient), self.handles.handle(each.name)) for each in drafts]
+        return self.show(request, "drafts.html", drafts=rows[::-1])
+
+    async def _discarded(self, request: web.Request) -> web.StreamResponse:
+        form = await request.post()
+        await self.drafts.drop(self.handles.patient(str(form.get("drop", ""))))
+        to = str(form.get("to", "/drafts"))
+        raise web.HTTPSeeOther(f"{_path(to)}?{urlsplit(to).query}".removesuffix("?"))
 
     async def file(self, request: web.Request) -> web.StreamResponse:
         """A style sheet or a script: the address names it."""
@@ -299,7 +345,10 @@ class Site:
         self, request: web.Request, *, to: str, fault: str = "", status: int = 200
     ) -> web.StreamResponse:
         people = [file.name for file in self.node.sessions.staff()]
-        return self.show(request, "signin.html", status, people=people, to=to, fault=fault)
+        kept = "kept" in request.query
+        return self.show(
+            request, "signin.html", status, people=people, to=to, fault=fault, kept=kept
+        )
 
     async def _sign_in(self, request: web.Request) -> web.StreamResponse:
         if not is_ours(request):

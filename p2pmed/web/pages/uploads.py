@@ -54,13 +54,15 @@ def _choose(field: str, text: str) -> None:
         choose(leave_open=[text])
 
 
-async def parts(request: web.Request, bytes_max: int) -> AsyncIterator[tuple[str, str, bytes]]:
+async def parts(
+    request: web.Request, bytes_max: int, *, claims: bool = True
+) -> AsyncIterator[tuple[str, str, bytes]]:
     """Each part of a form: its field, its file's name, and its content.
 
     Raises ``ConfigError`` as soon as a form is larger than ``bytes_max``, and after the last part
     ``SentBefore``: read them all before anything is done.
     """
-    total, contents, has_token = 0, hashlib.sha256(), False
+    total, contents, token = 0, hashlib.sha256(), ""
     async for part in await request.multipart():
         if not isinstance(part, BodyPartReader):
             continue
@@ -74,13 +76,17 @@ async def parts(request: web.Request, bytes_max: int) -> AsyncIterator[tuple[str
         contents.update(repr((part.name, len(raw))).encode())
         contents.update(raw)
         if part.name == FIELD:
-            has_token = True
+            token = raw.decode("utf-8", "replace")
+        if not claims:
+            yield part.name or "", part.filename or "", bytes(raw)
+        elif part.name == FIELD:
+            continue
         elif part.name in (CLOSE, LEAVE_OPEN):
             _choose(part.name, raw.decode("utf-8", "replace"))
         else:
             yield part.name or "", part.filename or "", bytes(raw)
-    if has_token:
-        await claim(contents.digest())
+    if token and claims:
+        await claim(token, contents.digest())
 
 
 @asynccontextmanager

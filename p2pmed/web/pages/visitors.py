@@ -1,46 +1,54 @@
-"""Who is signed in, in which browsers: a random cookie each, good while the node is unlocked.
+"""Who is signed in, in which browsers: a random cookie each, good while that person is there.
 
-One person has the node at a time, in as many browsers as they sign in with. Whoever else signs in
-takes over, and the pages of the last person end; so they do when the node locks by itself, and each
-browser that nobody touches for as long. A browser may be handed to patients, who see their own
-records by card and PIN, and nothing else until somebody signs in there again. Every change sets a
-new cookie value: a browser that keeps a page for its "Back" button then asks the node instead of
-showing it.
+Several people work at once, each in as many browsers as they sign in with. A browser's sign-in ends
+when it is locked, when nobody touches it for as long as the node waits, and when its person is
+signed out. A browser may be handed to patients, who see their own records by card and PIN, and
+nothing else until somebody signs in there again. Every change sets a new cookie value: a browser
+that keeps a page for its "Back" button then asks the node instead of showing it.
+
+For a day the disk remembers whose a cookie was, by its digest, unless the browser was locked by
+hand or handed over. That allows one thing: leaving a sealed draft of a form that comes late.
 """
 
 from __future__ import annotations
 
 import secrets
 import time
+from hashlib import sha256
+from typing import Final
 
 from aiohttp import web
 
 from p2pmed.node.node import Node
-from p2pmed.web.pages.opened_forms import OpenedForms
+from p2pmed.node.sessions import SignedIn
+from p2pmed.world import Space, rows_under
+
+BROWSERS: Final = b"browser."
+"""Rows of ``Space.LOCAL``: the digest of a cookie -> when it signed in (8), and who (32)."""
+KEPT_MS: Final = 86_400_000
 
 
 class _Browser:
     """One that somebody signed in with."""
 
-    def __init__(self, *, for_patients: bool) -> None:
+    def __init__(self, who: SignedIn, *, for_patients: bool) -> None:
+        self.who = who
         self.for_patients = for_patients
         self.touched = time.monotonic()
 
 
 class Visitors:
-    """The browsers that have the node's session."""
+    """The browsers in which somebody is signed in."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
         self._cookie = f"p2pmed-{node.key.hex()[:12]}"
         """All ports of a host share their cookies: each home has a name of its own."""
-        self._browsers: dict[str, _Browser] = {}
-        """By the value of their cookie."""
-        self._session = 0
-        self.opened = OpenedForms(node)
+        self._browsers: dict[bytes, _Browser] = {}
+        """By the digest of their cookie."""
 
     def knows(self, request: web.Request) -> bool:
-        """Whether a request comes from a browser of whoever has the node unlocked."""
+        """Whether a request comes from the browser of a member of staff who is signed in."""
         browser = self._open(request)
         return browser is not None and not browser.for_patients
 
@@ -49,64 +57,85 @@ class Visitors:
         browser = self._open(request)
         return browser is not None and browser.for_patients
 
-    def _open(self, request: web.Request) -> _Browser | None:
-        sessions, browser = self._node.sessions, self._browsers.get(self.name(request))
-        if browser is None or not sessions.unlocked or sessions.number != self._session:
-            return None
-        now = time.monotonic()
-        if sessions.idle_s is not None and now - browser.touched > sessions.idle_s:
-            return None
-        browser.touched = now
-        return browser
+    def who(self, request: web.Request) -> SignedIn | None:
+        """Who signed in with this browser, or handed it to patients."""
+        return browser.who if (browser := self._open(request)) else None
 
-    def cookie(self, request: web.Request) -> str:
-        """What the browser shows, whether or not it is known."""
-        return request.cookies.get(self._cookie, "")
+    def touch(self, request: web.Request) -> None:
+        """Somebody uses this browser, which postpones its lock."""
+        if browser := self._open(request):
+            browser.touched = browser.who.touched = time.monotonic()
+
+    def _open(self, request: web.Request) -> _Browser | None:
+        browser = self._browsers.get(self._key(request))
+        return browser if browser and self._holds(browser) else None
+
+    def _holds(self, browser: _Browser) -> bool:
+        sessions = self._node.sessions
+        is_idle = (
+            sessions.idle_s is not None and time.monotonic() - browser.touched > sessions.idle_s
+        )
+        return sessions.is_here(browser.who) and not is_idle
+
+    def _key(self, request: web.Request) -> bytes:
+        return _digest(request.cookies.get(self._cookie, ""))
 
     def name(self, request: web.Request) -> str:
         """By which this browser is told from others; empty for one that nobody signed in with."""
-        given = self.cookie(request).encode()
-        return next(
-            (one for one in self._browsers if secrets.compare_digest(one.encode(), given)), ""
+        return key.hex() if (key := self._key(request)) in self._browsers else ""
+
+    def last_person(self, request: web.Request) -> bytes:
+        """The key of the member of staff whose browser it is or lately was; else empty."""
+        if (browser := self._open(request)) and not browser.for_patients:
+            return browser.who.begun.person
+        raw = self._node.desk.disk.get(Space.LOCAL, BROWSERS + self._key(request))
+        if raw is None or self._is_old(raw):
+            return b""
+        return (
+            raw[8:] if any(each.person == raw[8:] for each in self._node.sessions.staff()) else b""
         )
 
-    def knew(self, request: web.Request) -> bool:
-        """Whether it comes from a staff browser of the last session, which may have locked."""
-        browser = self._browsers.get(self.name(request))
-        return browser is not None and not browser.for_patients
+    def _is_old(self, raw: bytes) -> bool:
+        return abs(self._node.desk.clock.wall_ms() - int.from_bytes(raw[:8], "big")) >= KEPT_MS
 
     async def sign_in(
         self, request: web.Request, answer: web.StreamResponse, person: str, words: str
     ) -> None:
         """Let ``person`` in, by PIN or passphrase. Raises ``Locked``."""
-        sessions, words = self._node.sessions, words.strip()
-        if sessions.unlocked and person == sessions.status()["staff"]:
-            async with sessions.signing(words, person):
-                pass  # the right words: the session goes on, in one more browser
-        else:
-            await sessions.unlock(words, name=person, by_pin=sessions.is_pin(words, person))
-        if self._session != sessions.number:
-            self._session = sessions.number
-            self._browsers.clear()
-        self._renew(request, answer, _Browser(for_patients=False))
+        who = await self._node.sessions.sign_in(words.strip(), person)
+        key = self._renew(request, answer, _Browser(who, for_patients=False))
+        desk = self._node.desk
+        for old, raw in list(rows_under(desk.disk, Space.LOCAL, BROWSERS)):
+            if self._is_old(raw):
+                desk.disk.stage(Space.LOCAL, BROWSERS + old, None)
+        row = desk.clock.wall_ms().to_bytes(8, "big") + who.begun.person
+        desk.disk.stage(Space.LOCAL, BROWSERS + key, row)
+        await desk.flush()
 
     def hand_over(self, request: web.Request, answer: web.StreamResponse) -> None:
         """Give the browser to patients."""
-        self._renew(request, answer, _Browser(for_patients=True))
+        if who := self.who(request):
+            self._renew(request, answer, _Browser(who, for_patients=True))
 
     def sign_out(self, request: web.Request, answer: web.StreamResponse) -> None:
-        """Lock this browser, and the node unless it is open in another one."""
+        """Lock this browser, and sign its person out unless they work in another one."""
         self._renew(request, answer, None)
-        if not self._browsers:
-            self._node.sessions.lock("somebody locked it")
 
     def _renew(
         self, request: web.Request, answer: web.StreamResponse, browser: _Browser | None
-    ) -> None:
-        self._browsers.pop(self.name(request), None)
-        if browser is None or browser.for_patients:
-            self.opened.forget(self.cookie(request))
+    ) -> bytes:
+        before = self._browsers.pop(self._key(request), None)
+        self._node.desk.disk.stage(Space.LOCAL, BROWSERS + self._key(request), None)
+        self._browsers = {key: one for key, one in self._browsers.items() if self._holds(one)}
         value = secrets.token_urlsafe(32)
         if browser is not None:  # a locked one gets a fresh value too, which opens nothing
-            self._browsers[value] = browser
+            self._browsers[_digest(value)] = browser
+        if before and all(one.who is not before.who for one in self._browsers.values()):
+            heir = browser.who if browser else None
+            self._node.sessions.sign_out(before.who, "somebody locked it", heir=heir)
         answer.set_cookie(self._cookie, value, path="/", httponly=True, samesite="Strict")
+        return _digest(value)
+
+
+def _digest(cookie: str) -> bytes:
+    return sha256(cookie.encode(errors="replace")).digest()[:16]

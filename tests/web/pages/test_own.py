@@ -89,7 +89,7 @@ async def test_the_patients_screen_leaves_no_draft(clinic: Any) -> None:
     await _with_card(clinic.node)
     path = await clinic.find("Wang Mei")
     await clinic.post("/patients")
-    await clinic.post(f"{path}/visit/later", note="typed")
+    await clinic.post(f"{path}/visit", note="typed")
     assert not clinic.node.visits.unfinished.all()
 
 

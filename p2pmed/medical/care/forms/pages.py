@@ -18,7 +18,6 @@ from multidict import MultiDict, MultiMapping
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.filling import Asked, Filled
 from p2pmed.medical.care.forms.reading import shown
-from p2pmed.medical.care.visits.pages import typed_form
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import sent
 
@@ -65,24 +64,12 @@ def add_forms(site: Site) -> None:
     async def answered(request: web.Request) -> web.StreamResponse:
         return await _answered(site, request)
 
-    async def kept(request: web.Request) -> web.StreamResponse:
-        patient = site.typed_about(request)
-        await site.node.visits.unfinished.keep(
-            patient, await typed_form(request), _mark(_url(request))
-        )
-        raise web.HTTPSeeOther("/signin?to=/today")
-
-    async def put_off(request: web.Request) -> web.StreamResponse:
-        try:
-            return await kept(request)
-        except web.HTTPSeeOther as answer:
-            site.visitors.sign_out(request, answer)
-            raise
+    def draft(request: web.Request) -> bytes:
+        return _mark(_url(request))
 
     site.add("/forms", listed, changes=loaded, of="forms")
     site.add("/p/{handle}/form", chosen, of="forms")
-    site.add("/p/{handle}/form/{form}", shown, changes=answered, late=kept, of="forms")
-    site.add("/p/{handle}/form/{form}/later", shown, changes=put_off, late=kept, of="forms")
+    site.add("/p/{handle}/form/{form}", shown, changes=answered, shared=draft, of="forms")
 
 
 def _quoted(url: str) -> str:

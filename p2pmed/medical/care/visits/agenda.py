@@ -36,7 +36,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.visits.day_key import PREFIX, DayKey
 from p2pmed.medical.care.visits.facts import Fact, What, facts_of, kept
 from p2pmed.medical.care.visits.lists import Row, expected_for, listed_from, rows_of
-from p2pmed.medical.care.visits.unfinished import FORMS, WITHHELD
+from p2pmed.medical.care.visits.unfinished import FORMS, NOBODY, WITHHELD
 from p2pmed.medical.care.visits.vaccinated import Vaccinated
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.consent import Purpose, grants
@@ -380,6 +380,8 @@ def forget_day(disk: Disk, patient: bytes, *, wholly: bool) -> None:
     for rest, _ in list(rows_under(disk, Space.LOCAL, FORMS + patient)):
         if wholly or not rest.startswith(WITHHELD):
             disk.stage(Space.LOCAL, FORMS + patient + rest, None)
+    for rest, _ in list(rows_under(disk, Space.LOCAL, FORMS + NOBODY)):  # any may name the patient
+        disk.stage(Space.LOCAL, FORMS + NOBODY + rest, None)
 
 
 def erase(erased: Erased) -> None:

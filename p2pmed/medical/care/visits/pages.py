@@ -60,18 +60,6 @@ def add_visit(site: Site) -> None:
             raise web.HTTPSeeOther(f"/refer?for={handle}")
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved" if checks else "/today")
 
-    async def kept(request: web.Request) -> web.StreamResponse:
-        patient = site.typed_about(request)
-        await visits.unfinished.keep(patient, await typed_form(request))
-        raise web.HTTPSeeOther("/today" if site.visitors.knows(request) else "/signin?to=/today")
-
-    async def put_off(request: web.Request) -> web.StreamResponse:
-        patient = site.handles.patient(request.match_info["handle"])
-        await visits.unfinished.keep(patient, await typed_form(request))
-        answer = web.HTTPSeeOther("/signin?to=/today")
-        site.visitors.sign_out(request, answer)
-        raise answer
-
     async def arrived(request: web.Request) -> web.StreamResponse:
         typed = await typed_form(request)
         patient = site.handles.patient(request.match_info["handle"])
@@ -81,8 +69,7 @@ def add_visit(site: Site) -> None:
         raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/visit" if at_once else "/today")
 
     site.add("/p/{handle}/arrive", asked, changes=arrived, of="visits")
-    site.add("/p/{handle}/visit", asked, changes=recorded, late=kept, of="visits")
-    site.add("/p/{handle}/visit/later", asked, changes=put_off, late=kept, of="visits")
+    site.add("/p/{handle}/visit", asked, changes=recorded, shared=lambda request: b"", of="visits")
 
 
 async def _allergies(site: Site, patient: bytes, typed: Typed) -> Mapping[str, Sequence[str]]:

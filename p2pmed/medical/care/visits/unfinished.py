@@ -27,6 +27,8 @@ WITHHELD: Final = b"withheld"
 """How the forms of ``withheld.py`` begin; random bytes follow."""
 DOMAIN: Final = "unfinished form"
 PATIENT_BYTES: Final = 16
+NOBODY: Final = bytes(PATIENT_BYTES)
+"""In place of the patient, for a form whose address names none."""
 KEPT_MS: Final = 7 * 86_400_000
 """What nobody has finished in a week is over."""
 

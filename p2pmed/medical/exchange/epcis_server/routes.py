@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from aiohttp import web
@@ -27,6 +28,7 @@ from p2pmed.medical.exchange.epcis_server.subscriptions import Subscriptions
 from p2pmed.node.staff_roles import require
 from p2pmed.node.tokens import EPCIS_READ, EPCIS_WRITE
 from p2pmed.web.guard import bearer
+from p2pmed.web.idempotency import Idempotent
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -56,6 +58,9 @@ class _Server:
         self._asking = Asking(node, self._pages)
         self._capturing = Capturing(node, self._pages)
         self.subscriptions = Subscriptions(node, self._asking, self._pages)
+        self._once = Idempotent(
+            node, lambda status, text, hint: problem(EpcisError(status, text, hint=hint)), problem
+        )
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
         """Answer a request."""
@@ -71,7 +76,8 @@ class _Server:
             asked = await _asked(request, token.id)
             with self._node.tokens.using(token):
                 require(self._node.sessions, "epcis.capture", changes=needed == EPCIS_WRITE)
-                return await self._answer(asked)
+                serve = partial(self._answer, asked)
+                return await self._once.answer(request, token.id, asked.body, serve, changes=True)
         except P2pmedError as error:
             return problem(error)
         except Exception as error:

@@ -11,6 +11,7 @@ import asyncio
 import logging
 import re
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -59,6 +60,7 @@ from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, require, 
 from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
 from p2pmed.values import replace
 from p2pmed.web.guard import bearer
+from p2pmed.web.idempotency import Idempotent
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -118,6 +120,10 @@ def _must_heed_conditions(asked: Asked) -> None:
         raise RestError(400, f"{found[0]}: this condition is not known for {asked.method}")
 
 
+def _failed(error: P2pmedError) -> web.Response:
+    return json_answer(msgspec.json.encode(outcome_of(error, "")), status=status_of(error))
+
+
 class _Server:
     """Answers each request below ``/fhir``."""
 
@@ -131,6 +137,9 @@ class _Server:
         self.subscriptions = Subscriptions(node, self._store)
         self._exports = Exports(node, self._store)
         self._transactions = Transactions(node, self._writing)
+        self._once = Idempotent(
+            node, lambda status, text, hint: _failed(RestError(status, text, hint=hint)), _failed
+        )
 
     async def handle(self, request: web.Request) -> Answer:
         """Answer a request."""
@@ -155,7 +164,11 @@ class _Server:
                 self._node.tokens.using(token),
                 reading_only(token.patient, directory),
             ):
-                return await self._answer(asked)
+                serve = partial(self._answer, asked)
+                changes = bool(asked.path) and not only_reads(asked.path)
+                return await self._once.answer(
+                    request, token.id, asked.body, serve, changes=changes
+                )
         except P2pmedError as error:
             told, status = (
                 outcome_of(error, within(request.method, path_of(request))),

@@ -58,7 +58,7 @@ class SealedIndex:
         path = self._path()
         if path is None or sealed_sqlite is None:
             return in_memory()
-        reader = self._node.sessions.person_box
+        reader = self._node.sessions.first_box
         key, file = b"", _key_file(path)
         if file.exists():
             try:
@@ -79,7 +79,7 @@ class SealedIndex:
         path = self._path()
         if path is None or not self._key:
             return
-        reader = self._node.sessions.person_box
+        reader = self._node.sessions.first_box
         wrapped = wrap(reader, self._key, domain=DOMAIN, context=self._context)
         replace_file(_key_file(path), wrapped)
 
@@ -107,7 +107,7 @@ class SealedIndex:
             folder = self._node.sessions.folder
         except ConfigError:
             return None
-        return folder / f"fhir-{box_id(self._node.sessions.person_box).hex()[:16]}.index"
+        return folder / f"fhir-{box_id(self._node.sessions.first_box).hex()[:16]}.index"
 
 
 def _key_file(path: Path) -> Path:

@@ -134,8 +134,7 @@ class EmergencyAsks:
         if asker is None or node.opener.now_ms() >= row.until:
             raise LocalProtocolError("that request is over", hint="let them ask again")
         with node.emergency.lending([by] if by else []) as lent:
-            boxes = lent or (sealing.box_id(node.sessions.person_box),)
-            given = list(self._given(patient, frozenset(boxes)))
+            given = list(self._given(patient, lent))
         if by is not None:
             node.sessions.vault.take_back(lent)
         lending = self._lending(asked) if asker.place != node.consent.facility.place else []
@@ -202,9 +201,10 @@ class EmergencyAsks:
             second=second,
         )
         with node.emergency.lending([by] if by else []) as lent:
-            boxes = lent or (sealing.box_id(node.sessions.person_box),)
+            if given and not lent:
+                given += self._given(asked.patient, ())
             # Where the patient is at home, the keys themselves were lent instead.
-            keys = node.emergency.shares(boxes, given) if given else {}
+            keys = node.emergency.shares(lent, given) if given else {}
             return await node.emergency.begin(asked.patient, body, keys, lent)
 
     # --- parts ------------------------------------------------------------------------------
@@ -226,9 +226,13 @@ class EmergencyAsks:
             raise Denied(f"refused: {receipt.verdict.code}", hint="it stays on record")
         return receipt
 
-    def _given(self, patient: bytes, boxes: frozenset[bytes]) -> Iterator[Given]:
-        """What the shares in ``boxes`` give for each of the patient's wraps to this place."""
-        vault, network = self._node.sessions.vault, self._node.network
+    def _given(self, patient: bytes, lent: tuple[bytes, ...]) -> Iterator[Given]:
+        """What a share gives for each of the patient's wraps to this place: that of the key file
+        that was ``lent``, or else of the person who is signed in.
+        """
+        sessions, network = self._node.sessions, self._node.network
+        vault = sessions.vault if lent else sessions.own_vault
+        boxes = lent or (sealing.box_id(sessions.person_box),)
         for key in self._node.emergency.published():
             name = sealing.box_id(key.public)
             ephemerals = [ephemeral_of(wrapped) for wrapped in self.wraps(patient, name)][

@@ -329,7 +329,7 @@ class Emergencies:
             others[each.ephemeral] = (*others.get(each.ephemeral, ()), (each.point, each.partial))
         for body in self.published():
             held = [holder for holder in body.holders if holder.grantee in own]
-            if len(held) + bool(given) < body.threshold:
+            if len(held) + max(map(len, others.values()), default=0) < body.threshold:
                 continue
             found[sealing.box_id(body.public)] = KeptTogether(
                 vault=self._node.sessions.vault,

@@ -177,7 +177,7 @@ class Erasure:
         if by is not None:
             by, staff = speaking_for(by, patient, node.state(), node.desk.now_ms()), []
         elif len(staff) < SIGNERS and node.sessions.status()["person"]:
-            staff.append(node.sessions.vault)
+            staff.append(node.sessions.own_vault)
         if by is None and len(staff) != SIGNERS:
             raise ConfigError(
                 "the patient says it, or two people do",

@@ -38,7 +38,7 @@ class IndexFile:
 
     async def load(self) -> bytes:
         """The copy that whoever is unlocked made, or nothing."""
-        reader = self._node.sessions.person_box
+        reader = self._node.sessions.first_box
         path = self._path(reader)
         if path is None or not path.exists():
             return b""
@@ -57,7 +57,7 @@ class IndexFile:
 
     async def save(self, copied: Callable[[], bytes]) -> None:
         """Keep a copy for the next session of whoever is unlocked; ``copied`` runs in a thread."""
-        reader, entropy = self._node.sessions.person_box, self._node.desk.entropy
+        reader, entropy = self._node.sessions.first_box, self._node.desk.entropy
         path = self._path(reader)
         if path is None:
             return

@@ -86,7 +86,8 @@ class Opener:
         self._lent: defaultdict[bytes, list[PatientSecrets]] = defaultdict(list)
         self.glass = Glass(node.desk, lambda: node.sessions.vault)
         self.lent_records = LentRecords(node)
-        self._unlocked: OrderedDict[tuple[bytes, Category], bytes] = OrderedDict()
+        self._unlocked: OrderedDict[tuple[bytes, Category, bytes], bytes] = OrderedDict()
+        """Secrets of locks, by patient, category and the person to whom they were told."""
         self._facility: tuple[Stamp, dict[bytes, KeptBox], int] = ((), {}, -1)
         self._unshared: set[bytes] = set()
         """Patients whose keys were opened within ``lasting``, and asked for by nobody else."""
@@ -136,7 +137,17 @@ class Opener:
 
     def _passphrases(self, patient: bytes) -> list[tuple[Category, bytes]]:
         said = () if LASTING.get() else self._unlocked.items()
-        return [(category, secret) for (who, category), secret in said if who == patient]
+        return [
+            (category, secret)
+            for (who, category, person), secret in said
+            if who == patient and person == self._node.sessions.person
+        ]
+
+    def forget_passphrases(self, person: bytes) -> None:
+        """Close what patients unlocked for a member of staff who signs out."""
+        for name in [name for name in self._unlocked if name[2] == person]:
+            del self._unlocked[name]
+            self._held.pop(name[0], None)
 
     def release(self, patient: bytes, *, drop: bool) -> None:
         """A patient was read within ``lasting``. With ``drop``, keys that nobody else has asked
@@ -219,7 +230,7 @@ class Opener:
             raise Denied("all of this patient was erased", hint="register the patient again")
         grants = self.grants(patient)
         epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
-        lent = self.hand(patient), len(self._passphrases(patient))
+        lent = self.hand(patient), [category for category, _ in self._passphrases(patient)]
         if not LASTING.get():
             self._unshared.discard(patient)
         elif patient not in self._held:
@@ -299,12 +310,12 @@ class Opener:
         return tuple(grant.id for grant in self.grants(patient)), None
 
     def unlock(self, patient: bytes, category: Category, secret: bytes) -> None:
-        """Use the ``secret`` of a lock (``Lock.secret``) until the session ends.
+        """Use the ``secret`` of a lock (``Lock.secret``) for this person, until they sign out.
 
         Raises ``Denied`` if it opens no key of ``category``.
         """
         self.ring(patient).unlocked(category, secret)
-        self._unlocked[patient, category] = secret
+        self._unlocked[patient, category, self._node.sessions.person] = secret
         while len(self._unlocked) > UNLOCKED_MAX:
             self._unlocked.popitem(last=False)
         self._held.pop(patient, None)

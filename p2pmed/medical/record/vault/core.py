@@ -2,7 +2,7 @@
 
 Rule of this file: pure, and closed until ``Begin`` opened a staff member's file. It unwraps what
 it is given, derives, wraps to others and signs; no answer holds a key that opens more than one
-record (``messages.py``). One person, one session: whoever comes next gets a vault of their own.
+record (``messages.py``). Each person who signs in gets a vault of their own.
 
 What it cannot do: judge whether a reading is allowed. Leave is asked by the gateway
 (``medical/record/access/opening.py``) each time; the vault makes sure that nothing is left when it
@@ -102,6 +102,7 @@ class VaultCore:
             m.OpenTogether: self._open_together,
             m.GivePartials: self._give_partials,
             m.DropKeys: self._drop_keys,
+            m.ForgetPerson: self._forget_person,
         }
 
     def __repr__(self) -> str:
@@ -112,7 +113,7 @@ class VaultCore:
         try:
             if isinstance(ask, m.Begin):
                 return self._begin(ask)
-            if self._opened is None:
+            if not self._device:
                 raise Locked("nobody has unlocked this vault")
             return self._does[type(ask)](ask)
         except tuple(ERRORS.values()) as error:
@@ -122,7 +123,7 @@ class VaultCore:
     # --- the session ------------------------------------------------------------------------
 
     def _begin(self, ask: m.Begin) -> m.Answer:
-        if self._opened is not None:
+        if self._device:
             raise LocalProtocolError("this vault is somebody's already")
         opened = staff.open_staff(
             ask.file, ask.words, device=ask.device, pepper=ask.pepper, by_pin=ask.by_pin
@@ -141,8 +142,14 @@ class VaultCore:
         )
 
     def _session(self) -> staff.OpenedStaff:
-        assert self._opened is not None  # ``answer`` has looked
+        if self._opened is None:
+            raise Locked("nobody has unlocked this vault")
         return self._opened
+
+    def _forget_person(self, ask: m.ForgetPerson) -> m.Answer:
+        self._boxes.pop(sealing.box_id(self._session().keys.box_public), None)
+        self._opened, self._file = None, b""
+        return m.Data(b"")
 
     def _hold(self, secret: bytes) -> bytes:
         public = sealing.box_public(secret)

@@ -147,6 +147,10 @@ class Vault:
         for at in range(0, len(several), m.MANY_MAX):
             self._put(m.DropKeys(tuple(several[at : at + m.MANY_MAX])), m.Data)
 
+    def forget_person(self) -> None:
+        """Drop the personal keys of whoever opened it; records still open."""
+        self._put(m.ForgetPerson(), m.Data)
+
     # --- emergencies ------------------------------------------------------------------------
 
     def open_together(

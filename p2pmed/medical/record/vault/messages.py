@@ -212,6 +212,10 @@ class DropKeys(Wire, tag=21):
     handles: Annotated[tuple[Handle, ...], msgspec.Meta(max_length=MANY_MAX)]
 
 
+class ForgetPerson(Wire, tag=22):
+    """Whoever opened the vault has left: their own keys go, the device's stay for colleagues."""
+
+
 class Begun(Wire, tag=32):
     """Whose session it is."""
 
@@ -275,5 +279,6 @@ Ask: TypeAlias = (
     | OpenTogether
     | GivePartials
     | DropKeys
+    | ForgetPerson
 )
 Answer: TypeAlias = Begun | Rows | Data | Many | Failed

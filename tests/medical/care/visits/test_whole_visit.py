@@ -11,7 +11,7 @@ from window import PASSPHRASE
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.record.timeline import Mark
-from p2pmed.web.pages import opened_forms
+from p2pmed.web.pages import visitors
 from p2pmed.web.server import serve_http
 
 
@@ -80,7 +80,7 @@ def _cookies(clinic: Any) -> dict[str, str]:
 
 async def test_a_typed_visit_outlasts_its_session(clinic: Any) -> None:
     """After another sign-in, and on pages that were started anew, it becomes a draft. Only the
-    browser that opened the form leaves one, and nothing enters the record.
+    browser that was signed in leaves one, and nothing enters the record.
     """
     path, patient = await _registered(clinic)
     node, visit, cookies = clinic.node, f"{path}/visit", _cookies(clinic)
@@ -93,11 +93,12 @@ async def test_a_typed_visit_outlasts_its_session(clinic: Any) -> None:
     assert "/signin" in await _sent(clinic.origin, visit, cookies, upper="183")
     assert node.visits.unfinished.fields(patient) == {"upper": ["183"]}
     async with serve_http(node, 0) as port:
-        await _sent(f"http://127.0.0.1:{port}", f"{visit}/later", cookies, upper="184")
+        await _sent(f"http://127.0.0.1:{port}", visit, cookies, upper="184")
     assert node.visits.unfinished.fields(patient) == {"upper": ["184"]}
     await clinic.post("/signin", person="keeper", words=PASSPHRASE)
     _, where, page = await clinic.post(visit, upper="185")  # signed in again in another tab
-    assert (where, "Unfinished visits" in page) == ("/today", True)
+    assert where.endswith("/visit")
+    assert 'value="185"' in page
     assert node.visits.unfinished.fields(patient) == {"upper": ["185"]}
     assert [each.kind for each in await node.timelines.of(patient)] == ["Patient"]
 
@@ -113,7 +114,7 @@ async def test_no_draft_comes_from_a_browser_that_was_given_up(
     if ended.startswith("/"):
         await clinic.post(ended)
     else:
-        monkeypatch.setattr(opened_forms, "KEPT_MS", 0)
+        monkeypatch.setattr(visitors, "KEPT_MS", 0)
     async with serve_http(clinic.node, 0) as port:
         await _sent(f"http://127.0.0.1:{port}", f"{path}/visit", cookies, upper="184")
     assert not clinic.node.visits.unfinished.all()

@@ -1,0 +1,179 @@
+"""A request that is repeated books once: forms of the pages, and ``Idempotency-Key`` over HTTP.
+
+The note that a request has booked is committed together with each of its transactions, so no power
+cut comes between the two. The answer is added afterwards, sealed; a cut, or an erasure, can leave
+the note without it. A request that booked nothing leaves no note and may be tried again.
+
+Rows of ``Space.LOCAL``: ``once.`` + name (16) + variant (0 or 16) -> when (8), the digest of the
+request (16) and the id of its last transaction (32); ``answer.`` + the same -> the sealed answer.
+Names and digests are keyed by the device's secret.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Sequence
+from contextvars import ContextVar
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import DecodeError, Denied
+from p2pmed.identity.sealing import derive, open_sealed, seal, wrap
+from p2pmed.values import Discreet
+from p2pmed.world import Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.functions.hooks import Erased
+    from p2pmed.ledger.drafts import Draft, LocalRows
+    from p2pmed.node.node import Node
+
+NOTES: Final = b"once."
+ANSWERS: Final = b"answer."
+KEPT_MS: Final = 7 * 86_400_000
+SWEEP_MS: Final = 3_600_000
+DOMAIN: Final = "answer to a request"
+NONCE_BYTES: Final = 24
+BY_THE_WAY: Final = ("audit.", "index.", "match.")
+"""Kinds that reading and searching write, which book nothing."""
+
+
+class Before(Discreet, kw_only=True):
+    """What an earlier request of the same name did."""
+
+    is_same: bool
+    """Whether it had the same contents."""
+    last: bytes
+    """The id of its last transaction; empty if it wrote none."""
+
+
+class Attempt:
+    """One request while it is served."""
+
+    def __init__(self, node: Node, key: bytes, digest: bytes) -> None:
+        self.node, self.key, self.digest = node, key, digest
+        self.ends: list[bytes] = []
+        """Keys of rows that are deleted with the first booking, such as a draft's."""
+        self.is_over = False
+
+    def note(self, last: bytes) -> tuple[bytes, bytes]:
+        """The row that says that it has booked."""
+        now = self.node.desk.clock.wall_ms().to_bytes(8, "big")
+        return NOTES + self.key, now + self.digest + last
+
+    @property
+    def has_booked(self) -> bool:
+        """Whether it wrote a transaction."""
+        return self.node.desk.disk.get(Space.LOCAL, NOTES + self.key) is not None
+
+
+_running: Final[dict[bytes, tuple[bytes, asyncio.Event]]] = {}
+"""By their keys, which differ from device to device."""
+_attempt: Final[ContextVar[Attempt | None]] = ContextVar("attempt", default=None)
+
+
+def noting(node: Node, drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
+    """``local``, with the note of the request for which ``drafts`` are submitted."""
+    attempt = _attempt.get()
+    if attempt is None or attempt.is_over or attempt.node is not node:
+        return local
+    if not node.sessions.is_attended or all(_is_by_the_way(node, each) for each in drafts):
+        return local
+    return lambda ids: [
+        *(local(ids) if local else ()),
+        attempt.note(ids[-1]),
+        *((key, None) for key in attempt.ends),
+    ]
+
+
+def _is_by_the_way(node: Node, draft: Draft) -> bool:
+    if callable(draft.body):
+        return False
+    return node.inner.replica.registry.of(draft.body).name.startswith(BY_THE_WAY)
+
+
+def erase(erased: Erased) -> None:
+    """Delete all kept answers, any of which may tell of the erased patient; the notes stay."""
+    if erased.losing_keys:
+        for key, _ in list(rows_under(erased.disk, Space.LOCAL, ANSWERS)):
+            erased.disk.stage(Space.LOCAL, ANSWERS + key, None)
+
+
+class Repeats:
+    """The requests of the last week that booked something."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._secret = derive(node.keys.signing_seed, salt=b"", info=b"p2pmed requests")[:32]
+        self._swept_ms = 0
+
+    def digest(self, *parts: bytes) -> bytes:
+        """16 bytes that stand for ``parts`` on this device, and tell nothing of them."""
+        found = blake2b(key=self._secret, digest_size=16)
+        for part in parts:
+            found.update(len(part).to_bytes(8, "big"))
+            found.update(part)
+        return found.digest()
+
+    def running(self, key: bytes) -> tuple[bytes, asyncio.Event] | None:
+        """The digest and the end of the request that is being served under ``key``."""
+        return _running.get(key)
+
+    def before(self, key: bytes, digest: bytes) -> Before | None:
+        """What was booked under ``key``, if anything was."""
+        self._sweep()
+        raw = self._node.desk.disk.get(Space.LOCAL, NOTES + key)
+        return None if raw is None else Before(is_same=raw[8:24] == digest, last=raw[24:])
+
+    def any_under(self, name: bytes) -> bool:
+        """Whether anything was booked under a key that begins with ``name``."""
+        return next(rows_under(self._node.desk.disk, Space.LOCAL, NOTES + name), None) is not None
+
+    @contextlib.asynccontextmanager
+    async def attempt(self, key: bytes, digest: bytes) -> AsyncIterator[Attempt]:
+        """Note under ``key`` what the block books. Ask ``running`` and ``before`` first."""
+        attempt, ended = Attempt(self._node, key, digest), asyncio.Event()
+        _running[key] = digest, ended
+        token = _attempt.set(attempt)
+        try:
+            yield attempt
+        finally:
+            attempt.is_over = True
+            _attempt.reset(token)
+            del _running[key]
+            ended.set()
+
+    def keep_answer(self, attempt: Attempt, answer: bytes) -> None:
+        """Durable with the next write. What was answered while unlocked opens only then."""
+        node, key = self._node, attempt.key
+        if not attempt.has_booked:
+            node.desk.disk.stage(Space.LOCAL, *attempt.note(b""))
+        if node.sessions.unlocked:
+            context = (node.network, key)
+            sealed = b"u" + wrap(node.keys.box_public, answer, domain=DOMAIN, context=context)
+        else:
+            nonce = node.desk.entropy.token(NONCE_BYTES)
+            sealed = b"l" + nonce + seal(self._secret, nonce, answer, key)
+        node.desk.disk.stage(Space.LOCAL, ANSWERS + key, sealed)
+
+    def answer(self, key: bytes) -> bytes | None:
+        """The answer that was kept under ``key``. Raises ``Locked``."""
+        raw = self._node.desk.disk.get(Space.LOCAL, ANSWERS + key)
+        if raw is None:
+            return None
+        if raw.startswith(b"l"):
+            return open_sealed(self._secret, raw[1 : NONCE_BYTES + 1], raw[NONCE_BYTES + 1 :], key)
+        for box in self._node.sessions.boxes().values():
+            with contextlib.suppress(Denied, DecodeError):
+                return box.unwrap(raw[1:], domain=DOMAIN, context=(self._node.network, key))
+        return None
+
+    def _sweep(self) -> None:
+        disk, now = self._node.desk.disk, self._node.desk.clock.wall_ms()
+        if abs(now - self._swept_ms) < SWEEP_MS:
+            return
+        self._swept_ms = now
+        for key, raw in list(rows_under(disk, Space.LOCAL, NOTES)):
+            if now - int.from_bytes(raw[:8], "big") > KEPT_MS:
+                disk.stage(Space.LOCAL, NOTES + key, None)
+                disk.stage(Space.LOCAL, ANSWERS + key, None)

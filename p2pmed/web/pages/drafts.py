@@ -1,0 +1,271 @@
+"""What staff have typed and not yet saved: kept sealed for every form, and put back into it.
+
+``page.js`` sends a form as a draft while somebody types; a form that arrives after its sign-in has
+ended becomes one too. A draft enters no record. It is its author's alone, unless its page shares
+it (``Site.add``). Passphrases, PINs, cards and files are never kept. A draft goes with the booking
+of its form, with an erasure, and after a week.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextvars import ContextVar
+from html import escape
+from typing import Final
+from urllib.parse import unquote, urlsplit
+
+from aiohttp import web
+
+from p2pmed.errors import Locked
+from p2pmed.medical.care.visits.unfinished import FORMS, KEPT_MS, NOBODY
+from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.node.node import Node
+from p2pmed.node.repeats import Repeats
+from p2pmed.values import Discreet
+from p2pmed.web.pages import filling
+from p2pmed.web.pages.filling import Typed
+from p2pmed.web.pages.handles import Handles
+from p2pmed.web.pages.once import FIELD
+from p2pmed.web.pages.uploads import BYTES_MAX, parts
+from p2pmed.world import Space
+
+HEADER: Final = "P2pmed-Draft"
+"""Marks a request as a draft; its value is the page's title."""
+DRAFT: Final = b"draft..."
+ABOUT: Final = " about"
+"""The field under which a draft keeps its form's address, its page, title and empty fields."""
+SECRET: Final = re.compile(r"^words|(^|_)(pin|card|passphrase|secret|photographed)$")
+"""Names of the fields that are never kept."""
+_posted: Final[ContextVar[Typed | None]] = ContextVar("posted", default=None)
+DRAFTS_MAX: Final = 50
+"""Of one person; beyond it the oldest goes."""
+
+
+class Draft(Discreet, kw_only=True):
+    """One, with the handles of whoever asks."""
+
+    patient: bytes
+    name: bytes
+    action: str
+    page: str
+    title: str
+    typed: Typed
+
+
+class Restored(Discreet, kw_only=True):
+    """A draft that a page shows."""
+
+    name: bytes
+    left: tuple[str, ...]
+    """What was typed and has no field on the page now."""
+
+
+async def texts_sent(request: web.Request) -> Typed:
+    """The texts of a form that is not going to be served."""
+    typed: dict[str, list[str]] = {}
+    if request.content_type.startswith("multipart/"):
+        async for name, file, raw in parts(request, BYTES_MAX, claims=False):
+            if not file:
+                typed.setdefault(name, []).append(raw.decode("utf-8", "replace"))
+        return typed
+    for name, value in (await request.post()).items():
+        typed.setdefault(name, []).append(str(value))
+    return typed
+
+
+class Drafts:
+    """The drafts of one site, kept as ``node.visits.unfinished``."""
+
+    def __init__(self, node: Node, handles: Handles) -> None:
+        self._node = node
+        self._handles = handles
+        self._digest = Repeats(node).digest
+
+    async def keep(
+        self, request: web.Request, typed: Typed, person: bytes, shared: bytes | None
+    ) -> str:
+        """Keep a form for ``person``, also while the node is locked; the address of its page.
+
+        ``shared`` is its name if it is everybody's.
+        """
+        store, patient = self._node.visits.unfinished, self._patient(request, typed)
+        fields = {name: values for name, values in typed.items() if not SECRET.search(name)}
+        came = urlsplit(request.headers.get("Referer", ""))
+        is_ours = came.netloc == request.host and not came.path.startswith("//")
+        page = came._replace(scheme="", netloc="").geturl() if is_ours else request.path_qs
+        is_typed = any(any(values) for name, values in fields.items() if name != FIELD)
+        if is_erased(self._node.state(), patient):
+            return "/"
+        if shared is not None:
+            fields.pop(FIELD, None)
+            if patient != NOBODY:
+                await store.keep(patient, fields, shared)
+            return request.path_qs
+        name = self._name(request, typed, person)
+        if not is_typed:
+            await store.drop(patient, name)
+            return page
+        store.forget(DRAFT, older_ms=KEPT_MS)
+        for old in store.forms(self._of(person))[:-DRAFTS_MAX]:
+            await store.drop(*old)
+        title = unquote(request.headers.get(HEADER, ""))[:100]
+        if "act" in typed and HEADER not in request.headers:  # it replaces one without its button
+            unpressed = {one: values for one, values in typed.items() if one != "act"}
+            await store.drop(patient, self._name(request, unpressed, person))
+        await store.keep(patient, {**fields, ABOUT: [request.path_qs, page, title, *fields]}, name)
+        return page
+
+    async def serve(
+        self,
+        request: web.Request,
+        shared: bytes | None,
+        page: Callable[[Sequence[bytes]], Awaitable[web.StreamResponse]],
+    ) -> web.StreamResponse:
+        """What ``page`` answers to a form, given the keys of the form's drafts.
+
+        A draft stays while its form comes back unsaved. One is made if the node locks meanwhile.
+        """
+        is_plain = not request.content_type.startswith("multipart/")
+        typed = await texts_sent(request) if is_plain else None
+        token = _posted.set(typed)
+        disk, person = self._node.desk.disk, self._node.sessions.person
+        rows, is_done = self._rows(request, typed, shared), False
+        try:
+            answer = await page(rows)
+            is_done = answer.status < 400 and not _comes_back(answer, request, typed)
+        except web.HTTPSeeOther:
+            is_done = True
+            raise
+        except Locked:
+            if typed and person:
+                await self.keep(request, typed, person, shared)
+            raise
+        finally:
+            _posted.reset(token)
+            left = [] if shared is not None else [k for k in rows if disk.get(Space.LOCAL, k)]
+            for key in left if is_done else ():
+                disk.stage(Space.LOCAL, key, None)
+            if left and typed and not is_done:
+                await self.keep(request, typed, person, shared)
+        return answer
+
+    def _rows(self, request: web.Request, typed: Typed | None, shared: bytes | None) -> list[bytes]:
+        """The keys of the drafts that sending this form finishes; ``None``: it was not read."""
+        store, person = self._node.visits.unfinished, self._node.sessions.person
+        if shared is not None:
+            return [FORMS + self._patient(request, {}) + shared]
+        if typed is None:
+            found = store.forms(self._of(person) + self._address(request))
+        else:  # the button that was pressed is not part of a draft
+            unpressed = {name: values for name, values in typed.items() if name != "act"}
+            names = {self._name(request, each, person) for each in (typed, unpressed)}
+            patient = self._patient(request, typed)
+            found = [each for each in store.forms(DRAFT, patient) if each[1] in names]
+        return [FORMS + patient + name for patient, name in found]
+
+    def count(self) -> int:
+        """How many drafts this person has."""
+        return len(self._node.visits.unfinished.forms(self._of(self._node.sessions.person)))
+
+    def own(self) -> Iterator[Draft]:
+        """This person's drafts, the oldest first."""
+        store, renewed = self._node.visits.unfinished, self._handles.renewed
+        for patient, name in store.forms(self._of(self._node.sessions.person)):
+            if fields := store.fields(patient, name):
+                action, page, title, *names = map(renewed, fields[ABOUT])
+                typed = {one: [*map(renewed, fields.get(one, [""]))] for one in names}
+                yield Draft(
+                    patient=patient, name=name, action=action, page=page, title=title, typed=typed
+                )
+
+    async def drop(self, name: bytes) -> None:
+        """Discard one of this person's drafts."""
+        store = self._node.visits.unfinished
+        for patient, found in store.forms(self._of(self._node.sessions.person)):
+            if found == name:
+                await store.drop(patient, name)
+
+    def restored(self, request: web.Request, page: str) -> tuple[str, list[Restored]]:
+        """The page with this person's drafts in its forms."""
+        told = []
+        for draft in self.own():
+            forms = [
+                (_fit(draft, each, request.path_qs), each) for each in filling.FORM.finditer(page)
+            ]
+            fit, form = max(forms, key=lambda pair: pair[0], default=(0, None))
+            left = draft.typed
+            if fit and form and not _is_answered(request, form[0]):
+                hidden = filling.hidden_in(form[0])
+                text, left = filling.filled(
+                    form[0], {n: v for n, v in left.items() if n not in hidden}
+                )
+                for token in draft.typed.get(FIELD, ())[:1]:  # its first tab may still be sent
+                    text = text.replace(hidden[FIELD][0], escape(token))
+                page = _in_sight(page[: form.start()]) + text + page[form.end() :]
+            elif request.method != "GET" or draft.page != request.path_qs:
+                continue
+            values = (one for name in left if name not in (FIELD, "act") for one in left[name])
+            shown = tuple(one for one in values if one and not self._handles.named(one))
+            told.append(Restored(name=draft.name, left=shown))
+        return page, told
+
+    def _of(self, person: bytes) -> bytes:
+        return DRAFT + self._digest(person)[:8]
+
+    def _address(self, request: web.Request) -> bytes:
+        return self._digest(self._handles.lasting(request.path_qs))[:8]
+
+    def _name(self, request: web.Request, typed: Typed, person: bytes) -> bytes:
+        """Tells apart the forms of one address: by their act, and by what they are about."""
+        about = {each for name in ("for", "who") for each in self._named(typed, name)}
+        which = self._digest(repr(typed.get("act", [])).encode(), *sorted(about))
+        return self._of(person) + self._address(request) + which[:8]
+
+    def _named(self, typed: Typed, name: str) -> list[bytes]:
+        return self._handles.named(" ".join(typed.get(name, ())))
+
+    def _patient(self, request: web.Request, typed: Typed) -> bytes:
+        named = [*self._handles.named(request.path_qs), *self._named(typed, "for")]
+        state = self._node.state()
+        return next((n for n in named if len(n) == len(NOBODY) and patient_row(state, n)), NOBODY)
+
+
+def _fit(draft: Draft, form: re.Match[str], here: str) -> int:
+    """How many of a draft's fields this form has; 0 if it is another form."""
+    if filling.attributes(form[1]).get("action", here) != draft.action:
+        return 0
+    hidden = filling.hidden_in(form[0])
+    shown = filling.names_in(form[0])
+    for name, values in hidden.items():
+        if name not in (FIELD, *shown) and [*draft.typed.get(name, values)] != values:
+            return 0
+    return len(shown & draft.typed.keys())
+
+
+def _is_answered(request: web.Request, form: str) -> bool:
+    """Whether the page has filled this form itself, from what was just sent."""
+    if request.method == "GET":
+        return False
+    posted = _posted.get()
+    return posted is None or not filling.names_in(form).isdisjoint(posted)
+
+
+def _comes_back(answer: web.StreamResponse, request: web.Request, typed: Typed | None) -> bool:
+    """Whether the answer asks again for several of the fields that were sent."""
+    page = answer.text or "" if isinstance(answer, web.Response) else ""
+    for form in filling.FORM.finditer(page if answer.content_type == "text/html" else ""):
+        names = filling.names_in(form[0])
+        is_same = filling.attributes(form[1]).get("action", request.path_qs) == request.path_qs
+        if is_same and len(names if typed is None else names & typed.keys()) > 1:
+            return True
+    return False
+
+
+def _in_sight(before: str) -> str:
+    """The page up to a form, with the fold open in which that form stands."""
+    at = before.rfind("<details")
+    if at < 0 or "</details>" in before[at:]:
+        return before
+    return before[:at] + filling.unfolded(before[at:])

@@ -1,0 +1,107 @@
+"""Puts typed values back into the HTML of a form. Pure; for the markup of our own templates."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from html import escape, unescape
+from typing import Final
+
+Typed = Mapping[str, Sequence[str]]
+
+FORM: Final = re.compile(r'(<form\b[^>]*\bmethod="post"[^>]*>).*?</form>', re.S)
+_FIELD: Final = re.compile(r"(<input\b[^>]*>)|(<(textarea|select)\b[^>]*>)(.*?)</\3>", re.S)
+_OPTION: Final = re.compile(r"(<option\b[^>]*>)([^<]*)")
+_ATTRIBUTE: Final = re.compile(r'\s([\w-]+)(?:="([^"]*)")?')
+_DETAILS: Final = re.compile(r"<details\b(?![^>]*\bopen\b)")
+NEVER_FILLED: Final = frozenset({"hidden", "password", "file", "submit"})
+
+
+def attributes(tag: str) -> dict[str, str]:
+    """Those of an opening tag."""
+    return {name: unescape(value) for name, value in _ATTRIBUTE.findall(tag)}
+
+
+def _fields(form: str) -> Iterator[dict[str, str]]:
+    for found in _FIELD.finditer(form):
+        if "name" in (field := attributes(found[1] or found[2])):
+            yield field
+
+
+def hidden_in(form: str) -> dict[str, list[str]]:
+    """The values of a form's hidden fields."""
+    found: dict[str, list[str]] = {}
+    for field in _fields(form):
+        if field.get("type") == "hidden":
+            found.setdefault(field["name"], []).append(field.get("value", ""))
+    return found
+
+
+def names_in(form: str) -> set[str]:
+    """The names of the fields that can be filled."""
+    return {field["name"] for field in _fields(form) if field.get("type") not in NEVER_FILLED}
+
+
+def filled(form: str, typed: Typed) -> tuple[str, dict[str, list[str]]]:
+    """The form with ``typed`` in its fields and its folds open, and the values that fit nowhere.
+
+    A box that ``typed`` does not name is not ticked; any other such field stays as it is.
+    """
+    left = {name: list(values) for name, values in typed.items()}
+
+    def takes(name: str, value: str) -> bool:
+        if value not in left.get(name, ()):
+            return False
+        left[name].remove(value)
+        return True
+
+    def choose(found: re.Match[str]) -> str:
+        field = attributes(found[1] or found[2])
+        name, kind = field.get("name", ""), field.get("type")
+        if kind == "checkbox" or (kind == "radio" and name in typed):
+            return _set(found[1], "checked", "" if takes(name, field.get("value", "on")) else None)
+        if found[3] == "select" and name in typed:
+            options = _chosen(found[4], lambda value: takes(name, value), "multiple" in field)
+            return f"{found[2]}{options}</select>"
+        return found[0]
+
+    def write(found: re.Match[str]) -> str:
+        field = attributes(found[1] or found[2])
+        name, kind = field.get("name", ""), field.get("type")
+        if (
+            name not in typed
+            or found[3] == "select"
+            or kind in {*NEVER_FILLED, "checkbox", "radio"}
+        ):
+            return found[0]
+        value = left[name].pop(0) if left[name] else ""
+        if found[3]:
+            return f"{found[2]}{escape(value)}</textarea>"
+        return _set(found[1], "value", value)
+
+    # Choices first: a name may stand for some boxes and for a field beside them.
+    form = unfolded(_FIELD.sub(write, _FIELD.sub(choose, form)))
+    return form, {name: values for name, values in left.items() if any(values)}
+
+
+def unfolded(html: str) -> str:
+    """With every ``<details>`` open, so that nothing is sent unseen."""
+    return _DETAILS.sub("<details open", html)
+
+
+def _chosen(options: str, takes: Callable[[str], bool], several: bool) -> str:
+    taken = False
+
+    def choose(found: re.Match[str]) -> str:
+        nonlocal taken
+        value = attributes(found[1]).get("value", unescape(found[2]).strip())
+        is_chosen = (several or not taken) and takes(value)
+        taken |= is_chosen
+        return _set(found[1], "selected", "" if is_chosen else None) + found[2]
+
+    return _OPTION.sub(choose, options)
+
+
+def _set(tag: str, name: str, value: str | None) -> str:
+    rest = _ATTRIBUTE.sub(lambda found: "" if found[1] == name else found[0], tag)
+    return rest if value is None else f'{rest[:-1]} {name}="{escape(value)}">'
