@@ -24,7 +24,10 @@ class Extra(Enum):
         "this computer cannot read photographs yet; type the number under the code",
     )
     PRINT = ("reportlab",), "printing needs the package reportlab"
-    SHEETS = ("python_calamine",), "this computer cannot read workbooks yet; save the table as CSV"
+    SHEETS = (
+        ("python_calamine", "xlsxwriter"),
+        "this computer cannot read workbooks yet; save the table as CSV",
+    )
     XRAY = ("pydicom", "PIL"), "this computer cannot show X-rays yet"
 
     @property

@@ -114,7 +114,7 @@ def _parameter(each: Parameter) -> dict[str, Any]:
         "metavar": each.says.metavar,
         "choices": each.choices,
         "form": each.says.form,
-        "sheet": each.says.sheet,
+        "sheet": each.says.form == "json" and bool(each.says.sheet),
         "file": each.says.file,
         "roles": each.says.roles is not None,
         "number": each.type is int and each.says.find is None,

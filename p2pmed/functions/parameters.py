@@ -7,13 +7,16 @@ import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, IntEnum
 from types import NoneType, UnionType
-from typing import Annotated, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Literal, TypeAlias
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Json, schema, written_choice
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
 from p2pmed.values import Value
+
+if TYPE_CHECKING:
+    from p2pmed.functions.sheet_tables import Sheet
 
 Form: TypeAlias = Literal[
     "", "json", "text", "table", "bytes", "code", "path", "new", "secret", "card", "people"
@@ -43,8 +46,9 @@ class Says(Value, kw_only=True):
     a file on the node's own machine, by its path, or a ``new`` one that is written there; a PIN or
     passphrase, typed unseen; a patient's card (``card``, ``card_pin``); or people who sign by their
     key files (``person_files``, ``person_passphrases``)."""
-    sheet: bool = False
-    """Of ``json``: the file may be a spreadsheet instead, which is brought as ``{"csv": text}``."""
+    sheet: Sheet | None = None
+    """Of ``table`` and ``json``: its columns, which give it a template and a preview on a page. In
+    place of JSON a spreadsheet is then brought as ``{"csv": text}``."""
     roles: type[Enum] | None = None
     """Of ``people``: for what they sign (``person_roles``). Each is then a pair with the role."""
     file: str = ""

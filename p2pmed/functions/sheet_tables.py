@@ -1,30 +1,43 @@
-"""Tables that are JSON, written as a spreadsheet instead: ``{"csv": text}``.
+"""A kind of table that people fill in a spreadsheet: its columns, template and preview.
 
-Rule: pure. The lines become the same JSON, and its reader checks them. A column that is not known
-may hold a limit, so it is refused, unless it is one of remarks.
+An act declares one as ``Says(form="json", sheet=SHEET)`` and gets JSON, or ``{"csv": text}``, which
+``read_sheet`` turns into the same JSON. With ``form="table"`` it gets the text, for ``SHEET.find``.
+Either way the page ``/tables`` offers its template and a preview.
+
+Rule: pure.
 """
 
 from __future__ import annotations
 
+import csv
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from io import BytesIO, StringIO
+from typing import Any, Final, TypeAlias, TypeVar
 
 from p2pmed.errors import ConfigError
-from p2pmed.functions.table_files import LeftOut, find_table
+from p2pmed.extras import Extra
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.table_files import LeftOut, Table, find_table
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.values import Value
 
+T = TypeVar("T")
 Lines: TypeAlias = Sequence[tuple[str, dict[str, Any]]]
 """How each line is named in a refusal, and its cells that are not empty."""
 
-_REMARKS: Final = re.compile(r"remarks?|notes?|comments?|备注|ملاحظات", re.IGNORECASE)
 _FLAGS: Final = {
     **dict.fromkeys(
         ("yes", "true", "1", "oui", "vrai", "sí", "si", "verdadero", "是", "نعم"), True
     ),
     **dict.fromkeys(("no", "false", "0", "non", "faux", "falso", "否", "لا"), False),
 }
+_OF_LIMITS: Final = re.compile(
+    r"(?<![a-z])(max|min(?!is)|most|least|limit|dos[eia]|mg|kg|age|interval|allerg|group)|剂量|جرعة",
+    re.IGNORECASE,
+)
+"""An extra column that is called so may hold a limit, and is refused rather than left out."""
+_BETWEEN_ITEMS: Final = re.compile("[,;，；、،]")
 
 
 class Sheet(Value, kw_only=True):
@@ -32,28 +45,113 @@ class Sheet(Value, kw_only=True):
 
     columns: tuple[str, ...]
     needed: tuple[str, ...]
-    table: Callable[[Lines], dict[str, Any]]
+    example: str = ""
+    """The template's lines, as CSV under a head of the columns that they use."""
+    check: Callable[[Desk, Any], object] | None = None
+    """Reads the act's argument as the act does, and writes nothing: the preview shows its
+    ``ConfigError``."""
+    table: Callable[[Lines], dict[str, Any]] | None = None
+    """Of ``form="json"``: makes the JSON."""
+    has_source: bool = True
+    """Of ``form="json"``: a column ``source`` is needed, which says who made the table."""
     lists: tuple[str, ...] = ()
     """Commas or semicolons stand between their items."""
     flags: tuple[str, ...] = ()
     counts: tuple[str, ...] = ()
 
+    @property
+    def head(self) -> tuple[str, ...]:
+        """All columns, in the template's order."""
+        return (*self.columns, *self._source)
+
+    @property
+    def head_needed(self) -> tuple[str, ...]:
+        """The columns by which the table is found."""
+        return (*self.needed, *self._source)
+
+    @property
+    def _source(self) -> tuple[str, ...]:
+        return ("source",) if self.table and self.has_source else ()
+
+    def find(self, text: str) -> Table:
+        """This table in the text of a file. Raises ``ConfigError``."""
+        return find_table(text, self.head, self.head_needed)
+
+    def examples(self) -> list[dict[str, str]]:
+        """The template's lines, with a cell for every column."""
+        return [row for _, row in self.find(self.example).rows] if self.example else []
+
+
+def template_csv(sheet: Sheet) -> bytes:
+    """The head and the example, with the mark by which Excel knows UTF-8."""
+    text = StringIO()
+    csv.writer(text).writerows([sheet.head, *(row.values() for row in sheet.examples())])
+    return text.getvalue().encode("utf-8-sig")
+
+
+def template_xlsx(sheet: Sheet) -> bytes:
+    """The same as a workbook whose cells are text, so that codes keep their zeros."""
+    if not Extra.SHEETS.is_installed:
+        raise Extra.SHEETS.missing()
+    from xlsxwriter import Workbook
+
+    file = BytesIO()
+    with Workbook(file, {"in_memory": True}) as book:
+        page, as_text = book.add_worksheet(), {"num_format": "@"}
+        page.set_column(0, len(sheet.head) - 1, 18, book.add_format(as_text))
+        page.freeze_panes(1, 0)
+        page.write_row(0, 0, sheet.head, book.add_format({**as_text, "bold": True}))
+        for number, row in enumerate(sheet.examples(), 1):
+            page.write_row(number, 0, row.values())
+    return file.getvalue()
+
 
 def from_sheet(table: Mapping[str, Any], sheet: Sheet) -> tuple[Mapping[str, Any], LeftOut | None]:
     """A table as JSON, and what was left out if it was a spreadsheet. Raises ``ConfigError``."""
-    if set(table) != {"csv"} or not isinstance(table["csv"], str):
+    if set(table) != {"csv"} or not isinstance(table["csv"], str) or sheet.table is None:
         return table, None
-    found = find_table(table["csv"], (*sheet.columns, "source"), (*sheet.needed, "source"))
-    for name in found.left_out.columns:
-        if not _REMARKS.fullmatch(name):
-            hint = f"it may have {', '.join(sheet.columns)}"
-            raise ConfigError(f"table: nothing is called {name!r}", hint=hint)
+    found = sheet.find(table["csv"])
+    for name in filter(_OF_LIMITS.search, found.left_out.columns):
+        hint = f"it may have {', '.join(sheet.columns)}"
+        raise ConfigError(f"table: nothing is called {name!r}", hint=hint)
     lines = [
         (where, {name: _value(sheet, name, cell, where) for name, cell in row.items() if cell})
         for where, row in found.rows
     ]
-    source = next((row["source"] for _, row in lines if "source" in row), "")
-    return {"source": source, **sheet.table(lines)}, found.left_out
+    sources = [{"source": row["source"]} for _, row in lines if "source" in row]
+    return {**(sources[0] if sources else {}), **sheet.table(lines)}, found.left_out
+
+
+def read_sheet(
+    table: Mapping[str, Any], sheet: Sheet, read: Callable[[Mapping[str, Any]], T]
+) -> tuple[T, LeftOut | None]:
+    """What ``read`` makes of the table's JSON, and what was left out.
+
+    A refusal that begins with the first needed cell of a line, such as its code, gets that line.
+    """
+    rows, left_out = from_sheet(table, sheet)
+    try:
+        return read(rows), left_out
+    except ConfigError as error:
+        where = _line_of(str(error), sheet, table["csv"]) if left_out else ""
+        if not where:
+            raise
+        raise ConfigError(f"{where}: {error}", hint=error.hint) from None
+
+
+def _line_of(refusal: str, sheet: Sheet, text: str) -> str:
+    """Of a code's lines, the one with the word or column that is refused; empty if not certain."""
+    code, _, rest = refusal.casefold().partition(": ")
+    rows = [row for row in sheet.find(text).rows if row[1][sheet.needed[0]].casefold() == code]
+    quoted = re.search(r"'(.+?)'", rest)
+    marked = [
+        where
+        for where, row in rows
+        for name, cell in row.items()
+        if (quoted[1] in cell.casefold() if quoted else cell and re.match(rf"{name}\b", rest))
+    ]
+    found = set(marked) or {where for where, _ in rows}
+    return marked[0] if quoted and marked else found.pop() if len(found) == 1 else ""
 
 
 def moved(row: dict[str, Any], names: Collection[str]) -> dict[str, Any]:
@@ -70,7 +168,7 @@ def add_once(whole: dict[str, Any], cells: Mapping[str, Any], where: str) -> Non
 
 def _value(sheet: Sheet, name: str, cell: str, where: str) -> Any:
     if name in sheet.lists:
-        return [each.strip() for each in re.split("[,;，；、،]", cell) if each.strip()]
+        return [each.strip() for each in _BETWEEN_ITEMS.split(cell) if each.strip()]
     if name in sheet.flags:
         if cell.lower() not in _FLAGS:
             raise ConfigError(f"{where}: {name} is yes or no")

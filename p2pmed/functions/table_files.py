@@ -31,6 +31,8 @@ Line: TypeAlias = tuple[int, list[str]]
 class LeftOut(Value, kw_only=True):
     """What a file has beside its table."""
 
+    taken: int = 0
+    """How many lines the table itself has."""
     lines: tuple[int, ...] = ()
     """Titles and totals."""
     columns: tuple[str, ...] = ()
@@ -48,6 +50,8 @@ class Table(Value, kw_only=True):
 def left_out_lines(answer: Mapping[str, Any]) -> list[str]:
     """An answer's ``left_out`` for people."""
     left, lines = answer.get("left_out") or {}, list[str]()
+    if "taken" in left:
+        lines.append(say("lines read: {0}", left["taken"]))
     if left.get("lines"):
         numbers = ", ".join(map(str, left["lines"]))
         lines.append(say("left out as titles or totals: line {0}", numbers))
@@ -109,7 +113,9 @@ def find_table(text: str, columns: Sequence[str], needed: Sequence[str]) -> Tabl
         else:
             rows.append((where, {name: row[name] for name in columns}))
     others = tuple(head[at] or str(at + 1) for at, name in enumerate(names) if name not in columns)
-    left_out = LeftOut(lines=tuple(skipped), columns=others, sheets=len(sheets) - 1)
+    left_out = LeftOut(
+        taken=len(rows), lines=tuple(skipped), columns=others, sheets=len(sheets) - 1
+    )
     return Table(rows=tuple(rows), left_out=left_out)
 
 

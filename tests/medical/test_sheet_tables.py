@@ -9,12 +9,12 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.sheet_tables import from_sheet
-from p2pmed.medical.care.prescriptions import table_file as medicines
 from p2pmed.medical.care.vaccines import table_file as vaccines
 from p2pmed.medical.supply.coldchain import limits
+from p2pmed.medical.supply.medicines import table_file as medicines
 
 PAGE = (Path(__file__).parents[2] / "docs/care/tables.md").read_text(encoding="utf-8")
-MEDICINES, SCHEDULE, LIMITS = re.findall(r"```text\n(.*?)```", PAGE, re.DOTALL)
+MEDICINES, SCHEDULE, LIMITS, *_ = re.findall(r"```text\n(.*?)```", PAGE, re.DOTALL)
 
 
 def test_medicines_are_read_from_a_sheet():

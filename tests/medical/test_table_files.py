@@ -59,7 +59,10 @@ def test_what_stands_beside_the_table_is_named() -> None:
     table = find_table(
         "Prices\ngtin;amount;currency;Remarks\n1;2;MMK;new\nTotal;2\n", COLUMNS, NEEDED
     )
-    assert (len(table.rows), table.left_out) == (1, LeftOut(lines=(1, 4), columns=("Remarks",)))
+    assert (len(table.rows), table.left_out) == (
+        1,
+        LeftOut(taken=1, lines=(1, 4), columns=("Remarks",)),
+    )
 
 
 @pytest.mark.parametrize(

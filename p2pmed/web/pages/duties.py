@@ -36,7 +36,7 @@ ACTS: Final = {
 }
 OPEN: Final = frozenset(
     {"/find", "/codes", "/certificate", "/p/{handle}", "/patients", "/smart/authorize"}
-    | {"/drafts", "/acts/{operation}"}
+    | {"/drafts", "/tables/{operation}", "/acts/{operation}"}
 )
 """Forms that only look something up; the last is held against its own act."""
 CLINICAL: Final = ("/p/", "/refer", "/consult", "/theatre", "/vaccines", "/phones", "/smart/")

@@ -16,6 +16,7 @@ from p2pmed.web.pages.record import add_record
 from p2pmed.web.pages.rights import desk_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.smart import add_smart
+from p2pmed.web.pages.tables import add_tables
 from p2pmed.web.pages.today import Saved, add_today
 
 
@@ -33,6 +34,7 @@ def add_pages(app: web.Application, node: Node) -> Site:
         for name in function.pages:
             load(name)(site)
     add_acts(site)
+    add_tables(site)
     add_smart(site, app)
 
     async def first(request: web.Request) -> web.StreamResponse:

@@ -282,6 +282,8 @@ async def storekeeper(day: Day) -> None:
     if "supply.waste" in FOLDERS:
         await me.go("/waste", "waste")
         await me.send("[value=seal]", "a bag", kind="sharps", number="0010", weight="2.1")
+    await me.go("/tables", "tables")
+    await me.press("[href='/tables/stock.opening']", "a table's template")
     await me.go("/acts", "everything else")
     await me.press("[href='/acts/visits.before']", "a form of an act")
     await me.send("main .go", "its answer", patient=day.mei.hex())

@@ -17,7 +17,7 @@ from p2pmed.functions.asked import Card, Facility, Patient, ReasonCode
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.sheet_tables import from_sheet
+from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.roles import OVERSEERS
@@ -559,7 +559,7 @@ class Prescriptions:
             dict[str, Any] | None,
             Says(
                 form="json",
-                sheet=True,
+                sheet=SHEET,
                 help="a table of medicines; without one, the example for practice",
             ),
         ] = None,
@@ -581,8 +581,8 @@ class Prescriptions:
                 hint="whoever answers for medicines here writes or confirms it",
             )
         known = substances(self._desk.state())
-        rows, left_out = from_sheet(table if table is not None else example(), SHEET)
-        body = read_table(rows, known)
+        given = table if table is not None else example()
+        body, left_out = read_sheet(given, SHEET, lambda rows: read_table(rows, known))
         unconfirmed = sum(not each.confirmed_by for each in body.substances)
         return Published(
             receipt=await self._desk.submit(body),

@@ -9,7 +9,7 @@ from p2pmed.functions.asked import Day
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.sheet_tables import from_sheet
+from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import Published
@@ -58,7 +58,7 @@ class VaccineStore:
             dict[str, Any] | None,
             Says(
                 form="json",
-                sheet=True,
+                sheet=SHEET,
                 help="ages and intervals; without one, those of the WHO's summary",
             ),
         ] = None,
@@ -82,11 +82,11 @@ class VaccineStore:
                 "the mesh goes by older rules, which do not know vaccination schedules yet",
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
             )
-        rows, left_out = from_sheet(table if table is not None else who_schedule(), SHEET)
-        body = read_schedule(
-            rows,
-            since=self._desk.days.this_day() if since is None else since,
-            confirmed_by=confirmed_by,
+        first = self._desk.days.this_day() if since is None else since
+        body, left_out = read_sheet(
+            table if table is not None else who_schedule(),
+            SHEET,
+            lambda rows: read_schedule(rows, since=first, confirmed_by=confirmed_by),
         )
         return Published(
             receipt=await self._desk.submit(body),

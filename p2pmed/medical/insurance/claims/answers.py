@@ -6,6 +6,7 @@ from typing import ClassVar
 
 from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
+from p2pmed.functions.table_files import LeftOut
 from p2pmed.values import Value
 
 __all__ = [
@@ -27,6 +28,7 @@ class Published(Written, kw_only=True):
     """A product that was published."""
 
     named: ClassVar[str] = "product"
+    left_out: LeftOut | None = None
 
 
 class Insured(Written, kw_only=True):

@@ -16,6 +16,8 @@ from p2pmed.functions.asked import Day, DeviceKey, Patient, ReasonCode
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, day_text, find_row
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.sheet_tables import read_sheet
+from p2pmed.functions.table_files import LeftOut
 from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.tables import Table
@@ -69,7 +71,9 @@ from p2pmed.medical.insurance.claims.nameless import (
     nameless_claim,
     visits_of,
 )
+from p2pmed.medical.insurance.claims.table_file import SHEET
 from p2pmed.medical.record.records import RECORDS
+from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
 NAME: Final = re.compile(r"[0-9a-f]{32}")
@@ -111,6 +115,15 @@ def claim_line(text: str) -> ClaimLine:
             hint="write ITEM:QUANTITY:AMOUNT, the amount in minor units",
         )
     return ClaimLine(item=item, quantity=int(quantity), amount=int(rest))
+
+
+class _TermsFile(Value):
+    terms: ProductPublish
+    left_out: LeftOut | None
+
+
+def _terms_file(desk: Desk, table: Mapping[str, Any]) -> _TermsFile:
+    return _TermsFile(*read_sheet(table, SHEET, lambda terms: _terms(desk, terms)))
 
 
 def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
@@ -164,7 +177,8 @@ Lines: TypeAlias = Annotated[
     ),
 ]
 Terms: TypeAlias = Annotated[
-    ProductPublish, Says(help="its terms as JSON", form="json", find=_terms)
+    ProductPublish | _TermsFile,
+    Says(help="its terms, as a table or JSON", form="json", sheet=SHEET, find=_terms_file),
 ]
 
 
@@ -191,7 +205,8 @@ class Claims:
     @act(example="basic.json", words=words.written)
     async def product(self, terms: Terms) -> Published:
         """Publish a product and its rules."""
-        return Published(receipt=await self._desk.submit(terms))
+        read = terms if isinstance(terms, _TermsFile) else _TermsFile(terms, None)
+        return Published(receipt=await self._desk.submit(read.terms), left_out=read.left_out)
 
     @act(example="91ab", words=words.written)
     async def approve(self, product: ProductId) -> Written:

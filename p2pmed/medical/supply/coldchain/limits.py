@@ -17,7 +17,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.json_tables import Fields
-from p2pmed.functions.sheet_tables import Lines, Sheet
+from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.kinds.fields import Code
 from p2pmed.medical.supply.products import Degrees, hundredths, keeping_of
 from p2pmed.values import Value
@@ -118,7 +118,8 @@ def read_limits(table: Mapping[str, Any]) -> Table:
 
 
 def _limit(row: Any, number: int) -> Limit:
-    where = f"limit {number}"
+    code = row.get("code") if isinstance(row, Mapping) else None
+    where = code[:40] if isinstance(code, str) and code else f"limit {number}"
     if not isinstance(row, Mapping) or NEEDED - set(row) or set(row) - FIELDS:
         raise ConfigError(
             f"{where}: it needs {', '.join(sorted(NEEDED))}",
@@ -138,7 +139,7 @@ def _limit(row: Any, number: int) -> Limit:
     }
     given = {**usual, **row, "effect": int(effect), "degrees": hundredths(str(row["degrees"]))}
     for name in ("kinds", "except_kinds"):
-        words = [each.lower() for each in Fields(row, FIELDS, where).texts(name)]
+        words = ["-".join(each.lower().split()) for each in Fields(row, FIELDS, where).texts(name)]
         keeping_of(words, where)  # a limit for a kind that no product can have holds nothing
         given[name] = words
     try:
@@ -154,7 +155,10 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
 
 SHEET: Final = Sheet(
     columns=Limit.__struct_fields__,
-    needed=tuple(sorted(NEEDED)),
+    needed=("code", *sorted(NEEDED - {"code"})),
+    example="code,above,degrees,minutes,effect,kinds,evidence,source\n"
+    "frozen,no,-0.5,60,hold,freeze-sensitive,shake-test,Example: no authority has confirmed it\n",
+    check=lambda desk, table: read_sheet(table, SHEET, read_limits),
     table=_of_lines,
     lists=("kinds", "except_kinds", "evidence"),
     flags=("above", "in_all"),

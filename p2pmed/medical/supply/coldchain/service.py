@@ -14,7 +14,7 @@ from p2pmed.functions.asked import ReasonCode, When, reason_code
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built, moment_ms
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.sheet_tables import from_sheet
+from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.medical.supply.coldchain import words
 from p2pmed.medical.supply.coldchain.answers import Overview, PublishedLimits, ReadOut, SetAside
@@ -254,15 +254,14 @@ class ColdChain:
         self,
         table: Annotated[
             dict[str, Any] | None,
-            Says(form="json", sheet=True, help="a table of limits; without one, those of the WHO"),
+            Says(form="json", sheet=SHEET, help="a table of limits; without one, those of the WHO"),
         ] = None,
     ) -> PublishedLimits:
         """Publish the limits by which readings hold or warn.
 
         An authority, a county or a regulator does that, and answers for it.
         """
-        rows, left_out = from_sheet(table if table is not None else who(), SHEET)
-        found = read_limits(rows)
+        found, left_out = read_sheet(table if table is not None else who(), SHEET, read_limits)
         body = built(lambda: ColdLimits(limits=found.limits, source=found.source))
         receipt = await self._desk.submit(body)
         return PublishedLimits(

@@ -11,7 +11,7 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import built
 from p2pmed.functions.json_tables import Fields
-from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved
+from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved, read_sheet
 from p2pmed.medical.supply.medicines.tables import (
     Dose,
     Kidneys,
@@ -21,6 +21,7 @@ from p2pmed.medical.supply.medicines.tables import (
     Substance,
     Together,
     Unborn,
+    substances,
 )
 
 NEARLY: Final = 0.85
@@ -183,6 +184,14 @@ SHEET: Final = Sheet(
         *("level", "effect", "instead", "what", "confirmed_by"),
     ),
     needed=("code",),
+    example="code,names,groups,months_to,most_mg_kg_day,with,level,effect,source\n"
+    'penicillin,"penicillin, penicillins",,,,,,,Example: no clinician has confirmed it\n'
+    "amoxicillin,amoxicillin,penicillin,144,90,,,,\n"
+    "warfarin,,,,,ibuprofen,stop,bleeding,\n"
+    "ibuprofen,,,,,,,,\n",
+    check=lambda desk, table: read_sheet(
+        table, SHEET, lambda rows: read_table(rows, substances(desk.state()))
+    ),
     table=_of_lines,
     lists=("names", "groups"),
 )

@@ -11,7 +11,7 @@ from p2pmed.functions.columns import columns, moment, money, verdict_lines, who
 from p2pmed.functions.desk import Desk, Device
 from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.table_files import LeftOut, find_table, left_out_lines
+from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.medical.supply.drugs import pedigree, read_code
 from p2pmed.medical.supply.prices.comparing import part_of, times_usual, usual
 from p2pmed.medical.supply.prices.rules import (
@@ -22,7 +22,7 @@ from p2pmed.medical.supply.prices.rules import (
     paid_at,
     paid_for,
 )
-from p2pmed.medical.supply.prices.table_file import COLUMNS, NEEDED, minor_units, read_prices
+from p2pmed.medical.supply.prices.table_file import SHEET, minor_units, read_prices
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say, say_count
@@ -146,6 +146,7 @@ class Prices:
             str,
             Says(
                 form="table",
+                sheet=SHEET,
                 limit=FILE_CHARS_MAX,
                 help="a table with the columns gtin, amount, currency, place, from, until",
             ),
@@ -161,7 +162,7 @@ class Prices:
         return ListedPrices(
             receipt=await self._desk.submit(body),
             prices=len(found),
-            left_out=find_table(table, COLUMNS, NEEDED).left_out,
+            left_out=SHEET.find(table).left_out,
             unknown_places=tuple(sorted({each.place for each in found} - places)),
         )
 

@@ -12,12 +12,12 @@ from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
-from p2pmed.functions.table_files import LeftOut, find_table, left_out_lines
+from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.kinds.roles import OVERSEERS, Role
 from p2pmed.medical.supply.products.rows import Product, makers_of, products
 from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
 from p2pmed.medical.supply.products.stability import band_text
-from p2pmed.medical.supply.products.table_file import COLUMNS, NEEDED, read_products
+from p2pmed.medical.supply.products.table_file import SHEET, read_products
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import joined, say, say_count
 from p2pmed.values import Value
@@ -98,6 +98,7 @@ class Products:
             str,
             Says(
                 form="table",
+                sheet=SHEET,
                 limit=FILE_CHARS_MAX,
                 help="a table with the columns gtin, name, unit, units, maker, keeping, stability, "
                 "outside",
@@ -121,7 +122,7 @@ class Products:
         return Described(
             receipt=await self._desk.submit(body),
             products=len(found),
-            left_out=find_table(table, COLUMNS, NEEDED).left_out,
+            left_out=SHEET.find(table).left_out,
         )
 
     def _are_free(self, found: Sequence[Product], place: str) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import read_table
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_gtin
@@ -37,6 +38,16 @@ DIGITS: Final = 14
 def read_products(text: str, maker: str = "") -> tuple[Product, ...]:
     """The products of a table; ``maker`` where a line names none. Raises ``ConfigError``."""
     return tuple(_product(where, row, maker) for where, row in read_table(text, COLUMNS, NEEDED))
+
+
+SHEET: Final = Sheet(
+    columns=COLUMNS,
+    needed=NEEDED,
+    example="gtin,name,unit,units,maker,keeping\n"
+    "09506000134352,Amoxicillin 250 mg,tablet,100,Example,\n"
+    "09506000134369,Hepatitis B vaccine,dose,10,Example,freeze-sensitive\n",
+    check=lambda desk, text: read_products(text),
+)
 
 
 def gtin_in(cell: str, where: str) -> str:
@@ -65,7 +76,7 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
             unit=cells["unit"].lower(),
             units=units,
             maker=cells["maker"] or maker,
-            keeping=keeping_of(cells["keeping"].lower().replace(",", " ").split(), where),
+            keeping=keeping_of(_keeping_words(cells["keeping"]), where),
             stability=read_bands(cells["stability"], where),
             outside_days=_outside(cells["outside"], where),
         )
@@ -76,6 +87,14 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
     if len(product.name) < len("ab"):
         raise ConfigError(f"{where}: name is missing")
     return product
+
+
+def _keeping_words(cell: str) -> list[str]:
+    """``Freeze Sensitive`` is ``freeze-sensitive``."""
+    text = " ".join(re.split(r"[\s,;_]+", cell.lower()))
+    for word in KEEPING:
+        text = text.replace(word.replace("-", " "), word)
+    return text.split()
 
 
 def _outside(text: str, where: str) -> int:
@@ -90,7 +109,7 @@ def _outside(text: str, where: str) -> int:
 
 def keeping_of(words: list[str], where: str) -> tuple[str, ...]:
     """How a product is kept. Raises ``ConfigError`` for a word that means nothing here."""
-    strange = sorted(set(words) - set(KEEPING))
+    strange = [each for each in words if each not in KEEPING]
     if strange:
         hint = f"one or several of {', '.join(KEEPING)}"
         raise ConfigError(f"{where}: keeping: {strange[0]!r} means nothing here", hint=hint)

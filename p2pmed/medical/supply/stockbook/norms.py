@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from difflib import get_close_matches
 from functools import cache
 from importlib.resources import files
 from typing import Annotated, Any, Final
@@ -16,6 +17,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.json_tables import Fields
 from p2pmed.kinds.fields import Code, twice_fault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind
@@ -27,6 +29,8 @@ from p2pmed.wire.codec import Count, Wire
 NORMS_MAX: Final = 200
 CLASSES: Final = "waste.class."
 """Beginnings of names that stand for one list: who publishes one line, publishes all."""
+OPEN_LISTS: Final = (CLASSES, "device.months.")
+"""Beginnings of names to which an authority may add its own."""
 
 Line = Annotated[str, msgspec.Meta(max_length=160)]
 
@@ -92,17 +96,25 @@ def read_norms(table: Any) -> StockNorms:
     if not isinstance(rows, list) or not isinstance(table.get("source"), str):
         raise ConfigError("norms: a file with its source, and a list of norms")
     try:
-        norms = tuple(_norm(row) for row in rows)
-        return msgspec.convert([norms, table["source"]], StockNorms)
-    except (msgspec.ValidationError, TypeError) as error:
+        return msgspec.convert([tuple(map(_norm, rows)), table["source"]], StockNorms)
+    except msgspec.ValidationError as error:
         raise ConfigError(f"norms: {error}", hint="each has a name, a value and a text") from None
 
 
+def known_names(body: StockNorms) -> StockNorms:
+    """Raises ``ConfigError`` for a name that nothing asks for, and so would never count."""
+    for each in body.norms:
+        if each.name not in _start() and not each.name.startswith(OPEN_LISTS):
+            near = get_close_matches(each.name, _start(), cutoff=0)
+            hint = f"it may have {', '.join(near)}"
+            raise ConfigError(f"{each.name}: nothing is called {each.name!r}", hint=hint)
+    return body
+
+
 def _norm(row: Any) -> Norm:
-    given: dict[str, Any] = {"value": 0, "text": "", **row}
-    if set(given) != {"name", "value", "text"}:
-        raise TypeError("a line has a field that no norm has")
-    return msgspec.convert([given["name"], given["value"], given["text"]], Norm)
+    name = Fields(row, Norm.__struct_fields__, "norms").text("name")
+    given = Fields(row, Norm.__struct_fields__, name or "norms")
+    return msgspec.convert([name, given.number("value"), given.text("text")], Norm)
 
 
 def _check(act: Act[StockNorms], view: View) -> Checked:

@@ -5,11 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any, Final
 
-from p2pmed.functions.columns import columns
+from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
-from p2pmed.medical.supply.stockbook.norms import norms_under, read_norms
+from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
+from p2pmed.functions.table_files import LeftOut, left_out_lines
+from p2pmed.medical.supply.stockbook.norms import StockNorms as NormsBody
+from p2pmed.medical.supply.stockbook.norms import known_names, norms_under, read_norms
 from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
@@ -33,6 +38,41 @@ class Norms(Value, kw_only=True):
     norms: tuple[NormLine, ...]
     published: bool
     """Whether an authority has published any; else these are start values."""
+
+
+class PublishedNorms(Written, kw_only=True):
+    """Norms that were published."""
+
+    norms: int
+    left_out: LeftOut | None = None
+
+
+def _read(table: Mapping[str, Any]) -> tuple[NormsBody, LeftOut | None]:
+    return read_sheet(table, SHEET, lambda rows: built(lambda: known_names(read_norms(rows))))
+
+
+def _of_lines(lines: Lines) -> dict[str, Any]:
+    for where, row in lines:
+        if not {"value", "text"} & set(row):  # it would withdraw the norm
+            raise ConfigError(f"{where}: value is no number")
+    sources = dict.fromkeys(row.pop("source") for _, row in lines if "source" in row)
+    return {"source": "; ".join(sources), "norms": [row for _, row in lines]}
+
+
+SHEET: Final = Sheet(
+    columns=("name", "value", "text"),
+    needed=("name", "value"),
+    example="name,value,source\nstock.soon-days,90,Example\ndevice.months.ventilator,6,\n",
+    check=lambda desk, table: _read(table),
+    table=_of_lines,
+    counts=("value",),
+)
+
+
+def published(answer: Mapping[str, Any]) -> list[str]:
+    """What was published, and what of the file was not."""
+    count = say("norms: {0}", answer["norms"])
+    return [count, *left_out_lines(answer), *verdict_lines(answer)]
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
@@ -60,9 +100,19 @@ class StockNorms:
         lines = (NormLine(name=name, value=n.value, text=n.text) for name, n in found.items())
         return Norms(norms=tuple(lines), published=published)
 
-    @act(example="norms.json")
-    async def publish(
-        self, table: Annotated[Mapping[str, Any], Says(form="json", help="a file of norms")]
-    ) -> Receipt:
+    async def publish(self, table: Mapping[str, Any]) -> Receipt:
         """Publish such numbers; an authority, a county or a regulator can."""
-        return await write(self._desk, built(lambda: read_norms(table)))
+        return (await self.publish_file(table)).receipt
+
+    @act(name="publish", example="norms.xlsx", words=published)
+    async def publish_file(
+        self,
+        table: Annotated[Mapping[str, Any], Says(form="json", sheet=SHEET, help="a file of norms")],
+    ) -> PublishedNorms:
+        """Publish norms for stock, gifts, equipment and waste.
+
+        An authority, a county or a regulator does that.
+        """
+        body, left_out = _read(table)
+        receipt = await write(self._desk, body)
+        return PublishedNorms(receipt=receipt, norms=len(body.norms), left_out=left_out)

@@ -36,6 +36,7 @@ from p2pmed.medical.supply.stockbook.finding import (
 )
 from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.moving import Asked, record
+from p2pmed.medical.supply.stockbook.opening import OpeningStock
 from p2pmed.medical.supply.stockbook.publishing import StockNorms, write
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text
 from p2pmed.medical.supply.stockbook.queries import balance, item_of, items
@@ -78,9 +79,12 @@ class Stock:
     def __init__(self, desk: Desk) -> None:
         self._desk = desk
         self._norms = StockNorms(desk)
+        self._opening = OpeningStock(desk)
 
     norms = delegate("_norms", StockNorms.norms)
     publish = delegate("_norms", StockNorms.publish)
+    publish_file = delegate("_norms", StockNorms.publish_file)
+    opening = delegate("_opening", OpeningStock.opening)
 
     @act(example='gloves-m "Gloves, medium" --unit glove --pack box=100')
     async def item(

@@ -103,5 +103,5 @@ def test_a_dark_heat_mark_ends_it(h):
 
 def test_a_table_with_a_slip_is_refused():
     """A limit without a number must not become no limit."""
-    with pytest.raises(ConfigError, match="limit 1"):
+    with pytest.raises(ConfigError, match="a: it needs"):
         read_limits({"source": "x", "limits": [{"code": "a"}]})

@@ -221,5 +221,5 @@ def test_an_authority_s_classes_replace_the_start_values(k: Keeper) -> None:
     classes, published = norms_under(k.h.view, CLASSES)
     assert (list(classes), published) == (["white"], True)
     assert (norm(k.h.view, "waste.bag-percent"), norm(k.h.view, "waste.bag-grams")) == (4, 200)
-    with pytest.raises(ConfigError, match="a field that no norm has"):
+    with pytest.raises(ConfigError, match="nothing is called 'price'"):
         read_norms({"source": "India", "norms": [{"name": "x", "price": 3}]})

@@ -1,0 +1,72 @@
+"""An insurer's terms as a spreadsheet: a line for each item that is covered, in whole currency.
+
+Rule: pure. The lines become the rules that JSON terms spell out, with amounts in minor units.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved
+from p2pmed.functions.typed_numbers import decimal_mark, whole_number
+from p2pmed.medical.supply.prices.table_file import minor_units
+
+ITEMS_MAX: Final = 250
+"""What fits into one ``in`` of a rule."""
+RATES_MAX: Final = 50
+ALL: Final = "*"
+"""Stands for every item that has no line of its own."""
+_OF_PRODUCT: Final = ("product", "hospital", "currency", "ceiling", "version", "waiting_days")
+
+
+def _of_lines(lines: Lines) -> dict[str, Any]:
+    terms: dict[str, Any] = {}
+    amounts = (row.get(name, "") for _, row in lines for name in ("ceiling", "most_per_unit"))
+    mark, rates = decimal_mark(amounts), dict[str, tuple[int, int | None]]()
+    currency = next((row["currency"].upper() for _, row in lines if "currency" in row), "")
+    for where, row in lines:
+        for name in {"ceiling", "most_per_unit"} & set(row):
+            row[name] = minor_units(row[name], currency, where, mark)
+        add_once(terms, moved(row, _OF_PRODUCT), where)
+        percent = whole_number(row.get("percent", "").removesuffix("%"), where)
+        if percent is None or percent > 100 or row["percent"] == "1":  # a workbook keeps 100% as 1
+            raise ConfigError(f"{where}: percent is a whole number up to 100, such as 80")
+        if "item" not in row or row["item"] in rates:
+            raise ConfigError(f"{where}: each item has one line")
+        rates[row["item"]] = percent, row.get("most_per_unit")
+    if not 0 < len(rates) <= ITEMS_MAX or len(set(rates.values())) > RATES_MAX:
+        raise ConfigError(f"table: 1 to {ITEMS_MAX} items, at {RATES_MAX} different rates")
+    covered = [] if ALL in rates else [{"reason": "not_covered", "rule": _is_among([*rates])}]
+    return {**terms, "currency": currency, "conditions": covered, "allowed": _allowed(rates)}
+
+
+def _is_among(items: list[str]) -> list[Any]:
+    return ["in", ["var", "item"], *items]
+
+
+def _allowed(rates: dict[str, tuple[int, int | None]]) -> list[Any]:
+    """A sum in which only the item's own rate is not 0, since rules may not nest deeply."""
+    named = {item: rate for item, rate in rates.items() if item != ALL}
+    alike = {rate: [item for item in named if named[item] == rate] for rate in named.values()}
+    paid = ["+", *(["if", _is_among(items), _paid(*rate), 0] for rate, items in alike.items())]
+    if ALL not in rates:
+        return paid
+    return ["if", _is_among([*named]), paid, _paid(*rates[ALL])] if named else _paid(*rates[ALL])
+
+
+def _paid(percent: int, most: int | None) -> list[Any]:
+    share = ["//", ["*", ["var", "amount"], percent], 100]
+    return share if most is None else ["min", share, ["*", ["var", "quantity"], most]]
+
+
+SHEET: Final = Sheet(
+    columns=(*_OF_PRODUCT, "item", "percent", "most_per_unit"),
+    needed=("product", "hospital", "currency", "ceiling", "item", "percent"),
+    example="product,hospital,currency,ceiling,waiting_days,item,percent,most_per_unit\n"
+    "basic,County hospital,CNY,10000.00,30,consult,80,\n"
+    ",,,,,xray,50,60.00\n",
+    table=_of_lines,
+    has_source=False,
+    counts=("version", "waiting_days"),
+)

@@ -1,0 +1,188 @@
+"""An opening stock from a spreadsheet: a line for each lot that lies in the store.
+
+Rule: every line is checked before the first is written. A lot that the book has already is not
+added again, so a file can be loaded twice, or again after an interruption.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Annotated, Any, Final
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.answers import Written
+from p2pmed.functions.columns import verdict_lines
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built, day_text
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.sheet_tables import Sheet
+from p2pmed.functions.table_files import LeftOut, left_out_lines
+from p2pmed.medical.supply.drugs import typed_code, typed_expiry
+from p2pmed.medical.supply.products import gtin_in
+from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem, StockMove
+from p2pmed.medical.supply.stockbook.finding import own_place
+from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit
+from p2pmed.medical.supply.stockbook.queries import history, items
+from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
+from p2pmed.medical.supply.stockbook.sharing import moves_of
+from p2pmed.sentences import say
+from p2pmed.values import Value
+
+LINES_MAX: Final = 1_000
+FILE_CHARS_MAX: Final = 200_000
+
+
+class Opened(Written, kw_only=True):
+    """An opening stock that was written; the receipt is that of its last entry."""
+
+    items: int
+    """Those that had no name before."""
+    lots: int
+    known: tuple[str, ...]
+    """Lots that were left as the book has them."""
+    expired: tuple[str, ...]
+    left_out: LeftOut
+
+
+class _Plan(Value):
+    items: list[StockItem]
+    moves: list[StockMove]
+    known: list[str]
+    expired: list[str]
+
+
+def _plan(desk: Desk, text: str) -> _Plan:
+    """What would be written. Raises ``ConfigError`` that names the line."""
+    rows = SHEET.find(text).rows
+    if not 0 < len(rows) <= LINES_MAX:
+        raise ConfigError(f"table: 1 to {LINES_MAX} lines at a time")
+    state, place, today = desk.state(), own_place(desk), desk.days.this_day()
+    outside, store = End(place=place, kind=Kept.OUTSIDE), End(place=place, kind=Kept.STORE)
+    named = {each.item: each for each in items(state)}
+    moves = (move for _, row in history(state, place) if not row.undone for move in row.moves)
+    booked = {(move.item, move.lot) for move in moves if move.target == store}
+    plan, seen = _Plan([], [], [], []), set[tuple[str, str]]()
+    for where, row in rows:
+        try:
+            item, lot = _item(row, named), typed_code(row["lot"])
+            quantity = read_quantity(_quantity(row), item)
+            expiry = typed_expiry(row["expiry"], desk.days) if row["expiry"] else 0
+            if (item.item, lot) in seen:
+                raise ConfigError("this item and lot stand twice", hint="add them up in one line")
+            seen.add((item.item, lot))
+            if item.item not in named:
+                plan.items.append(named.setdefault(item.item, item))
+            if (item.item, lot) in booked:
+                plan.known.append(f"{item.name} {lot}".strip())
+            elif quantity:
+                moved = moves_of(
+                    state,
+                    item=item.item,
+                    lot=lot,
+                    quantity=quantity,
+                    source=outside,
+                    target=store,
+                    reason=usual_reason(outside, store) or Why.COUNT,
+                    gift=b"",
+                    expiry=expiry,
+                    evidence="opening stock",
+                )
+                plan.moves.append(
+                    built(partial(StockMove, day=today, moves=moved, told=(), first=False))
+                )
+                if 0 < expiry < today:
+                    plan.expired.append(f"{item.name} {lot} ({day_text(expiry)})")
+        except (ConfigError, InvalidTransaction) as error:
+            raise ConfigError(f"{where}: {error}", hint=error.hint) from None
+    if not plan.items and not plan.moves:
+        raise ConfigError("table: the book has all of this already", hint="to change it, count it")
+    return plan
+
+
+def _quantity(row: Mapping[str, str]) -> str:
+    """A bare number counts the line's unit, which may be a pack of an item that is known."""
+    unit = read_unit(row["unit"]).one if row["unit"] else ""
+    return f"{row['quantity']} {unit}" if row["quantity"][-1:].isdecimal() else row["quantity"]
+
+
+def _item(row: Mapping[str, str], named: Mapping[str, StockItem]) -> StockItem:
+    """The item whose code or whole name the line has, or the new one that it describes."""
+    code, name = row["item"], " ".join(row["name"].split())
+    by_code = [each for each in named.values() if each.item.casefold() == code.casefold()]
+    by_name = [each for each in named.values() if each.name.casefold() == (name or code).casefold()]
+    if name and by_name and by_name != by_code:
+        raise ConfigError(f"name: the item {by_name[0].item} is called so")
+    packs = tuple(read_unit(each) for each in row["packs"].replace(";", ",").split(",") if each)
+    gtins = (gtin_in(row["gtin"], code),) if row["gtin"] else ()
+    known = named.get(code) or next(iter(by_code + by_name), None)
+    if known is not None:
+        same = name.casefold() in ("", known.name.casefold())
+        if not (same and {*packs} <= {*known.units} and {*gtins} <= {*known.gtins}):
+            raise ConfigError(
+                f"{known.item} is known as {known.name}, counted as {counted(known, 1)}",
+                hint="leave name, packs and gtin empty if that is meant",
+            )
+        return known
+    if not name or not row["unit"]:
+        raise ConfigError(
+            f"item: nothing is called {code[:40]!r} here", hint="give a new item a name and a unit"
+        )
+    units = (read_unit(row["unit"]), *packs)
+    item = built(lambda: StockItem(item=code, name=name, units=units, gtins=gtins))
+    if item.fault:
+        raise ConfigError(item.fault)
+    return item
+
+
+def opened(answer: Mapping[str, Any]) -> list[str]:
+    """An opening stock for people."""
+    lines = [say("lots booked: {0}; new items: {1}", answer["lots"], answer["items"])]
+    if answer["known"]:
+        named = ", ".join(answer["known"])
+        lines.append(say("CAREFUL: in the book already, and left as they are: {0}", named))
+    if answer["expired"]:
+        lines.append(say("CAREFUL: expired: {0}", ", ".join(answer["expired"])))
+    return [*lines, *left_out_lines(answer), *verdict_lines(answer)]
+
+
+SHEET: Final = Sheet(
+    columns=("item", "name", "unit", "packs", "gtin", "quantity", "lot", "expiry"),
+    needed=("item", "quantity"),
+    example="item,name,unit,packs,quantity,lot,expiry\n"
+    'gloves-m,"Gloves, medium",glove,box=100,3 boxes,L1,2038-06\n'
+    "gauze,Gauze 10 cm,roll,,40,,\n",
+    check=_plan,
+)
+
+
+class OpeningStock:
+    """The part of ``node.stock`` that begins a book."""
+
+    def __init__(self, desk: Desk) -> None:
+        self._desk = desk
+
+    @act(example="stock.xlsx", words=opened)
+    async def opening(
+        self,
+        table: Annotated[
+            str,
+            Says(
+                form="table",
+                sheet=SHEET,
+                limit=FILE_CHARS_MAX,
+                help="a table with a line for each item and lot",
+            ),
+        ],
+    ) -> Opened:
+        """Load the opening stock of the store."""
+        plan = _plan(self._desk, table)
+        receipts = [await self._desk.submit(body) for body in (*plan.items, *plan.moves)]
+        return Opened(
+            receipt=receipts[-1],
+            items=len(plan.items),
+            lots=len(plan.moves),
+            known=tuple(plan.known),
+            expired=tuple(plan.expired),
+            left_out=SHEET.find(table).left_out,
+        )

@@ -1,0 +1,44 @@
+"""An opening stock from a spreadsheet."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
+from p2pmed.functions.saved_tables import table_text
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.medical.supply.stockbook import shelves
+
+GLOVES = "item,name,unit,packs,quantity,lot\ngloves,Gloves,glove,box=100,3 boxes,L1\n"
+
+
+def lying(node):
+    """Item, lot and quantity of all in the store."""
+    return {(one.item, one.lot, one.quantity) for one in shelves(node.state(), "shan/mu")}
+
+
+async def test_a_workbook_of_excel_97_is_booked(clinic):
+    """``opening.xls`` was written by xlwt: a merged title, numbers, a date, and a total."""
+    pytest.importorskip("python_calamine")
+    raw = Path(__file__).with_name("opening.xls").read_bytes()
+    answer = await clinic.node.stock.opening(table_text(raw, "file"))
+    assert answer.left_out == LeftOut(taken=1, lines=(1, 5), columns=("Shelf",))
+    [one] = shelves(clinic.node.state(), "shan/mu")
+    assert (one.lot, one.quantity, day_text(one.expiry)) == ("4711", 1250, "2038-03-04")
+
+
+async def test_a_file_that_is_loaded_again_adds_only_its_new_lots(clinic):
+    """A bare number counts the line's unit; a wrong line lets nothing be written."""
+    stock = clinic.node.stock
+    await stock.opening(GLOVES)
+    with pytest.raises(ConfigError, match="has all of this already"):
+        await stock.opening(GLOVES)
+    for line, said in (("glovs,,,,5,L3", "nothing is called 'glovs'"), ("gloves,,,,1,L2", "twice")):
+        with pytest.raises(ConfigError, match=f"line 4: .*{said}"):
+            await stock.opening(f"{GLOVES}gloves,,box,,2,L2\n{line}\n")
+    assert lying(clinic.node) == {("gloves", "L1", 300)}
+    assert (await stock.opening(f"{GLOVES}gloves,,box,,2,L2\n")).known == ("Gloves L1",)
+    assert lying(clinic.node) == {("gloves", "L1", 300), ("gloves", "L2", 200)}

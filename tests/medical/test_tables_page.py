@@ -1,0 +1,71 @@
+"""The page on which every kind of table has its template and its preview."""
+
+from __future__ import annotations
+
+import html
+import re
+
+import aiohttp
+import pytest
+
+KINDS = {
+    *("vaccines.schedule", "cold.limits", "product.publish", "price.publish"),
+    *("stock.publish", "stock.opening", "claim.product", "prescription.facts"),
+}
+EVERYTHING = pytest.mark.parametrize(
+    "clinic", [["clinic", "hospital", "county", "insurer"]], indirect=True
+)
+
+
+async def sent(clinic, path, name, value, **file):
+    """The status and the text of the page that answers a form."""
+    form = aiohttp.FormData(default_to_multipart=True)
+    form.add_field(name, value, **file)
+    async with clinic.client.post(path, data=form, headers={"Origin": clinic.origin}) as page:
+        return page.status, await page.text()
+
+
+@EVERYTHING
+async def test_every_template_is_previewed_and_saved(clinic):
+    """The preview writes nothing, marks the example, and its button saves what it showed."""
+    pytest.importorskip("xlsxwriter")
+    listed = set(re.findall(r'href="/tables/([^"]+)"', await clinic.get("/tables")))
+    assert listed >= KINDS
+    for kind in sorted(listed):
+        before = clinic.node.stock.show()
+        for ending in ("xlsx", "csv"):
+            async with clinic.client.get(f"/tables/{kind}/template.{ending}") as file:
+                raw = (await file.read()).replace(b"County hospital", b"Mu")
+            status, text = await sent(clinic, f"/tables/{kind}", "file", raw, filename="t")
+            if (kind, ending) != ("claim.product", "xlsx"):  # its hospital is unknown here
+                assert status == 200, text
+            assert "lines read:" in text
+            assert "example: line" in text
+        assert clinic.node.stock.show() == before
+        if kind in KINDS:
+            name, table = re.search(r'hidden" name="(table|terms)" value="([^"]*)"', text).groups()
+            status, text = await sent(clinic, f"/acts/{kind}", name, html.unescape(table))
+            assert status == 200, text
+            assert "Written down." in text
+            assert "lines read:" in text
+
+
+@EVERYTHING
+@pytest.mark.parametrize(
+    ("kind", "table", "said"),
+    [
+        ("stock.publish", "name,value,source\nstock.son-days,9,Us\n", "line 2: stock.son-days"),
+        (
+            "cold.limits",
+            "code,above,degrees,minutes,effect,kinds,source\nf,no,0,60,hold,icy,Us\n",
+            "line 2: f: keeping: 'icy'",
+        ),
+    ],
+    ids=["norm", "kind"],
+)
+async def test_a_name_that_refers_to_nothing_is_refused_with_its_line(clinic, kind, table, said):
+    """The preview has no button to save it."""
+    status, text = await sent(clinic, f"/tables/{kind}", "file", table.encode(), filename="t")
+    assert status == 400
+    assert said in html.unescape(text)
+    assert f'action="/acts/{kind}"' not in text
