@@ -33,7 +33,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypeVar
 
 from p2pmed.functions.answers import Json, Written, Wrote, schema
 from p2pmed.functions.arguments import Arguments
@@ -214,15 +214,17 @@ class Function(Value, kw_only=True):
     help: str
     """One line for ``p2pmed --help``."""
     service: str
-    """The class whose methods are its operations. It is given a ``Desk``."""
+    """The class whose methods are its operations. It is given its ``context``."""
     attribute: str
     """The service's name on the node: ``node.service("claims")``."""
     places: tuple[Role, ...] = ()
     """Roles of the facilities that offer it; empty for all."""
+    context: Literal["desk", "records", "machine"] = "desk"
+    """What its class and its timeline hook are given: a ``Desk``, or ``Records`` if it reads and
+    writes patients' records. ``machine`` is for p2pmed's services about the node itself."""
     needs: tuple[str, ...] = ()
-    """Other services, which its class is given as keyword arguments: ``("patients",)``."""
-    takes_node: bool = False
-    """Its class and its timeline hook are given the whole node instead of a ``Desk``."""
+    """Other services that it uses: ``("visits",)``. Beside a ``Desk`` its class gets them as
+    keyword arguments; on ``Records`` they are attributes. No other service can be reached."""
     on_demand: bool = False
     """A built-in service is built when it is first used, as an application's always is."""
     staff: tuple[str, ...] = ()

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
         ProductPublish,
     )
     from p2pmed.medical.insurance.claims.late_claims import ClaimWithdraw, DatedClaim
+    from p2pmed.medical.ports import Records
     from p2pmed.medical.record.case_keys import Attachment as ConsultAttachment
     from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, AccessRotate, Purpose
     from p2pmed.medical.record.disputes import DisputeAnswer, RecordDispute
@@ -181,6 +182,7 @@ __all__ = [
     "RecordAmend",
     "RecordDispute",
     "RecordRetract",
+    "Records",
     "Refusal",
     "RefusalReason",
     "Registry",

@@ -1,8 +1,7 @@
-"""What services may ask of the node in which they live.
+"""Protocols for what a service may ask of its node: the ledger, writing, and patients' records.
 
-A service takes the narrowest of these: reading the ledger, writing, a patient's record, or all that
-a clinic does. The replica, its shell and the network are on ``Machine`` alone, for services about
-the node itself. The clock, the dice and the rows that only this device has are on the desk.
+A function that declares ``context="records"`` gets a ``Records``. ``Node`` has all of these members
+and documents them. The clock, randomness and this device's own rows are on ``desk``.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ if TYPE_CHECKING:
 
 
 class Ledger(Protocol):
-    """What devices wrote, as this one knows it; ``Node`` says what each member does."""
+    """Read access to transactions and to the state."""
 
     desk: NodeDesk
 
@@ -73,7 +72,7 @@ class Ledger(Protocol):
 
 
 class Writing(Ledger, Protocol):
-    """And writes in this device's name."""
+    """Read access, and submitting transactions in this device's name."""
 
     @property
     def keys(self) -> DeviceKeys: ...
@@ -94,7 +93,7 @@ class Writing(Ledger, Protocol):
 
 
 class Records(Writing, Protocol):
-    """And opens and seals the records of patients, as far as somebody at the device may."""
+    """The context of a service that works with patients' records, as far as keys here open them."""
 
     sessions: Sessions
     opener: Opener
@@ -104,35 +103,34 @@ class Records(Writing, Protocol):
     people: People
     views: Views
 
-    # Only for a function that names them in its ``needs``:
-    arrivals: Arrivals
-    attachments: PatientFiles
-    cards: CardDesk
-    certificates: Certificates
-    charts: Charts
-    codes: Codes
-    consultations: Consultations
-    drugs: Drugs
-    emergency: Emergencies
-    erasure: Erasure
-    linking: Linking
-    prescriptions: Prescriptions
-    referrals: Referrals
-    root_news: Upkeep
-    search: Finding
-    surgery: Surgery
-    timelines: Reading
-    vaccines: Vaccines
-    visits: Visits
-
-    tokens: Tokens
-
-    functions: tuple[Function, ...]
-
-    @property
-    def resources(self) -> Index: ...
     @property
     def is_practice(self) -> bool: ...
-    async def ask_files(self, make: Callable[[int], AttachmentEvent]) -> None: ...
     def urgent(self) -> list[Entry]: ...
-    def service(self, attribute: str) -> Any: ...
+
+    if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
+        arrivals: Arrivals
+        attachments: PatientFiles
+        cards: CardDesk
+        certificates: Certificates
+        charts: Charts
+        codes: Codes
+        consultations: Consultations
+        drugs: Drugs
+        emergency: Emergencies
+        erasure: Erasure
+        linking: Linking
+        prescriptions: Prescriptions
+        referrals: Referrals
+        root_news: Upkeep
+        search: Finding
+        surgery: Surgery
+        timelines: Reading
+        vaccines: Vaccines
+        visits: Visits
+        tokens: Tokens
+        functions: tuple[Function, ...]
+
+        @property
+        def resources(self) -> Index: ...
+        async def ask_files(self, make: Callable[[int], AttachmentEvent]) -> None: ...
+        def context_of(self, function: Function) -> Any: ...

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Annotated, Any, Final, TypeAlias
 
@@ -12,10 +12,10 @@ from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.ledger.evidence import EVIDENCE_BYTES_MAX, Case, check_evidence, decode_evidence
-from p2pmed.ledger.evidence import Evidence as Shown
 from p2pmed.medical.record.access.files import local_path
 from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, cases
 from p2pmed.node import words
+from p2pmed.node.ports import Machine
 from p2pmed.storage.given import read_given
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Value, field
@@ -97,10 +97,9 @@ Digits: TypeAlias = Annotated[str, Says(help="the first digits of the case's num
 class Evidence:
     """``node.evidence``: proofs that a device broke the protocol, and decisions about them."""
 
-    def __init__(self, desk: Desk, kept: Callable[[], Iterable[tuple[bytes, Shown]]]) -> None:
-        self._desk = desk
-        self._kept = kept
-        """Proofs on this disk that no ledger has ordered yet, with their bytes."""
+    def __init__(self, node: Machine) -> None:
+        self._desk = node.desk
+        self._node = node
 
     @act(name="list", words=words.cases)
     def everything(self) -> AllEvidence:
@@ -173,7 +172,7 @@ class Evidence:
     def _proofs(self) -> Iterator[tuple[bytes, Case]]:
         """Proofs by their bytes: kept here, then those in reports that are here."""
         seen: dict[bytes, None] = {}
-        for raw, evidence in self._kept():
+        for raw, evidence in self._node.inner.replica.ledgers.accusing.kept():
             seen[raw] = None
             yield raw, check_evidence(evidence)
         for _, _, row in cases(self._desk.state()):

@@ -55,10 +55,10 @@ from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepan
 from p2pmed.mesh.membership import member
 from p2pmed.node.arrivals import Arrivals
 from p2pmed.node.assembling import Parts, assembled
+from p2pmed.node.contexts import context_class
 from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
 from p2pmed.node.desk import NodeDesk
-from p2pmed.node.evidence import Evidence
 from p2pmed.node.functions import all_functions, functions, installed_functions, not_offered
 from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.home.daily_backup import keep_backing_up
@@ -127,6 +127,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.supplies.service import Supplies
     from p2pmed.medical.supply.waste.service import Waste
     from p2pmed.node.core.replica import Replica
+    from p2pmed.node.evidence import Evidence
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.meshes import Meshes
     from p2pmed.node.pages import Pages
@@ -139,6 +140,8 @@ __all__ = ["Happening", "Node", "open_node"]
 
 MOVED = ("replica", "shell", "waiters", "world")
 """Attributes of version 0.1.0 that are now on ``node.inner``; they still work, and warn."""
+PARTS = ("arrivals", "ask_files", "context_of", "functions", "resources", "root_news")
+"""What a built-in function may name in its ``needs``, beside services."""
 RESTS_S = 0.01
 """Between looks at a ledger that executes what was imported."""
 SUBMIT_MAX = 4_096
@@ -237,10 +240,6 @@ class Node:
         self.people = People(self)
         self.arrivals = Arrivals(self)
         self.root_news = Upkeep(self, "roots.retire")
-        self.evidence = Evidence(
-            self.desk,
-            lambda: inner.replica.ledgers.accusing.kept(),  # noqa: PLW0108 (of a later replica, too)
-        )
         for function in self._built_in.values():
             if not function.on_demand:
                 self._service_of(function)
@@ -265,16 +264,23 @@ class Node:
         built: dict[Any, Any] = vars(self) if is_attribute else self._services
         key = name if is_attribute else function
         if key not in built:
-            needed = {each: self._needed(function, each) for each in function.needs}
-            built[key] = function.load()(self if function.takes_node else self.desk, **needed)
+            given = function.needs if function.context == "desk" else ()
+            needed = {each: self._needed(function, each) for each in given}
+            built[key] = function.load()(self.context_of(function), **needed)
         return built[key]
 
+    def context_of(self, function: Function) -> Any:
+        """Internal: what a function's service and its hooks get in place of this node."""
+        if function.context == "desk":
+            return self.desk
+        return context_class(function.context)(self, function, partial(self._needed, function))
+
     def _needed(self, function: Function, attribute: str) -> Any:
-        if attribute not in self._declared:
-            raise ConfigError(
-                f"no function has a service called {attribute!r}", hint=function.service
-            )
-        return self._service_of(self._declared[attribute])
+        if attribute in self._declared:
+            return self._service_of(self._declared[attribute])
+        if attribute in PARTS and function not in self.functions:
+            return getattr(self, attribute)
+        raise ConfigError(f"no function has a service called {attribute!r}", hint=function.service)
 
     def _hooks(self, named: Callable[[Function], Iterable[str]]) -> list[Any]:
         """The methods that the functions name for one hook."""

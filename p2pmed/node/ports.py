@@ -28,8 +28,11 @@ class Machine(Writing, Protocol):
 
     inner: Inner
     sessions: Sessions
-    attachments: PatientFiles
     neighbours: Neighbours
+
+    if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
+        attachments: PatientFiles
+        updates: Updates
 
     @property
     def port(self) -> int: ...
@@ -44,8 +47,6 @@ class Viewed(Machine, Records, Protocol):
 
 class Operator(Machine, Protocol):
     """And what an operator orders: ``Node`` says what each does."""
-
-    updates: Updates
 
     def final_state(self) -> Readable: ...
     async def read_barrier(self, *, timeout: float = 10.0) -> int: ...  # noqa: ASYNC109

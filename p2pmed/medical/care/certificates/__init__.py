@@ -17,6 +17,7 @@ FUNCTION: Final = Function(
     help="sick notes, fitness and vaccinations on paper, checked by anybody",
     service="p2pmed.medical.care.certificates.service:Certificates",
     attribute="certificates",
-    takes_node=True,
+    context="records",
+    needs=("cards", "vaccines", "visits"),
     pages=("p2pmed.medical.care.certificates.pages:add_certificates",),
 )

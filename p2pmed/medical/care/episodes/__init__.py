@@ -16,6 +16,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.episodes.service:Episodes",
     attribute="episodes",
     places=CLINICS,
-    takes_node=True,
+    context="records",
+    needs=("charts", "linking", "prescriptions"),
     pages=("p2pmed.medical.care.episodes.pages:add_episodes",),
 )

@@ -21,6 +21,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.forms.service:Forms",
     attribute="forms",
     places=CLINICS,
-    takes_node=True,
+    context="records",
+    needs=("codes",),
     pages=("p2pmed.medical.care.forms.pages:add_forms",),
 )

@@ -18,6 +18,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.pathways.service:Pathways",
     attribute="pathways",
     places=CLINICS,
-    takes_node=True,
+    context="records",
+    needs=("resources", "timelines"),
     on_demand=True,
 )

@@ -19,7 +19,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.phones.service:Phones",
     attribute="phones",
     places=CLINICS,
-    takes_node=True,
+    context="records",
+    needs=("search", "timelines", "vaccines", "visits"),
     menu=(Link("/phones", "Phones"),),
     pages=(
         "p2pmed.medical.care.phones.pages:add_phones",

@@ -22,7 +22,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.prescriptions.service:Prescriptions",
     attribute="prescriptions",
     places=MEDICINES,
-    takes_node=True,
+    context="records",
+    needs=("codes", "drugs", "linking", "search", "timelines"),
     kinds=("p2pmed.medical.care.prescriptions.rules", "p2pmed.medical.supply.medicines.tables"),
     pages=(
         "p2pmed.medical.care.prescriptions.pages:add_prescribing",

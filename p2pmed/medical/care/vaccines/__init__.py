@@ -23,7 +23,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.vaccines.service:Vaccines",
     attribute="vaccines",
     places=MEDICINES,
-    takes_node=True,
+    context="records",
+    needs=("certificates", "charts", "erasure", "search", "visits"),
     kinds=(
         "p2pmed.medical.care.vaccines.schedule",
         "p2pmed.medical.care.vaccines.vials",

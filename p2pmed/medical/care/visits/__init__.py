@@ -24,7 +24,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.care.visits.service:Visits",
     attribute="visits",
     places=CLINICS,
-    takes_node=True,
+    context="records",
+    needs=("charts", "codes", "drugs", "erasure", "linking", "referrals", "timelines"),
     erase="p2pmed.medical.care.visits.agenda:erase",
     pages=(
         "p2pmed.medical.care.visits.pages:add_visit",

@@ -21,7 +21,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.exchange.epcis.service:Epcis",
     attribute="epcis",
     places=GOODS,
-    takes_node=True,
+    context="records",
     kinds=("p2pmed.medical.exchange.epcis.rules",),
     on_demand=True,
 )

@@ -13,6 +13,7 @@ FUNCTION: Final = Function(
     help="hand a case to reviewers as one sealed file",
     service="p2pmed.medical.oversight.cases.service:Cases",
     attribute="cases",
-    takes_node=True,
+    context="records",
+    needs=("surgery",),
     kinds=("p2pmed.medical.oversight.cases.rules",),
 )

@@ -16,5 +16,5 @@ FUNCTION: Final = Function(
     help="what staff are qualified to do",
     service="p2pmed.medical.oversight.qualifications.service:Qualifications",
     attribute="qualifications",
-    takes_node=True,
+    context="records",
 )

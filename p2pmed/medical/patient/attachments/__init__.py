@@ -16,6 +16,7 @@ FUNCTION: Final = Function(
     help="images, tracings and documents of patients",
     service="p2pmed.medical.patient.attachments.service:PatientFiles",
     attribute="attachments",
-    takes_node=True,
+    context="records",
+    needs=("ask_files",),
     pages=("p2pmed.medical.patient.attachments.pages:add_files",),
 )

@@ -13,5 +13,6 @@ FUNCTION: Final = Function(
     help="who has read what",
     service="p2pmed.medical.patient.audit.service:Reads",
     attribute="reads",
-    takes_node=True,
+    context="records",
+    needs=("cards",),
 )

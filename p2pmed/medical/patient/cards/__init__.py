@@ -16,5 +16,6 @@ FUNCTION: Final = Function(
     help="patients' cards",
     service="p2pmed.medical.patient.cards.service:CardDesk",
     attribute="cards",
-    takes_node=True,
+    context="records",
+    needs=("emergency",),
 )

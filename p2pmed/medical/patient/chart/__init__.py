@@ -76,7 +76,8 @@ FUNCTION: Final = Function(
     help="what is true of a patient today",
     service="p2pmed.medical.patient.chart.service:Charts",
     attribute="charts",
-    takes_node=True,
+    context="records",
+    needs=("codes", "linking", "timelines"),
 )
 GONE: Final = frozenset({Mark.RETRACTED, Mark.SUPERSEDED, Mark.REFUSED, Mark.FORKED, Mark.ERASED})
 """Marks of records that do not stand, and are in no chart."""

@@ -16,6 +16,6 @@ FUNCTION: Final = Function(
     help="who will read an entry; close or open one",
     service="p2pmed.medical.patient.closing.service:Closing",
     attribute="closing",
-    takes_node=True,
+    context="records",
     pages=("p2pmed.medical.patient.closing.pages:add_closing",),
 )

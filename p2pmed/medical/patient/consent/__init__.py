@@ -17,7 +17,8 @@ FUNCTION: Final = Function(
     help="who may read a patient's record",
     service="p2pmed.medical.patient.consent.service:Sharing",
     attribute="consent",
-    takes_node=True,
+    context="records",
+    needs=("cards",),
     tasks=("own_place.keep", "turning.keep", "resealing.keep"),
     hears=("turning.heard", "own_place.heard", "resealing.upkeep.heard"),
 )

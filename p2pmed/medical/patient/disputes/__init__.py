@@ -16,5 +16,5 @@ FUNCTION: Final = Function(
     help="what patients say is wrong in their records",
     service="p2pmed.medical.patient.disputes.service:Disputes",
     attribute="disputes",
-    takes_node=True,
+    context="records",
 )

@@ -16,7 +16,7 @@ FUNCTION: Final = Function(
     help="open a record by two people's word",
     service="p2pmed.medical.patient.emergencies.service:Emergencies",
     attribute="emergency",
-    takes_node=True,
+    context="records",
     tasks=("keep",),
     hears=("upkeep.heard",),
 )

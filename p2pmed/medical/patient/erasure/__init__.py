@@ -13,6 +13,7 @@ FUNCTION: Final = Function(
     help="destroy what opens a record, everywhere",
     service="p2pmed.medical.patient.erasure.service:Erasure",
     attribute="erasure",
-    takes_node=True,
+    context="records",
+    needs=("attachments",),
     hears=("heard",),
 )

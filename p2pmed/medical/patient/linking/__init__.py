@@ -13,5 +13,6 @@ FUNCTION: Final = Function(
     help="patients who are registered twice",
     service="p2pmed.medical.patient.linking.service:Linking",
     attribute="linking",
-    takes_node=True,
+    context="records",
+    needs=("search",),
 )

@@ -16,7 +16,8 @@ FUNCTION: Final = Function(
     help="register, read, share",
     service="p2pmed.medical.patient.registration.service:Reception",
     attribute="patients",
-    takes_node=True,
+    context="records",
+    needs=("certificates", "linking", "referrals", "search", "timelines"),
     pages=(
         "p2pmed.medical.patient.registration.pages:add_registration",
         "p2pmed.medical.patient.registration.identity_pages:add_identity",

@@ -15,6 +15,7 @@ FUNCTION: Final = Function(
     help="search sealed records",
     service="p2pmed.medical.patient.search.service:Finding",
     attribute="search",
-    takes_node=True,
+    context="records",
+    needs=("charts", "erasure", "linking"),
     erase="p2pmed.medical.patient.search.index_table:erase",
 )

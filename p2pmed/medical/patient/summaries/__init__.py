@@ -13,5 +13,6 @@ FUNCTION: Final = Function(
     help="a patient's summary",
     service="p2pmed.medical.patient.summaries.service:Summaries",
     attribute="summaries",
-    takes_node=True,
+    context="records",
+    needs=("charts", "timelines"),
 )

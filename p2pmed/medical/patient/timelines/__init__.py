@@ -13,6 +13,7 @@ FUNCTION: Final = Function(
     help="a patient's records by date",
     service="p2pmed.medical.patient.timelines.service:Reading",
     attribute="timelines",
-    takes_node=True,
+    context="records",
+    needs=("arrivals", "charts", "codes", "context_of", "functions"),
     pages=("p2pmed.medical.patient.timelines.pages:add_then",),
 )

@@ -23,7 +23,7 @@ class Apart:
 
     def __init__(self, node: Records) -> None:
         self._sources: list[tuple[TimelineSource, Any]] = [
-            (load(each.timeline), node if each.takes_node else node.desk)
+            (load(each.timeline), node.context_of(each))
             for each in (*functions(), *node.functions)
             if each.timeline
         ]

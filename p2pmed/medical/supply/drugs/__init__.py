@@ -35,7 +35,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.drugs.service:Drugs",
     attribute="drugs",
     places=GOODS,
-    takes_node=True,
+    context="records",
+    needs=("charts", "codes", "linking", "prescriptions"),
     kinds=(
         "p2pmed.medical.supply.drugs.packs",
         "p2pmed.medical.supply.drugs.custody",

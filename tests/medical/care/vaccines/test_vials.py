@@ -21,8 +21,10 @@ from p2pmed.medical.care.vaccines.outreach import (
     team_days,
     usual_wastage,
 )
+from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
+from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, vials_at
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.supply.products import Product
@@ -87,11 +89,13 @@ class Desk:
         return SimpleNamespace(id=done.id, verdict=verdict, meaning=done.code)
 
 
-class Vials(VaccineSums):
+class Vials(VialDesk):
     """With doses drawn as a test says."""
 
     def __init__(self, desk: Any) -> None:
-        super().__init__(desk)
+        super().__init__(desk, VaccineStore(desk), self.drawn, self.singles)
+        sums = VaccineSums(desk, self)
+        self.need, self.use, self.line_of = sums.need, sums.use, sums.line_of
         self.taken: dict[str, int] = {}
         self.alone: dict[tuple[str, str], int] = {}
 
