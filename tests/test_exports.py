@@ -119,3 +119,11 @@ def parts(hint: Any) -> Iterator[Any]:
     yield hint
     for each in typing.get_args(hint):
         yield from parts(each)
+
+
+def test_importing_node_loads_no_medicine() -> None:
+    """Only opening a node does."""
+    program = "from p2pmed import Node, open_node; import sys; print(*sys.modules)"
+    said = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert "p2pmed.node.node" in said.stdout.split(), said.stderr
+    assert [name for name in said.stdout.split() if name.startswith("p2pmed.medical")] == []

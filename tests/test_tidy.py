@@ -18,6 +18,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from p2pmed.medical.functions import FOLDERS
+from p2pmed.node.contexts import members
 from p2pmed.values import Mutable, Value
 from p2pmed.wire.codec import Wire
 
@@ -299,8 +301,20 @@ INNER = {
 
 
 def test_functions_see_each_other_by_what_they_offer() -> None:
-    """One takes from another its ``__init__``, its service, and what these tell."""
+    """One imports of another its ``__init__`` and answers; its service if ``needs`` names it."""
     seen = set()
+    declared = {
+        folder.partition(".")[2]: importlib.import_module(f"p2pmed.medical.{folder}").FUNCTION
+        for folder in FOLDERS
+    }
+
+    def needs(own: str, other: str) -> bool:
+        if own not in declared or other not in declared:
+            return True
+        one = declared[own]
+        given = members(one.context) if one.context != "desk" else ()
+        return declared[other].attribute in {*one.needs, *given}
+
     for path in modules():
         parts = path.relative_to(PACKAGE).parts
         if layer_of(path) not in ("medical", "services") or len(parts) < 3:
@@ -311,7 +325,8 @@ def test_functions_see_each_other_by_what_they_offer() -> None:
             if package != "medical" or other == own or other in SHARED:
                 continue
             is_inner = inner and (PACKAGE / "medical" / area / other / f"{inner}.py").exists()
-            is_offered = inner in TOLD or f"p2pmed.medical.{area}.{other}.{inner}" in services()
+            is_service = f"p2pmed.medical.{area}.{other}.{inner}" in services()
+            is_offered = inner in TOLD or (is_service and needs(own, other))
             if is_inner and not is_offered:
                 seen.add((own, other))
     assert seen == set(INNER)

@@ -14,7 +14,7 @@ from p2pmed.medical.record.access.opening import Opener
 from p2pmed.medical.record.access.people import People
 from p2pmed.node.functions import functions
 from p2pmed.node.neighbours import Neighbours
-from p2pmed.node.node import Node
+from p2pmed.node.node import ATTRIBUTES, Node
 from p2pmed.node.sessions import Sessions
 
 HEAD = """\
@@ -53,9 +53,7 @@ PARTS = (Sessions, Opener, Neighbours, People)
 def services() -> list[tuple[str, type]]:
     """Each attribute of a node that is a service, with its class."""
     declared = [
-        (f.attribute, f.load())
-        for f in functions()
-        if f.attribute in {*Node.__annotations__, *dir(Node)}
+        (f.attribute, f.load()) for f in functions() if f.attribute in {*ATTRIBUTES, *dir(Node)}
     ]
     return [*((kind.__name__.lower(), kind) for kind in PARTS), *declared]
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 FILE: Final = Path(__file__).parent / "commands.json"
 NAMES: Final = Path(__file__).parent / "names.json"
+TYPES: Final = Path(__file__).parents[1] / "node" / "service_types.py"
 
 
 @cache
@@ -127,7 +128,33 @@ def _parameter(each: Parameter) -> dict[str, Any]:
     return {name: value for name, value in row.items() if value not in ("", None, False)}
 
 
+def service_types() -> str:
+    """What ``node/service_types.py`` must hold: an annotation for each medical service."""
+    from p2pmed.medical.functions import functions
+
+    found = {each.attribute: each.service.split(":") for each in functions()}
+    imports = (f"    from {module} import {name}\n" for module, name in sorted(found.values()))
+    fields = (f"    {attribute}: {name}\n" for attribute, (_, name) in sorted(found.items()))
+    return _TYPES.format("".join(imports), "".join(fields))
+
+
+_TYPES: Final = '''"""Types of the services, written by ``python -m p2pmed.cli.table``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+{0}
+
+class MedicalServices:
+    """The attributes that ``Node`` has for the medical functions."""
+
+{1}'''
+
+
 if __name__ == "__main__":
+    TYPES.write_text(service_types(), encoding="utf-8")
     for file, make in ((FILE, table), (NAMES, names)):  # the second reads the first
         text = json.dumps(make(), indent=1, ensure_ascii=False) + "\n"
         file.write_text(text, encoding="utf-8")

@@ -18,7 +18,6 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.transaction import LaneKey
-from p2pmed.medical import kinds as medical_kinds
 from p2pmed.node.core.attaching import is_told
 from p2pmed.node.core.own_log import shows
 from p2pmed.node.core.replica import MUTED, Identity, Replica
@@ -29,7 +28,6 @@ from p2pmed.node.home.kinds import discovered_kinds, each_once
 from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.shell import Shell
-from p2pmed.node.shredding import medical_rules
 from p2pmed.storage.files import replace_file
 from p2pmed.storage.home import Home, HomeFile
 from p2pmed.storage.shelf import FOLDER, Shelf
@@ -105,6 +103,9 @@ async def _parts(
     functions: tuple[Function, ...],
     config: Config | None,
 ) -> Parts:
+    from p2pmed.medical import kinds as medical_kinds
+    from p2pmed.node.shredding import medical_rules
+
     settings = config or read_config(opened.read(HomeFile.CONFIG))
     identity = await _identity(opened, folder, keys)
     world = World(

@@ -22,9 +22,6 @@ from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.medical.clinic_time import ClinicDays
-from p2pmed.medical.patient.search.naming import named_patient
-from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.events import AboutFiles
@@ -44,7 +41,9 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.identity.roots import RetirementSigned
+    from p2pmed.medical.clinic_time import ClinicDays
     from p2pmed.medical.record.access.patient_keys import Hand
+    from p2pmed.medical.record.keyring import KeyRing
     from p2pmed.node.core.county import AnchorWatch, VillageBlocks
     from p2pmed.node.home.config import Config
     from p2pmed.node.library import Library
@@ -59,6 +58,8 @@ class NodeDesk:
     """Each method says in ``functions/desk.py`` what it is for."""
 
     def __init__(self, node: Node) -> None:
+        from p2pmed.medical.clinic_time import ClinicDays
+
         self._node = node
         self._days = ClinicDays(node)
 
@@ -245,6 +246,8 @@ class NodeDesk:
 
     async def patient(self, text: str) -> bytes:
         """By whatever names one."""
+        from p2pmed.medical.patient.search.naming import named_patient
+
         return await named_patient(self._node, text)
 
     @property

@@ -13,7 +13,6 @@ from typing import Final
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import Erased, load
-from p2pmed.medical.functions import functions as medical_functions
 from p2pmed.node.home.kinds import installed
 
 log = logging.getLogger(__name__)
@@ -179,6 +178,8 @@ read and write files of its machine, or say who may open records.
 
 def functions() -> Iterator[Function]:
     """Those of p2pmed itself, in the order in which help and pages list them."""
+    from p2pmed.medical.functions import functions as medical_functions
+
     yield from medical_functions()
     yield from OWN
 

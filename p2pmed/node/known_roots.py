@@ -17,7 +17,6 @@ from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.lane import rows_of
-from p2pmed.medical.record.access.upkeep import PAUSE_S
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.mesh.retirements import RootsRetire
 from p2pmed.mesh.root_tables import RETIRED, VOTERS, is_retired
@@ -29,6 +28,8 @@ if TYPE_CHECKING:
 ENTRIES_A_SLICE: Final = 256
 _NAME: Final = b"roots.retire"
 """As an entry's bytes hold it: reading all of them would cost a hundred times as much."""
+PAUSE_S: Final = 2.0
+"""At least this long between two looks for retired keys."""
 
 
 async def known_retirements(node: Writing) -> tuple[RetirementSigned, ...]:

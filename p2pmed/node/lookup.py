@@ -14,7 +14,6 @@ from p2pmed.functions.finding import DIGITS_MIN, find_one
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.keystore import KEYSTORE_BYTES_MAX, open_keystore
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.record.access.case_texts import facility_parties
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.storage.given import read_given
 from p2pmed.wire.typed_codes import is_same_code, read_hex
@@ -64,6 +63,8 @@ def find_device(desk: Desk, text: str) -> bytes:
 
 def find_reader(desk: Desk, text: str) -> bytes:
     """The encryption key of a member's device, or (``place:shan/mu``) of a facility."""
+    from p2pmed.medical.record.access.case_texts import facility_parties
+
     if text.startswith(FACILITY):
         found = facility_parties(desk, text.removeprefix(FACILITY))
         if len(found) > 1:

@@ -43,19 +43,10 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Genesis
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.exchange.resources.keeping import keep_index
-from p2pmed.medical.record.access.following import references
-from p2pmed.medical.record.access.opening import Opener
-from p2pmed.medical.record.access.people import People
-from p2pmed.medical.record.access.upkeep import Upkeep
-from p2pmed.medical.record.typed import Clinical
-from p2pmed.medical.record.typed_fields import check_patient
-from p2pmed.medical.record.vault.face import inside
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.arrivals import Arrivals
 from p2pmed.node.assembling import Parts, assembled
-from p2pmed.node.contexts import context_class
 from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
 from p2pmed.node.desk import NodeDesk
@@ -73,9 +64,8 @@ from p2pmed.node.neighbours import Neighbours
 from p2pmed.node.news import Happening
 from p2pmed.node.progress import progress_text
 from p2pmed.node.repeats import noting
+from p2pmed.node.service_types import MedicalServices
 from p2pmed.node.sessions import Sessions
-from p2pmed.node.vault.child import spawn
-from p2pmed.node.views.service import Views
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.bundle import OrderFrame, StateFrame
@@ -84,48 +74,11 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
-    from p2pmed.medical.care.appointments.service import Appointments
-    from p2pmed.medical.care.certificates.service import Certificates
-    from p2pmed.medical.care.consultations.service import Consultations
-    from p2pmed.medical.care.episodes.service import Episodes
-    from p2pmed.medical.care.forms.service import Forms
     from p2pmed.medical.care.pathways.service import Pathways
-    from p2pmed.medical.care.phones.service import Phones
-    from p2pmed.medical.care.prescriptions.service import Prescriptions
-    from p2pmed.medical.care.referrals.service import Referrals
-    from p2pmed.medical.care.surgery.service import Surgery
-    from p2pmed.medical.care.terminology.service import Codes
-    from p2pmed.medical.care.vaccines.service import Vaccines
-    from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.epcis.service import Epcis
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
     from p2pmed.medical.exchange.resources.index import Index
-    from p2pmed.medical.insurance.claims.service import Claims
-    from p2pmed.medical.oversight.cases.service import Cases
-    from p2pmed.medical.oversight.discrepancies.service import Contradictions
-    from p2pmed.medical.oversight.qualifications.service import Qualifications
-    from p2pmed.medical.patient.attachments.service import PatientFiles
-    from p2pmed.medical.patient.audit.service import Reads
-    from p2pmed.medical.patient.cards.service import CardDesk
-    from p2pmed.medical.patient.chart.service import Charts
-    from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.consent.service import Sharing
-    from p2pmed.medical.patient.disputes.service import Disputes
-    from p2pmed.medical.patient.emergencies.service import Emergencies
-    from p2pmed.medical.patient.erasure.service import Erasure
-    from p2pmed.medical.patient.linking.service import Linking
-    from p2pmed.medical.patient.registration.service import Reception
-    from p2pmed.medical.patient.search.service import Finding
-    from p2pmed.medical.patient.summaries.service import Summaries
-    from p2pmed.medical.patient.timelines.service import Reading
-    from p2pmed.medical.supply.coldchain.service import ColdChain
-    from p2pmed.medical.supply.drugs.service import Drugs
-    from p2pmed.medical.supply.equipment.service import Equipment
-    from p2pmed.medical.supply.prices.service import Prices
-    from p2pmed.medical.supply.products.service import Products
-    from p2pmed.medical.supply.stockbook.service import Stock
-    from p2pmed.medical.supply.supplies.service import Supplies
-    from p2pmed.medical.supply.waste.service import Waste
+    from p2pmed.medical.record.typed import Clinical
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.evidence import Evidence
     from p2pmed.node.home.updates.service import Updates
@@ -160,7 +113,7 @@ class _TryAgain(Exception):
     """Nothing was heard of a question."""
 
 
-class Node:
+class Node(MedicalServices):
     """One node of a network; made by ``open_node``."""
 
     last_status: dict[str, Any] | None = None
@@ -169,52 +122,15 @@ class Node:
     """Functions of applications, beside those of p2pmed."""
     on_close: Callable[[], Awaitable[None]] | None = None
 
-    # Services: each is built from its ``Function``, and named here for type checkers.
-    appointments: Appointments
-    attachments: PatientFiles
-    cards: CardDesk
-    cases: Cases
-    certificates: Certificates
-    episodes: Episodes
-    claims: Claims
-    codes: Codes
-    cold: ColdChain
-    consent: Sharing
-    consultations: Consultations
-    contradictions: Contradictions
-    closing: Closing
-    disputes: Disputes
-    drugs: Drugs
-    emergency: Emergencies
-    equipment: Equipment
-    erasure: Erasure
+    # Services about the node itself: each is built from its ``Function``, and named here
+    # for type checkers.
     evidence: Evidence
     exports: Exports
-    forms: Forms
     imports: Imports
-    linking: Linking
     mesh: Meshes
     pages: Pages
-    patients: Reception
-    phones: Phones
-    prescriptions: Prescriptions
-    prices: Prices
-    products: Products
-    qualifications: Qualifications
-    reads: Reads
-    referrals: Referrals
-    search: Finding
-    stock: Stock
-    summaries: Summaries
-    charts: Charts
-    supplies: Supplies
-    surgery: Surgery
-    timelines: Reading
     tokens: Tokens
     updates: Updates
-    vaccines: Vaccines
-    visits: Visits
-    waste: Waste
 
     def __init__(
         self,
@@ -226,6 +142,11 @@ class Node:
         functions: tuple[Function, ...] = (),
         sessions_of: Callable[[Node], Sessions] = Sessions,
     ) -> None:
+        from p2pmed.medical.record.access.opening import Opener
+        from p2pmed.medical.record.access.people import People
+        from p2pmed.medical.record.access.upkeep import Upkeep
+        from p2pmed.node.views.service import Views
+
         self.desk = NodeDesk(self)
         self.inner = inner = Inner(self, shell_of, replica, world)
         self.desk.shelf = shelf
@@ -253,14 +174,14 @@ class Node:
                 warnings.warn(text, DeprecationWarning, stacklevel=2)
                 return getattr(self.inner, name)
             function = vars(self).get("_built_in", {}).get(name)
-            if function is None or name not in Node.__annotations__:
+            if function is None or name not in ATTRIBUTES:
                 raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return self._service_of(function)
 
     def _service_of(self, function: Function) -> Any:
         """A function's service, built once. Those that ``Node`` declares become attributes."""
         name = function.attribute
-        is_attribute = name in Node.__annotations__ and self._built_in.get(name) is function
+        is_attribute = name in ATTRIBUTES and self._built_in.get(name) is function
         built: dict[Any, Any] = vars(self) if is_attribute else self._services
         key = name if is_attribute else function
         if key not in built:
@@ -271,6 +192,8 @@ class Node:
 
     def context_of(self, function: Function) -> Any:
         """Internal: what a function's service and its hooks get in place of this node."""
+        from p2pmed.node.contexts import context_class
+
         if function.context == "desk":
             return self.desk
         return context_class(function.context)(self, function, partial(self._needed, function))
@@ -383,6 +306,9 @@ class Node:
         its last reserve a full disk takes revocations only), ``StorageError`` (the disk failed; the
         node stops). Cancelled: the outcome is unknown.
         """
+        from p2pmed.medical.record.access.following import references
+        from p2pmed.medical.record.typed_fields import check_patient
+
         if not isinstance(body, Wire):
             if not hasattr(body, "to_fhir"):
                 raise InvalidTransaction(
@@ -790,6 +716,10 @@ class Node:
         return await self.inner.news.after(heard)
 
 
+ATTRIBUTES = frozenset({*Node.__annotations__, *MedicalServices.__annotations__})
+"""Services of these names are attributes of a node."""
+
+
 def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], parts: Parts) -> Node:
     node = Node(
         parts.shell,
@@ -834,6 +764,9 @@ async def open_node(
     Raises ``ConfigError`` (no home, in use, a port taken, a wrong setting), ``Locked`` (the
     passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
     """
+    from p2pmed.medical.record.vault.face import inside
+    from p2pmed.node.vault.child import spawn
+
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
 
@@ -890,6 +823,8 @@ async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[
     """Keys turn and late records are sealed again while the node runs; opened for one question (no
     network), it writes what it is asked to only.
     """
+    from p2pmed.medical.exchange.resources.keeping import keep_index
+
     with node.sessions.unattended():  # a task takes the context in which it was made
         chores = (
             (

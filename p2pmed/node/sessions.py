@@ -31,14 +31,14 @@ from p2pmed.errors import ConfigError, Locked, counted
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
-from p2pmed.medical.record.vault.face import KeptBox, Vault
-from p2pmed.medical.record.vault.messages import Begun
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.recovery import were_told
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+    from p2pmed.medical.record.vault.face import KeptBox, Vault
+    from p2pmed.medical.record.vault.messages import Begun
 
 
 HINT: Final = "a staff member must unlock it: `p2pmed unlock`"

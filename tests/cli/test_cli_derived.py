@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.cli import build_parser
-from p2pmed.cli.table import names, read_names, read_table, table
+from p2pmed.cli.table import TYPES, names, read_names, read_table, service_types, table
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
 PASSPHRASE = "for these tests only"
@@ -16,6 +16,7 @@ PASSPHRASE = "for these tests only"
 def test_the_tables_of_commands_are_true() -> None:
     """If not: ``python -m p2pmed.cli.table``."""
     assert read_table() == table()
+    assert TYPES.read_text("utf-8") == service_types()
     assert list(read_names().items()) == list(names().items())
 
 

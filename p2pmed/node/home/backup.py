@@ -43,7 +43,6 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError, DiskFull, StorageError
 from p2pmed.node.backup_files import TABLE, add_files, choose_files, put_files
-from p2pmed.node.home.backup_works import pack_works, unpack_works
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
@@ -124,6 +123,8 @@ def copy_home(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
     its own and writers do not wait. Raises ``ConfigError`` (not enrolled, there already),
     ``DiskFull`` or ``StorageError``; nothing of the file is then left.
     """
+    from p2pmed.node.home.backup_works import pack_works
+
     refuse_existing(path, force=force)
     files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: pack_works(home)}
     database = home / DATABASE
@@ -251,6 +252,8 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
     operator says so. Raises ``ConfigError`` (no backup, ``home`` is there already), ``DiskFull``
     or ``StorageError`` (damaged, newer); nothing of ``home`` is then left.
     """
+    from p2pmed.node.home.backup_works import unpack_works
+
     if not source.is_file():
         raise ConfigError(f"no backup at {source}")
     try:
