@@ -17,6 +17,7 @@ import p2pmed
 from p2pmed.functions import Function
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Demographics, PatientName, ShredReason
+from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.record.shredding import receipts
 from p2pmed.testing import PASSPHRASE, local_network
 from p2pmed.testing.homes import until
@@ -146,6 +147,10 @@ async def test_a_service_gets_what_it_needs_runs_its_task_and_hears(monkeypatch)
     assert not rounds.running.is_set()
 
 
+NAMES_WASTE = re.compile(
+    r'supply\.waste|\w\.waste\b|"/waste|waste\.(\*|seal|give|take)|waste: Waste'
+)
+"""Its module, attribute, page or operations. Stock that is thrown away is also called waste."""
 WITHOUT_WASTE = """
 import aiohttp, p2pmed
 from p2pmed.testing import PASSPHRASE, local_network, run
@@ -165,12 +170,27 @@ run(main())
 
 
 def test_a_function_is_its_folder_and_one_line(tmp_path):
-    """Without both, a node starts and serves the other pages."""
+    """Without both, a node starts and serves the other pages; and once the generated tables are
+    written again, no other file of the program or its tools names the function.
+    """
+    if "supply.waste" not in FOLDERS:
+        pytest.skip("the function that it takes away is gone")
     copy = shutil.copytree(Path(p2pmed.__file__).parent, tmp_path / "p2pmed")
     shutil.rmtree(copy / "medical" / "supply" / "waste")
     listed = copy / "medical" / "functions.py"
     listed.write_text(listed.read_text("utf-8").replace('    "supply.waste",\n', ""), "utf-8")
-    done = subprocess.run(
-        [sys.executable, "-c", WITHOUT_WASTE], cwd=tmp_path, capture_output=True, text=True
-    )
-    assert done.stdout.split() == ["200", "True", "False", "False"], done.stderr
+    for words, said in (
+        (["-c", WITHOUT_WASTE], ["200", "True", "False", "False"]),
+        (["-m", "p2pmed.cli.table"], []),
+    ):
+        done = subprocess.run(
+            [sys.executable, *words], cwd=tmp_path, capture_output=True, text=True
+        )
+        assert (done.returncode, done.stdout.split()) == (0, said), done.stderr
+    files = [*copy.rglob("*.py"), *copy.rglob("*.html"), *copy.glob("cli/*.json")]
+    naming = [
+        path.name
+        for path in (*files, *(Path(__file__).parents[2] / "tools").glob("*.py"))
+        if NAMES_WASTE.search(path.read_text("utf-8"))
+    ]
+    assert naming == ["_moved.py"], "only its earlier path is left"
