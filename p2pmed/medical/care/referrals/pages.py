@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.timelines.wording import describe_together
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
@@ -180,11 +181,19 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
     """Records that go along, the most needed first."""
     needed, results = list[bytes](), list[tuple[int, bytes]]()
     now_ms, standing = node.opener.now_ms(), list(person.standing())
+    pregnancy = person.chart.pregnancy.records if person.chart.pregnancy.alarms else ()
     for item, (_, members) in standing:
         section = section_of(members)
         moment = moment_of(item)
         if section in NEEDED and "needed" in wanted and person.chart.holds(members):
             needed.append(item.id)
+        elif (
+            "needed" in wanted
+            and item.id in pregnancy
+            and item.kind in ("Observation", "Condition")
+        ):
+            is_open = node.patients.category_of(node.find(item.id)) not in SENSITIVE
+            needed += [item.id] if is_open else []
         elif section in RESULTS and "results" in wanted and moment > now_ms - YEAR_MS:
             results.append((moment, item.id))
     return [*needed, *(name for _, name in sorted(results, reverse=True))]
@@ -235,6 +244,7 @@ async def _one(
     person = await person_of(node, found.patient, handle, strip=True)
     case = await node.referrals.show(found.id)
     along = describe_together([each.encode() for each in case.records])
+    chart = chart_of({}, ((b"", members) for _, members in along), today(node))
     words_typed, in_words = _parted(case.text or "")
     return site.show(
         request,
@@ -246,7 +256,8 @@ async def _one(
         text=words_typed,
         in_words=in_words,
         allergies=allergies(along),
-        now=now(along, chart_of({}, ((b"", members) for _, members in along), today(node))),
+        now=now(along, chart),
+        pregnancy=chart.pregnancy,
         done=[
             (described, occurred_day(members))
             for described, members in along

@@ -17,5 +17,5 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.patient.cards.service:CardDesk",
     attribute="cards",
     context="records",
-    needs=("emergency",),
+    needs=("charts", "emergency"),
 )

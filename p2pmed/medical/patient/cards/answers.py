@@ -120,6 +120,10 @@ class EmergencyCode(Discreet):
     """The text of a second code, signed and without any secret."""
 
     text: str
+    allergies: tuple[str, ...] = ()
+    drugs: tuple[str, ...] = ()
+    left_out: tuple[str, ...] = ()
+    """What the chart has, and the code does not, because it tells a secret."""
 
 
 class ShareRequest(Value, kw_only=True):

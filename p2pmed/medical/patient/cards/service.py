@@ -30,6 +30,8 @@ from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.labels import labelled_category, labels_in
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.cards.answers import (
     CardFound,
     CardsFound,
@@ -46,6 +48,7 @@ from p2pmed.medical.patient.cards.answers import CardRow as ListedCard
 from p2pmed.medical.patient.cards.answers import PrintedCard as Printed
 from p2pmed.medical.patient.cards.custodians import Custodians
 from p2pmed.medical.patient.cards.words import asked, listed, scanned
+from p2pmed.medical.patient.chart import ALLERGY, Item, State
 from p2pmed.medical.patient.importing.subjects import Sure, check_days
 from p2pmed.medical.patient.registration.service import ClockBehind, Compared, PatientFile
 from p2pmed.medical.patient.registration.typed_person import Typed
@@ -74,6 +77,7 @@ from p2pmed.medical.record.cards import (
 from p2pmed.medical.record.custody import PatientRekey, card_requests
 from p2pmed.medical.record.holding import Holding, open_vault
 from p2pmed.medical.record.patients import PatientRegister, patient_keys
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.proofs import said
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
@@ -622,15 +626,46 @@ class CardDesk:
             )
         )
 
-    @act(name="emergency", example="--blood 0+ --allergy penicillin --out emergency.svg")
-    def for_strangers(
+    @act(name="emergency", example="--patient 3f2a --blood 0+ --out emergency.svg", reads=True)
+    async def from_chart(
         self,
         *,
+        patient: Annotated[
+            Patient | None, Says(help="take allergies and drugs from the chart")
+        ] = None,
         blood: Annotated[str, Says(help="blood group", limit=16)] = "",
         allergies: Annotated[tuple[str, ...], Says(option="allergy", items=8)] = (),
         drugs: Annotated[tuple[str, ...], Says(help="taken for long", items=8)] = (),
     ) -> EmergencyCode:
-        """Print what saves a life."""
+        """Print what saves a life.
+
+        Anybody can read it, so a medicine that tells a secret is on it only if it is typed.
+        """
+        left_out: tuple[str, ...] = ()
+        if patient is not None:
+            opened = await self._node.charts.open(patient)
+            chart = self._node.charts.of(opened)
+            if chart.must_not_have.state is State.CLOSED and not allergies:
+                hint = "ask the patient for a grant, or type the allergies"
+                raise Denied("some records are closed here, and may hold an allergy", hint=hint)
+            barred, taken = chart.must_not_have.items, chart.medicines.items
+            secret = [each for each in (*barred, *taken) if self._is_secret(each)]
+            allergies = _card_lines(allergies, (each for each in barred if each not in secret))
+            drugs = _card_lines(drugs, (each for each in taken if each not in secret))
+            left_out = tuple(dict.fromkeys(each.name for each in secret))
+        code = self.for_strangers(blood=blood, allergies=allergies, drugs=drugs)
+        return EmergencyCode(code.text, allergies, drugs, left_out)
+
+    def _is_secret(self, item: Item) -> bool:
+        is_medicine = item.resource.get("resourceType") != ALLERGY
+        category = self._node.patients.category_of(self._node.find(item.record))
+        is_labelled = labelled_category(labels_in(item.resource)) is not None
+        return category in SENSITIVE or is_labelled or bool(is_medicine and hints_at(item.name))
+
+    def for_strangers(
+        self, *, blood: str = "", allergies: tuple[str, ...] = (), drugs: tuple[str, ...] = ()
+    ) -> EmergencyCode:
+        """The emergency code of today with exactly these words."""
         today = self._node.desk.now_ms() // DAY_MS
         found = EmergencySet(version=1, made=today, blood=blood, allergies=allergies, drugs=drugs)
         return EmergencyCode(self.emergency(found))
@@ -678,6 +713,16 @@ class CardDesk:
 
 def _fields(body: CardIssue) -> dict[str, Any]:
     return {name: getattr(body, name) for name in body.__struct_fields__}
+
+
+def _card_lines(typed: tuple[str, ...], items: Iterable[Item]) -> tuple[str, ...]:
+    """Each once, cut to the code's 64 characters. Raises ``ConfigError`` for more than its 8."""
+    names = (*typed, *(each.name for each in items))
+    lines = tuple(dict.fromkeys(e if len(e) <= 64 else f"{e[:63]}…" for e in names if e))
+    if len(lines) > 8:
+        hint = "leave out --patient and type the most important, or print `p2pmed summary`"
+        raise ConfigError("the code has room for 8 allergies and 8 drugs", hint=hint)
+    return lines
 
 
 def _printed(card: PrintedCard) -> Printed:
