@@ -30,6 +30,8 @@ from collections.abc import Sequence
 from errno import ENOSPC
 from typing import Final
 
+from p2pmed.sentences import error_text, say
+
 __all__ = [
     "ConfigError",
     "CredentialError",
@@ -59,12 +61,22 @@ class P2pmedError(Exception):
 
     ``str(error)`` is one sentence for a person; ``hint`` says what to do next, or is empty.
     ``patients`` are the pseudonyms of those who may be meant: whoever asked may read who they are.
+    ``sentence`` is ``str(error)`` with the template and values that it was made of (``say``), so
+    that pages and commands can translate it. ``hint`` keeps its own likewise.
     """
 
     def __init__(self, message: str, *, hint: str = "", patients: Sequence[bytes] = ()) -> None:
-        super().__init__(message)
-        self.hint = hint
+        super().__init__(str(message))
+        self.sentence = error_text(message)
+        self.hint = error_text(hint)
         self.patients = patients
+
+    @property
+    def with_hint(self) -> str:
+        """The message and the hint as one translatable text."""
+        if not self.hint:
+            return error_text(say("{0}.", self.sentence))
+        return error_text(say("{0}. {1}", self.sentence, self.hint))
 
 
 class LocalProtocolError(P2pmedError):

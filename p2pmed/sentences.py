@@ -16,8 +16,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, Protocol
 
-__all__ = ["Row", "Sentence", "Words", "in_words", "joined", "say", "say_code", "say_count"]
-
 
 class Words(Protocol):
     """One language."""
@@ -30,6 +28,9 @@ class Words(Protocol):
 
     def kept(self, text: str) -> str:
         """How a value stands in a sentence."""
+
+    def error(self, text: str) -> str:
+        """Translate an error's message or hint."""
 
 
 class Sentence(str):
@@ -83,6 +84,14 @@ class _Joined(Sentence):
         return self._said(words).join(self._values(words))
 
 
+class ErrorText(Sentence):
+    """An error's message or hint. Its one value is the text as it was raised."""
+
+    def again(self, words: Words) -> str:
+        """Translated as errors are: with the names of fields, and without a terminal's flags."""
+        return words.error(self.values[0])
+
+
 class Row(Sentence):
     """A line of a table, in which columns are as wide as their widest value."""
 
@@ -97,7 +106,40 @@ class Row(Sentence):
 
 def say(english: str, *values: object) -> str:
     """Build a translatable sentence from a template with numbered blanks and their values."""
-    return Sentence(english, values)
+    return Sentence(english, tuple(map(_carried, values)))
+
+
+def sentence_of(error: BaseException) -> str:
+    """``str(error)`` as a sentence that can be translated, if the error carries one."""
+    found = getattr(error, "sentence", None)
+    return found if isinstance(found, Sentence) else str(error)
+
+
+def _carried(value: object) -> object:
+    return sentence_of(value) if isinstance(value, BaseException) else value
+
+
+def error_text(text: str) -> str:
+    """Mark ``text`` as an error's message or hint."""
+    return text if isinstance(text, ErrorText) or not text else ErrorText("{0}", (text,))
+
+
+def to_parts(text: object) -> Any:
+    """A sentence as JSON: a list of its template and its values. Other text stays a string."""
+    if isinstance(text, ErrorText):
+        return to_parts(text.values[0])
+    if isinstance(text, _Joined):
+        return [text.english.join(f"{{{n}}}" for n in range(len(text.values))), *_parts(text)]
+    return [text.english, *_parts(text)] if type(text) is Sentence else format(text)
+
+
+def _parts(text: Sentence) -> list[Any]:
+    return [to_parts(each) for each in text.values]
+
+
+def from_parts(parts: Any) -> str:
+    """The sentence that ``to_parts`` took apart."""
+    return parts if isinstance(parts, str) else say(parts[0], *map(from_parts, parts[1:]))
 
 
 def say_count(count: int, noun: str, several: str = "") -> str:

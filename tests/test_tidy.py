@@ -7,6 +7,7 @@ too, so that the lists only shrink.
 from __future__ import annotations
 
 import ast
+import builtins
 import gc
 import importlib
 import subprocess
@@ -376,6 +377,25 @@ SPECIAL_CASES = {
     "_SmallEpoch": "an epoch with an injected defect",
 }
 """Classes that are the only heir of a base in another file, and really are a kind of it."""
+
+
+SPEAKING = ("cli", "functions", "identity", "kinds", "medical", "mesh", "node", "web")
+"""Packages whose errors people read."""
+
+
+@of_every_module
+def test_errors_carry_their_sentence_and_values(path: Path) -> None:
+    """An error takes ``say("lot {0}", lot)``: an f-string loses the template that is translated."""
+    if package_of(path) not in SPEAKING:
+        return
+    raised = {node.exc for node in ast.walk(tree_of(path)) if isinstance(node, ast.Raise)}
+    for call in ast.walk(tree_of(path)):
+        name = getattr(call.func, "id", "") if isinstance(call, ast.Call) else ""
+        is_error = hasattr(errors, name) or (call in raised and not hasattr(builtins, name))
+        if isinstance(call, ast.Call) and name[:1].isupper() and is_error:
+            for each in (*call.args[:1], *(one.value for one in call.keywords)):
+                either = (each.body, each.orelse) if isinstance(each, ast.IfExp) else (each,)
+                assert ast.JoinedStr not in map(type, either), f"line {each.lineno}: an f-string"
 
 
 # --- order ----------------------------------------------------------------------------------

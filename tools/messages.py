@@ -30,7 +30,7 @@ from p2pmed.medical.fhir.display.elements import LABELS
 from p2pmed.medical.oversight.discrepancies import deciding
 from p2pmed.medical.supply.supplies import judging
 from p2pmed.node.functions import functions
-from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, FIELD, LOCALE, NAME
+from p2pmed.web.catalogues import ANSWER, BEGUN, CHOICE, ERROR, FIELD, LOCALE, NAME
 from p2pmed.web.pages import dose_words as doses
 from p2pmed.web.pages.languages import CARE, COMPLAINT
 from p2pmed.web.pages.site import template_folders
@@ -43,6 +43,7 @@ from sentences import (
     choices,
     errors,
     explanations,
+    finished,
     names,
     refusals,
     shapes,
@@ -177,6 +178,10 @@ def template(*, pages_only: bool = False) -> Catalog:
         found.add(message, context=None if message == values.note else CARE)
     for message in (OUTCOME, THIN):
         found.add(message, context=CARE)
+    matched = {*finished(), *warnings(), *shapes(), *slips(), *decided(), *told_by_functions}
+    for message in () if pages_only else set(errors(telling=False)) - matched:
+        if "{0}" in message:
+            found[message].flags.add(ERROR)
     return found
 
 

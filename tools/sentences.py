@@ -9,6 +9,8 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
+from functools import cache
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -26,17 +28,6 @@ from p2pmed.node.functions import functions
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.wire.faults import PATTERNS, SAID
 
-__all__ = [
-    "answers",
-    "choices",
-    "errors",
-    "explanations",
-    "names",
-    "refusals",
-    "shapes",
-    "warnings",
-]
-
 PACKAGE = Path(__file__).parent.parent / "p2pmed"
 SAID_IN = ("cli", "functions", "identity", "kinds", "medical", "mesh", "node", "web")
 """Packages whose errors a person may read; those of others are a program's or a peer's."""
@@ -53,25 +44,46 @@ FINDERS = ("find_one", "find_row")
 """Functions that raise what they are given as a hint."""
 
 
-def errors() -> Iterator[str]:
-    """What errors say, and their hints; and the answers of files that are full of sentences."""
+def errors(*, telling: bool = True) -> Iterator[str]:
+    """What errors say, and their hints; with ``telling``, the files that return sentences too."""
     yield from (each.value[1] for each in Extra)
     yield "pip install 'p2pmed[{0}]'"
-    for folder in SAID_IN:
-        for path in sorted((PACKAGE / folder).rglob("*.py")):
-            tree = ast.parse(path.read_text(encoding="utf-8"))
-            named = {
-                target.id: each.value
-                for each in tree.body
-                if isinstance(each, ast.Assign | ast.AnnAssign) and each.value
-                for target in (each.targets if isinstance(each, ast.Assign) else [each.target])
-                if isinstance(target, ast.Name)
-            }
-            for each in ast.walk(tree):
-                for said in _told(each, path.as_posix().endswith(TELLING)):
-                    if isinstance(said, ast.Name):
-                        said = named.get(said.id, said)
-                    yield from filter(None, [_sentence(said)])
+    for path, tree in _trees():
+        for said in _said_in(tree, is_telling=telling and path.as_posix().endswith(TELLING)):
+            inside = [each for each in ast.walk(said) if _is_say(each) and each is not said]
+            yield from filter(None, map(_sentence, (said, *inside)))
+
+
+def finished() -> Iterator[str]:
+    """Sentences with values that some file returns as finished text."""
+    for path, tree in _trees():
+        if path.as_posix().endswith(TELLING):
+            told = _said_in(tree, is_telling=True)
+            yield from (_sentence(each) for each in told if isinstance(each, ast.JoinedStr))
+
+
+@cache
+def _trees() -> list[tuple[Path, ast.Module]]:
+    paths = (path for folder in SAID_IN for path in sorted((PACKAGE / folder).rglob("*.py")))
+    return [(path, ast.parse(path.read_text(encoding="utf-8"))) for path in paths]
+
+
+def _said_in(tree: ast.Module, *, is_telling: bool) -> Iterator[ast.expr]:
+    """The expressions that a module raises or gives as hints; a constant stands for its name."""
+    named = {
+        target.id: each.value
+        for each in tree.body
+        if isinstance(each, ast.Assign | ast.AnnAssign) and each.value
+        for target in (each.targets if isinstance(each, ast.Assign) else [each.target])
+        if isinstance(target, ast.Name)
+    }
+    for each in ast.walk(tree):
+        for said in _told(each, is_telling):
+            yield named.get(said.id, said) if isinstance(said, ast.Name) else said
+
+
+def _is_say(said: ast.AST) -> bool:
+    return isinstance(said, ast.Call) and getattr(said.func, "id", "") == "say"
 
 
 def _told(each: ast.AST, is_telling: bool) -> Iterator[ast.expr]:
@@ -107,19 +119,19 @@ def _sentence(said: ast.expr) -> str:
     """A sentence with its blanks; empty for what has no words of ours."""
     if isinstance(said, ast.Constant):
         return said.value if isinstance(said.value, str) and " " in said.value else ""
-    if not isinstance(said, ast.JoinedStr):
+    if isinstance(said, ast.JoinedStr):
+        blanks = count()
+        text = "".join(
+            str(part.value) if isinstance(part, ast.Constant) else f"{{{next(blanks)}}}"
+            for part in said.values
+        )
+    elif isinstance(said, ast.Call) and _is_say(said) and isinstance(said.args[0], ast.Constant):
+        text = str(said.args[0].value)
+    else:
         return ""
-    parts, blanks = [], 0
-    for part in said.values:
-        if isinstance(part, ast.Constant):
-            parts.append(str(part.value))
-        else:
-            parts.append(f"{{{blanks}}}")
-            blanks += 1
-    text = "".join(parts)
     own = re.sub(r"\{\d\}", "", text)
     is_ours = re.search(r"[A-Za-z]{2,}.*[A-Za-z]{2,}|^wrong ", own) and not set(own) & set("{}")
-    return text if blanks < 10 and is_ours else ""
+    return text if is_ours else ""
 
 
 def answers() -> Iterator[str | tuple[str, str]]:
@@ -128,8 +140,14 @@ def answers() -> Iterator[str | tuple[str, str]]:
         text = path.read_text(encoding="utf-8")
         if "from p2pmed.sentences import" not in text:
             continue
-        for call in ast.walk(ast.parse(text)):
-            if isinstance(call, ast.Call) and isinstance(call.func, ast.Name):
+        tree = ast.parse(text)
+        raised = {part for said in _said_in(tree, is_telling=False) for part in ast.walk(said)}
+        for call in ast.walk(tree):
+            if (
+                isinstance(call, ast.Call)
+                and isinstance(call.func, ast.Name)
+                and call not in raised
+            ):
                 yield from _answered(call.func.id, call.args)
 
 

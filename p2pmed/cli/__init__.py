@@ -202,7 +202,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return int(parsed.run(parsed))
     except P2pmedError as error:
-        status = _fail(str(error), error.hint, as_json=getattr(parsed, "json", False))
+        status = _fail(error.sentence, error.hint, as_json=getattr(parsed, "json", False))
         if error.patients and not parsed.json:
             _say_who(parsed, error.patients)
         return status
@@ -213,7 +213,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return STATUS_FAILED
     except OSError as error:
         failure = from_system(error)
-        return _fail(str(failure), failure.hint, as_json=getattr(parsed, "json", False))
+        return _fail(failure.sentence, failure.hint, as_json=getattr(parsed, "json", False))
     except Exception as error:
         if os.environ.get("P2PMED_DEBUG"):
             raise

@@ -18,6 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.sentences import from_parts, to_parts
 from p2pmed.storage.new_file import flush_and_compare, keep_file, temporary_name
 from p2pmed.web.asking import PASSING, ask, is_served, view_of
 
@@ -50,7 +51,8 @@ def ask_with_files(
         try:
             answer = asking(asked)
         except LocalProtocolError as error:
-            says, hint = _as_named(str(error), back), _as_named(error.hint, back)
+            parts = [to_parts(error.sentence), to_parts(error.hint)]
+            says, hint = map(from_parts, _as_named(parts, back))
             raise LocalProtocolError(says, hint=hint, patients=error.patients) from None
         for (form, path), written in copies.items():
             if form == "new":

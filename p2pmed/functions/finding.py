@@ -20,6 +20,7 @@ from p2pmed.functions.desk import Days
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
+from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.keyboards import plainly
 from p2pmed.wire.typed_codes import read_hex
@@ -51,8 +52,9 @@ def find_one(found: Iterable[bytes], text: str, what: str, hint: str) -> bytes:
         )
     matching = [item for item in found if item.hex().startswith(wanted)]
     if len(matching) != 1:
+        template = f"{{0}} {several(what)} have a number that begins with {{1}}"
         raise ConfigError(
-            f"{len(matching)} {several(what)} have a number that begins with {wanted[:64]}",
+            say(template, len(matching), wanted[:64]),
             hint=hint,
         )
     return matching[0]

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError
+from p2pmed.sentences import from_parts
 from p2pmed.web.program import program_mark
 
 SOCKET: Final = "control"
@@ -124,9 +125,9 @@ async def ask(
                     return dict(line["result"])
                 else:
                     patients = [bytes.fromhex(each) for each in line.get("patients", ())]
-                    raise LocalProtocolError(
-                        line["error"], hint=line.get("hint", ""), patients=patients
-                    )
+                    parts = line.get("parts") or (line["error"], line.get("hint", ""))
+                    message, hint = map(from_parts, parts)
+                    raise LocalProtocolError(message, hint=hint, patients=patients)
     except OSError as error:
         raise ConfigError(
             "a process uses this home but does not answer",

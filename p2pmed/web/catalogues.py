@@ -4,6 +4,9 @@ Rule: English is what the code says. A catalogue is a gettext ``.po`` file in ``
 that is marked ``fuzzy`` was translated by a machine, and nobody has confirmed it. A sentence that
 names a value has numbered blanks there, ``{0}``: what stands in them stays as it is, but for names
 that are ours, as a vaccine's or a role's.
+
+An error carries its template and values, and is looked up by the template. Only finished text, such
+as a line that a record has stored, is matched against templates; never against an error's.
 """
 
 from __future__ import annotations
@@ -15,6 +18,8 @@ from collections.abc import Iterator
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, Final
+
+from p2pmed.sentences import ErrorText, Sentence, in_words
 
 LOCALE: Final = Path(__file__).parent / "locale"
 LANGUAGES: Final = {
@@ -36,6 +41,8 @@ FIELD: Final = "field"
 """The context of what fields are called."""
 NAME: Final = "name"
 """The context of names that have words in a blank, too."""
+ERROR: Final = "error"
+"""The flag of templates that only errors use."""
 BLANK: Final = re.compile(r"\\{\d\\}")
 """As ``re.escape`` spells it."""
 LINE: Final = re.compile(r'(?:(msg\w+)(?:\[(\d)\])? )?(".*")')
@@ -48,17 +55,17 @@ class _Words(gettext.GNUTranslations):
     def _parse(self, fp: Any) -> None:
         self.confirmed, self.sentences = set[str](), list[str]()
         self._catalog: dict[str | tuple[str, int], str] = {}
-        for is_fuzzy, entry in _entries(fp.read()):
+        for flags, entry in _entries(fp.read()):
             english = entry["msgid", 0]
             if not english:
                 rule = entry["msgstr", 0].partition("plural=")[2].partition(";")[0]
                 self.plural = gettext.c2py(rule or "n != 1")
                 continue
-            if not is_fuzzy:
+            if "fuzzy" not in flags:
                 self.confirmed.add(english)
             if ("msgctxt", 0) in entry:
                 english = f"{entry['msgctxt', 0]}\x04{english}"
-            elif "{0}" in english:
+            elif "{0}" in english and ERROR not in flags:
                 self.sentences.append(english)
             for (field, number), said in entry.items():
                 if field == "msgstr" and said:
@@ -66,19 +73,19 @@ class _Words(gettext.GNUTranslations):
                     self._catalog[(english, number) if several else english] = said
 
 
-def _entries(text: str) -> Iterator[tuple[bool, dict[tuple[str, int], str]]]:
-    """Whether each entry is marked ``fuzzy``, and its texts by field and number."""
+def _entries(text: str) -> Iterator[tuple[list[str], dict[tuple[str, int], str]]]:
+    """Each entry's flags, such as ``fuzzy``, and its texts by field and number."""
     for block in text.split("\n\n"):
         found: dict[tuple[str, int], str] = {}
-        field, is_fuzzy = ("", 0), False
+        field, flags = ("", 0), list[str]()
         for line in block.splitlines():
-            if line.startswith("#"):
-                is_fuzzy = is_fuzzy or (line.startswith("#,") and "fuzzy" in line)
+            if line.startswith("#,"):
+                flags += line.split(", ")[1:]
             elif match := LINE.fullmatch(line):
                 field = (match[1], int(match[2] or 0)) if match[1] else field
                 found[field] = found.get(field, "") + json.loads(match[3])
         if found:
-            yield is_fuzzy, found
+            yield flags, found
 
 
 def chosen(asked: str, accepted: str) -> str:
@@ -102,8 +109,35 @@ class Catalogue:
             self.confirmed = frozenset(read.confirmed)
             self._sentences = tuple(read.sentences)
 
+    def error(self, text: str) -> str:
+        """Translate an error's message or hint by the template that it carries."""
+        if not isinstance(text, Sentence):
+            return self.told(text)
+        if type(text) is not Sentence or not text.values:
+            return in_words(text, self)
+        template = self._template(text.english)
+        values = [
+            self.error(each) if isinstance(each, Sentence) else self._named(format(each))
+            for each in text.values
+        ]
+        if text.english.startswith("{0}: ") and not isinstance(text.values[0], Sentence):
+            values[0] = self._called(format(text.values[0]))
+        if text.english.endswith(f": {{{len(values) - 1}}}") and values[-1] == text.values[-1]:
+            values[-1] = self.words.gettext(values[-1]) if " " in values[-1] else values[-1]
+        return template.format(*values)
+
+    def _template(self, english: str) -> str:
+        """An error's template in this language; the name of a field before it is translated too."""
+        for said in (self.words.gettext(english), self.words.pgettext(ANSWER, english)):
+            if said != english:
+                return said
+        name, colon, rest = english.partition(": ")
+        return f"{self._called(name)}: {self._template(rest)}" if colon and rest else english
+
     def told(self, english: str) -> str:
-        """A finished sentence of ours, such as an error's; English where nobody translated it."""
+        """Translate finished text of ours; it stays English where nobody has translated it."""
+        if isinstance(english, ErrorText):
+            return self.error(english)
         if said := self._known(english):
             return said
         for end in (". ", "; "):  # an error, and what to do about it

@@ -31,6 +31,7 @@ from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_sys
 from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
+from p2pmed.sentences import to_parts
 from p2pmed.storage.files import replace_file
 from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.metrics import serve_metrics
@@ -186,5 +187,6 @@ async def _run(
 
 
 def _failed(error: P2pmedError) -> dict[str, Any]:
-    told = {"error": str(error), "hint": error.hint, "type": type(error).__name__}
+    told: dict[str, Any] = {"error": str(error), "hint": error.hint, "type": type(error).__name__}
+    told["parts"] = [to_parts(error.sentence), to_parts(error.hint)]
     return {**told, "patients": [patient.hex() for patient in error.patients]}

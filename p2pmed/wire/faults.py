@@ -10,6 +10,8 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.sentences import error_text, say
+
 _REASON = "not a code: small letters, digits and hyphens, such as typing-error"
 PATTERNS: Final = {
     r"\A[!\"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}\Z": "not 1 to 20 letters, digits and signs as "
@@ -48,12 +50,14 @@ def in_words(fault: str, kind: type[msgspec.Struct]) -> str:
     """A complaint of msgspec about a ``kind``, as ``field: what is wrong``; others as they are."""
     said, _, path = fault.removeprefix(f"{kind.__name__}: ").partition(" - at ")
     for pattern, words in SAID:
-        said = re.sub(f"^{pattern}$", words, said)
+        if found_number := re.fullmatch(pattern, said):
+            said = say(words.replace(r"\1", "{0}"), *found_number.groups())
     if _REGEX.fullmatch(said):
         found = [words for pattern, words in PATTERNS.items() if repr(pattern) in said]
         said = found[0] if found else said
-    said = said.replace("Expected `", "expected `")
-    return f"{_field(path, kind)}: {said}" if path else said
+    if "Expected `" in said:
+        said = said.replace("Expected `", "expected `")
+    return say("{0}: {1}", _field(path, kind), error_text(said)) if path else said
 
 
 def _field(path: str, kind: Any) -> str:

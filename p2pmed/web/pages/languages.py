@@ -18,7 +18,7 @@ from markupsafe import Markup, escape
 
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.sentences import Sentence, in_words
+from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
 from p2pmed.web.pages.dose_words import amount_in, amounts_in, dose_in
@@ -85,9 +85,13 @@ class Language:
 
     def told(self, english: object) -> str:
         """A finished sentence, such as an error or how an act is explained."""
-        if isinstance(english, Sentence):
-            return self.said(english)
-        said = FLAG.sub("", self._catalogue.told(str(english)))
+        if isinstance(english, BaseException):
+            english = sentence_of(english)
+        return self.said(english) if isinstance(english, Sentence) else self.error(str(english))
+
+    def error(self, english: str) -> str:
+        """An error's message or hint, without the flags that only a terminal needs."""
+        said = FLAG.sub("", self._catalogue.error(english))
         return self._turned(said if said == english else amounts_in(self._words, said))
 
     def asked(self, question: str) -> str:
@@ -347,7 +351,7 @@ def warns(line: object) -> str:
 
     Our own words decide it. They could harm if they were translated wrongly.
     """
-    if not isinstance(line, Sentence):
+    if not isinstance(line, Sentence) or isinstance(line, ErrorText):
         return ""
     if STOPS.search(line.english):
         return "stop"
