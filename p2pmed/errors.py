@@ -30,7 +30,7 @@ from collections.abc import Sequence
 from errno import ENOSPC
 from typing import Final
 
-from p2pmed.sentences import error_text, say
+from p2pmed.sentences import Sentence, error_text, say
 
 __all__ = [
     "ConfigError",
@@ -68,7 +68,7 @@ class P2pmedError(Exception):
     def __init__(self, message: str, *, hint: str = "", patients: Sequence[bytes] = ()) -> None:
         super().__init__(str(message))
         self.sentence = error_text(message)
-        self.hint = error_text(hint)
+        self.hint = error_text(hint) if isinstance(hint, Sentence) else hint
         self.patients = patients
 
     @property
@@ -76,7 +76,7 @@ class P2pmedError(Exception):
         """The message and the hint as one translatable text."""
         if not self.hint:
             return error_text(say("{0}.", self.sentence))
-        return error_text(say("{0}. {1}", self.sentence, self.hint))
+        return error_text(say("{0}. {1}", self.sentence, error_text(self.hint)))
 
 
 class LocalProtocolError(P2pmedError):

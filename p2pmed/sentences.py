@@ -130,7 +130,9 @@ def to_parts(text: object) -> Any:
         return to_parts(text.values[0])
     if isinstance(text, _Joined):
         return [text.english.join(f"{{{n}}}" for n in range(len(text.values))), *_parts(text)]
-    return [text.english, *_parts(text)] if type(text) is Sentence else format(text)
+    if type(text) is Sentence and (text.values or text.english == text):
+        return [text.english, *_parts(text)]
+    return str(format(text))
 
 
 def _parts(text: Sentence) -> list[Any]:

@@ -19,6 +19,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from p2pmed import errors
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.node.contexts import members
 from p2pmed.values import Mutable, Value

@@ -12,6 +12,7 @@ from p2pmed.cli.columns import columns
 from p2pmed.cli.session import add_json, command, run_async
 from p2pmed.errors import ConfigError
 from p2pmed.limits import VALIDATORS_MAX
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -76,7 +77,9 @@ def _chosen(parsed: argparse.Namespace, size: Size) -> Size:
     ):
         value = getattr(parsed, name)
         if value is not None and not low <= value <= high:
-            raise ConfigError(f"--{name.replace('_', '-')} {value} where {low} to {high} can be")
+            raise ConfigError(
+                say("--{0} {1} where {2} to {3} can be", name.replace("_", "-"), value, low, high)
+            )
         chosen |= {} if value is None else {of: value}
     if parsed.nodes is not None:
         engines = (parsed.engine,) if parsed.engine else ("bft", "raft")

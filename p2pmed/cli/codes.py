@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from p2pmed.cli.session import can_type, type_secret
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.wire.saved_text import saved_text
 
 __all__ = [
@@ -76,7 +77,9 @@ def ask_pin(question: str, *, new: bool = False) -> str:
         return from_environment
     if not can_type():
         what = "PIN" if "PIN" in question else "passphrase"
-        raise ConfigError(f"a {what} is needed", hint=f"set {PIN_VARIABLE}, or use a terminal")
+        raise ConfigError(
+            say("a {0} is needed", what), hint=say("set {0}, or use a terminal", PIN_VARIABLE)
+        )
     return type_secret(question, twice=new)
 
 
@@ -86,11 +89,11 @@ def check_output(*paths: Path | None) -> None:
         if path is None or str(path) == "-":
             continue
         if path.suffix not in ENDINGS:
-            raise ConfigError(f"{path}: a name in .svg, .png or .txt is needed, or -")
+            raise ConfigError(say("{0}: a name in .svg, .png or .txt is needed, or -", path))
         if path.exists():
-            raise ConfigError(f"{path} is there already", hint="name another file")
+            raise ConfigError(say("{0} is there already", path), hint="name another file")
         if not path.parent.is_dir():
-            raise ConfigError(f"{path.parent} is no folder")
+            raise ConfigError(say("{0} is no folder", path.parent))
 
 
 def check_label(path: Path | None, label: Sequence[str]) -> None:

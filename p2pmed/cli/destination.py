@@ -15,6 +15,7 @@ from pathlib import Path
 
 from p2pmed.cli.session import add_flag, home_of
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.storage.disks import STICKS
 
 
@@ -36,7 +37,7 @@ def destination(parsed: argparse.Namespace, suffix: str) -> tuple[Path, bool]:
     home, path = home_of(parsed), Path(parsed.file)
     folder = path if path.is_dir() or parsed.file.endswith("/") else path.parent
     if not folder.is_dir():
-        raise ConfigError(f"no folder {folder}", hint=_look(folder))
+        raise ConfigError(say("no folder {0}", folder), hint=_look(folder))
     file = place_of(home, path, time.time_ns() // 1_000_000, suffix=suffix).absolute()
     if not home.is_dir() or not share_a_disk(folder, home):
         return file, False
@@ -51,11 +52,11 @@ def _refuse_unasked(home: Path, path: Path, folder: Path) -> None:
     mount, real = mount_of(folder), folder.resolve()
     for place in STICKS:
         if real.is_relative_to(place) and not mount.is_relative_to(place):
-            raise ConfigError(f"no stick or disk is mounted at {path}", hint=_look(path))
+            raise ConfigError(say("no stick or disk is mounted at {0}", path), hint=_look(path))
     if real == home.resolve().parent or (folder != path and path.suffix):
         return
     raise ConfigError(
-        f"{path} is on the same disk as the home",
+        say("{0} is on the same disk as the home", path),
         hint="name a place on a stick or another disk; to write it here, add --same-disk",
     )
 

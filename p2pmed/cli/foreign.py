@@ -13,6 +13,7 @@ from p2pmed.cli.derived import add_function
 from p2pmed.cli.session import add_flag, add_home, ask_node, command, show
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError, counted
+from p2pmed.sentences import say
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
@@ -88,7 +89,7 @@ def _revoked(path: Path | None) -> list[str]:
         return [f"{owner}{line}" for line in revoked["rids"]]
     except (ValueError, KeyError, TypeError, RecursionError):
         raise ConfigError(
-            f"{path}: not a revocation list", hint='expected {"rids": [...]}'
+            say("{0}: not a revocation list", path), hint='expected {"rids": [...]}'
         ) from None
 
 

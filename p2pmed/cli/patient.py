@@ -132,7 +132,7 @@ def add_files(parser: argparse.ArgumentParser) -> None:
 def _make(parsed: argparse.Namespace) -> int:
     for path in (parsed.ips, parsed.pdf):
         if path is not None and path.exists():
-            raise ConfigError(f"{path} exists already", hint="name a new file")
+            raise ConfigError(say("{0} exists already", path), hint="name a new file")
     if parsed.qr is not None:
         check_output(parsed.qr)
     answer = ask_act(parsed)

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from p2pmed.cli.session import add_flag, add_json, command, run_async
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 
 PASSPHRASE: Final = "practice makes perfect"  # noqa: S105 (told to everybody: nobody here is real)
 NETWORK: Final = "Shan county health"
@@ -163,7 +164,9 @@ def _refuse_real(home: Path) -> None:
     from p2pmed.storage.home import HomeFile, read_home
 
     if not open_manifest(read_home(home, HomeFile.MANIFEST))[0].is_practice:
-        raise ConfigError(f"{home} is no practice home", hint="name a new folder with --home")
+        raise ConfigError(
+            say("{0} is no practice home", home), hint="name a new folder with --home"
+        )
 
 
 def _tasks(home: Path, site: _Site) -> str:

@@ -19,6 +19,7 @@ from p2pmed.cli.output import harmless
 from p2pmed.cli.parsing import machine_words
 from p2pmed.errors import ConfigError, InUse
 from p2pmed.functions.columns import answer_lines, field_lines, lines_in, verdict_lines
+from p2pmed.sentences import say
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
@@ -114,7 +115,7 @@ def add_json(parser: argparse.ArgumentParser) -> None:
 def home_of(parsed: argparse.Namespace) -> Path:
     """The home that was named. Raises ``ConfigError`` if none was."""
     if parsed.home is None:
-        raise ConfigError("which node?", hint=f"give --home FOLDER, or set {HOME_VARIABLE}")
+        raise ConfigError("which node?", hint=say("give --home FOLDER, or set {0}", HOME_VARIABLE))
     return Path(parsed.home)
 
 
@@ -132,7 +133,7 @@ def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: 
     if not can_type():
         raise ConfigError(
             "a passphrase is needed",
-            hint=f"give --passphrase-file FILE, or set {PASSPHRASE_VARIABLE}",
+            hint=say("give --passphrase-file FILE, or set {0}", PASSPHRASE_VARIABLE),
         )
     whose = person or getattr(parsed, "home", None) or getattr(parsed, "folder", None)
     asked = f"{'new ' * confirm}passphrase{f' of {whose}' * bool(whose)}: "
@@ -192,7 +193,9 @@ def read_secret(file: Path | None, prompt: str, *, new: bool = True) -> str:
     if file is not None:
         return secret_in(file)
     if not can_type():
-        raise ConfigError(f"needed: {prompt.strip(': ')}", hint="give it in a file, see --help")
+        raise ConfigError(
+            say("needed: {0}", prompt.strip(": ")), hint="give it in a file, see --help"
+        )
     return type_secret(prompt, twice=new)
 
 

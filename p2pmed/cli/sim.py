@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.cli.session import add_flag, add_json, command
 from p2pmed.errors import ConfigError, counted, places_of
+from p2pmed.sentences import say
 from p2pmed.testing.scenarios import SCENARIOS, defects, play_of, scenario_of_defect
 
 if TYPE_CHECKING:
@@ -69,13 +70,13 @@ def _run(parsed: argparse.Namespace) -> int:
     if not 0 < seeds <= SEEDS_MAX or not 0 < parsed.jobs <= JOBS_MAX or parsed.first < 0:
         raise ConfigError(
             "seeds, jobs and the first seed are positive numbers",
-            hint=f"at most {SEEDS_MAX} seeds, and {JOBS_MAX} jobs",
+            hint=say("at most {0} seeds, and {1} jobs", SEEDS_MAX, JOBS_MAX),
         )
     sized = parsed.nodes or parsed.churn
     chosen = parsed.scenario == "gossip" or (parsed.scenario == "supply" and not parsed.churn)
     if sized and not (chosen and 2 <= parsed.nodes <= NODES_MAX):
         raise ConfigError(
-            f"--nodes is 2 to {NODES_MAX}, and goes with --scenario gossip or supply alone",
+            say("--nodes is 2 to {0}, and goes with --scenario gossip or supply alone", NODES_MAX),
             hint="--churn needs --nodes, and --scenario gossip",
         )
     if parsed.replay is not None:
@@ -119,7 +120,7 @@ def _read(resume: Path | None) -> dict[str, dict[str, Any]]:
     if resume is None or not resume.exists():
         return {}
     problem = ConfigError(
-        f"{resume} does not hold counts of an earlier run", hint="name another file"
+        say("{0} does not hold counts of an earlier run", resume), hint="name another file"
     )
     try:
         found = json.loads(resume.read_text(encoding="utf-8"))
@@ -247,7 +248,7 @@ def _replay(parsed: argparse.Namespace) -> int:
         not story.planted or story.planted in defects(story.scenario)
     )
     if not known:
-        raise ConfigError(f"{parsed.replay} names a scenario or a defect that is not there")
+        raise ConfigError(say("{0} names a scenario or a defect that is not there", parsed.replay))
     report = play_of(story.scenario)(story.seed, story.options)
     if parsed.json:
         print(json.dumps({"ok": report.passed, "violations": report.violations}))
@@ -313,7 +314,8 @@ def _wanted(parsed: argparse.Namespace) -> list[tuple[str, str]]:
     if scenario is None:
         names = ", ".join(name for scenario in SCENARIOS for name in defects(scenario))
         raise ConfigError(
-            f"no planted defect is called {parsed.planted!r}", hint=f"there are {names}"
+            say("no planted defect is called {0}", repr(parsed.planted)),
+            hint=say("there are {0}", names),
         )
     return [(scenario, parsed.planted)]
 

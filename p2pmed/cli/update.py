@@ -25,6 +25,7 @@ from p2pmed.cli.session import (
 )
 from p2pmed.cli.table import read_table
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.node.home.updates.installing import Installation, Knows
@@ -64,7 +65,7 @@ def _sign(parsed: argparse.Namespace) -> int:
 
     if not (parsed.folder / AUTHORITY_FILE).exists():
         raise ConfigError(
-            f"{parsed.folder} holds no root key, and only these sign releases",
+            say("{0} holds no root key, and only these sign releases", parsed.folder),
             hint="name the authority's folder",
         )
     issuer = load_issuer(parsed.folder, passphrase_of(parsed))
@@ -156,7 +157,11 @@ def _back(parsed: argparse.Namespace) -> int:
     known, old = _known(), place.knows(before)
     if old.home < known.home:
         raise ConfigError(
-            f"{old.version} cannot read this home, whose format {known.version} has changed",
+            say(
+                "{0} cannot read this home, whose format {1} has changed",
+                old.version,
+                known.version,
+            ),
             hint="install it again, and restore a backup that it made: `p2pmed restore`",
         )
     rules = ask_node(parsed, "mesh.show").get("rules")
@@ -188,12 +193,12 @@ def _ready(parsed: argparse.Namespace) -> tuple[Path, Installation]:
 
     home = home_of(parsed)
     if not home.is_dir():
-        raise ConfigError(f"no home at {home}", hint="make a home with: p2pmed init")
+        raise ConfigError(say("no home at {0}", home), hint="make a home with: p2pmed init")
     place = installation()
     if not asyncio.run(is_served(home)):
         raise ConfigError(
             "the node does not run, and another version is tried on a running one",
-            hint=f"p2pmed run --home {home}",
+            hint=say("p2pmed run --home {0}", home),
         )
     return home, place
 
@@ -228,7 +233,7 @@ def _change(parsed: argparse.Namespace, home: Path, place: Installation, version
         end_trial(home)
         place.forget(set(place.versions()) - {version})
         raise ConfigError(
-            f"{version} did not start, and {p2pmed.__version__} runs again",
+            say("{0} did not start, and {1} runs again", version, p2pmed.__version__),
             hint="the node's log says why",
         )
     _completed(home, place)

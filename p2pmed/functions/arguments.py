@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
 _MISSING = object()
@@ -42,7 +43,7 @@ class Arguments:
         if value is default and default is not _MISSING:
             return default  # type: ignore[no-any-return]
         if not isinstance(value, str) or len(value) > limit:
-            raise ConfigError(f"{name}: a text of at most {limit} characters is needed")
+            raise ConfigError(say("{0}: a text of at most {1} characters is needed", name, limit))
         return value
 
     def number(self, name: str, default: Any = _MISSING, *, low: int = 0, high: int = 2**53) -> int:
@@ -51,14 +52,14 @@ class Arguments:
         if value is default and default is not _MISSING:
             return default  # type: ignore[no-any-return]
         if isinstance(value, bool) or not isinstance(value, int) or not low <= value <= high:
-            raise ConfigError(f"{name}: a whole number from {low} to {high} is needed")
+            raise ConfigError(say("{0}: a whole number from {1} to {2} is needed", name, low, high))
         return value
 
     def flag(self, name: str, default: bool = False) -> bool:
         """True or false."""
         value = self._take(name, default)
         if not isinstance(value, bool):
-            raise ConfigError(f"{name}: true or false is needed")
+            raise ConfigError(say("{0}: true or false is needed", name))
         return value
 
     def key(self, name: str, default: Any = _MISSING, *, size: int = 32) -> bytes:
@@ -71,7 +72,9 @@ class Arguments:
         except ValueError:
             found = b""
         if len(found) != size:
-            raise ConfigError(f"{name}: {size} bytes in hex ({2 * size} digits) are needed")
+            raise ConfigError(
+                say("{0}: {1} bytes in hex ({2} digits) are needed", name, size, 2 * size)
+            )
         return found
 
     def texts(self, name: str, *, count_max: int = 1_000) -> list[str]:
@@ -79,16 +82,16 @@ class Arguments:
         value = self._take(name, [])
         fits = isinstance(value, list) and len(value) <= count_max
         if not fits or not all(isinstance(item, str) for item in value):
-            raise ConfigError(f"{name}: a list of at most {count_max} texts is needed")
+            raise ConfigError(say("{0}: a list of at most {1} texts is needed", name, count_max))
         return list(value)
 
     def paths(self, name: str, *, count_max: int = 1_000) -> list[str]:
         """Files on the node's machine, by absolute paths; refused to whoever is not there."""
         given = self.texts(name, count_max=count_max)
         if given and not self._local:
-            raise ConfigError(f"{name}: files are named on the node's own machine only")
+            raise ConfigError(say("{0}: files are named on the node's own machine only", name))
         if not all(text.startswith("/") for text in given):
-            raise ConfigError(f"{name}: absolute paths are needed")
+            raise ConfigError(say("{0}: absolute paths are needed", name))
         return given
 
     def path(self, name: str) -> str:
@@ -104,7 +107,7 @@ class Arguments:
         """A JSON object."""
         value = self._take(name, _MISSING)
         if not isinstance(value, dict):
-            raise ConfigError(f"{name}: a JSON object is needed")
+            raise ConfigError(say("{0}: a JSON object is needed", name))
         return value
 
     def _take(self, name: str, default: Any) -> Any:
@@ -112,5 +115,5 @@ class Arguments:
         if value is None and default is not _MISSING:
             return default
         if value is _MISSING or value is None:
-            raise ConfigError(f"{name} is needed")
+            raise ConfigError(say("{0} is needed", name))
         return value

@@ -20,6 +20,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.typed_dates import Parts, date_parts
+from p2pmed.sentences import joined, say
 from p2pmed.wire.keyboards import plainly
 
 
@@ -204,7 +205,8 @@ def lived_date(
         if question := asked_about(found or written, today, what, parts=parts):
             raise question
     raise ConfigError(
-        f"{what}: not a date", hint="write 1985-03-12, 1985-03, 1985 or unknown, or give an age"
+        say("{0}: not a date", what),
+        hint="write 1985-03-12, 1985-03, 1985 or unknown, or give an age",
     )
 
 
@@ -221,16 +223,24 @@ def asked_about(
     ahead = day > today.isoformat()[: len(day)]
     hints = []
     if ahead and int(day[:4]) <= today.year + AHEAD_YEARS:
-        hints.append(f"by the clock today is {today}: {CLOCK_HINT}")
+        hints.append(say(f"by the clock today is {{0}}: {CLOCK_HINT}", today))
     if not ahead or int(day[:4]) > today.year + CLOCK_YEARS:
         # A file of FHIR is in our calendar, whatever the clinic uses.
         setting = ", or set the clinic's calendar in p2pmed.toml" if parts else ""
         hints += [
-            f"if it is a {each.title()} date, it is {other} in ours: write it so{setting}"
+            say(
+                f"if it is a {{0}} date, it is {{1}} in ours: write it so{setting}",
+                each.title(),
+                other,
+            )
             for each, other in _others(parts or _parts(day), today)
         ]
-    why = "is still to come" if ahead else f"is more than {LIFE_YEARS} years ago"
-    return ConfigError(f"{what}: {day} {why}", hint="; ".join(hints) or "compare the year")
+    why = (
+        say("{0}: {1} is still to come", what, day)
+        if ahead
+        else say("{0}: {1} is more than {2} years ago", what, day, LIFE_YEARS)
+    )
+    return ConfigError(why, hint=joined("; ", hints) or "compare the year")
 
 
 def _others(parts: Parts | None, today: date) -> Iterator[tuple[Calendar, str]]:
@@ -288,7 +298,7 @@ def occurred_ms(text: str, path: str) -> int:
             millis = int(((fraction or "") + "000")[:3])
             since = (moment - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(milliseconds=1)
             return since + millis - _offset_ms(zone)
-    raise InvalidTransaction(f"{path}: not a FHIR date")
+    raise InvalidTransaction(say("{0}: not a FHIR date", path))
 
 
 def _offset_ms(zone: str | None) -> int:

@@ -20,7 +20,7 @@ from p2pmed.functions.desk import Days
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
-from p2pmed.sentences import say
+from p2pmed.sentences import say, sentence_of
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.keyboards import plainly
 from p2pmed.wire.typed_codes import read_hex
@@ -48,7 +48,7 @@ def find_one(found: Iterable[bytes], text: str, what: str, hint: str) -> bytes:
     wanted = read_hex(text)
     if len(wanted) < DIGITS_MIN or not set(wanted) <= set("0123456789abcdef"):
         raise ConfigError(
-            f"{what}: at least {DIGITS_MIN} digits of its number are needed", hint=hint
+            say("{0}: at least {1} digits of its number are needed", what, DIGITS_MIN), hint=hint
         )
     matching = [item for item in found if item.hex().startswith(wanted)]
     if len(matching) != 1:
@@ -84,7 +84,7 @@ def calendar_day(days: Days, text: str, name: str) -> int:
     """
     found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
     if len(found) != len("2027-03-31"):
-        raise ConfigError(f"{name}: not a whole date", hint="write it as 2027-03-31")
+        raise ConfigError(say("{0}: not a whole date", name), hint="write it as 2027-03-31")
     return (date.fromisoformat(found) - EPOCH).days
 
 
@@ -106,7 +106,8 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
         return occurred_ms(text, name)
     except InvalidTransaction:
         raise ConfigError(
-            f"{name}: not a date", hint="write 2027-03-31, 2027-03-31 08:00, or 08:00 for today"
+            say("{0}: not a date", name),
+            hint="write 2027-03-31, 2027-03-31 08:00, or 08:00 for today",
         ) from None
 
 
@@ -121,5 +122,5 @@ def built(body: Callable[[], T]) -> T:
     try:
         check_body(made)
     except msgspec.ValidationError as error:
-        raise InvalidTransaction(str(error)) from None
+        raise InvalidTransaction(sentence_of(error)) from None
     return made

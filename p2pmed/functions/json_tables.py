@@ -13,18 +13,19 @@ from typing import Any
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import typed_number
+from p2pmed.sentences import say
 
 
 class Fields:
     """One object, which refusals call ``where``. Every method raises ``ConfigError``."""
 
     def __init__(self, row: object, allowed: Collection[str], where: str) -> None:
-        hint = f"it may have {', '.join(sorted(allowed))}"
+        hint = say("it may have {0}", ", ".join(sorted(allowed)))
         if not isinstance(row, Mapping):
-            raise ConfigError(f"{where}: it is no object", hint=hint)
+            raise ConfigError(say("{0}: it is no object", where), hint=hint)
         strange = sorted(set(row) - set(allowed))
         if strange:
-            raise ConfigError(f"{where}: nothing is called {strange[0]!r}", hint=hint)
+            raise ConfigError(say("{0}: nothing is called {1}", where, repr(strange[0])), hint=hint)
         self._row: Mapping[str, Any] = {name: v for name, v in row.items() if v is not None}
         self.where = where
 
@@ -44,7 +45,7 @@ class Fields:
         """True or false, also as 1 or 0; false if it is left out."""
         value = self._row.get(name, False)
         if value not in (True, False):
-            raise ConfigError(f"{self.where}: {name} is true or false, without quotes")
+            raise ConfigError(say("{0}: {1} is true or false, without quotes", self.where, name))
         return bool(value)
 
     def number(self, name: str, times: int = 1) -> int:
@@ -55,7 +56,7 @@ class Fields:
         elif type(value) is int or (isinstance(value, float) and isfinite(value)):
             found = Fraction(str(value))
         if found is None or found < 0 or (found * times).denominator != 1:
-            raise ConfigError(f"{self.where}: {name} is no number")
+            raise ConfigError(say("{0}: {1} is no number", self.where, name))
         return int(found * times)
 
     def rows(self, name: str, allowed: Collection[str]) -> list[Fields]:
@@ -64,7 +65,7 @@ class Fields:
         codes = [each.text("code").strip().lower() for each in found if each.has("code")]
         for code in codes:
             if codes.count(code) > 1:
-                raise ConfigError(f"{self.where}: {code!r} stands twice")
+                raise ConfigError(say("{0}: {1} stands twice", self.where, repr(code)))
         return found
 
     def _name(self, row: object) -> str:
@@ -73,11 +74,13 @@ class Fields:
 
     def _text(self, value: object, name: str) -> str:
         if not isinstance(value, str) and type(value) is not int:
-            raise ConfigError(f"{self.where}: {name} is no text")
+            raise ConfigError(say("{0}: {1} is no text", self.where, name))
         return str(value)
 
     def _list(self, name: str) -> list[Any]:
         found = self._row.get(name) or []
         if not isinstance(found, list | tuple):
-            raise ConfigError(f"{self.where}: {name} is no list", hint='write it as ["a", "b"]')
+            raise ConfigError(
+                say("{0}: {1} is no list", self.where, name), hint='write it as ["a", "b"]'
+            )
         return list(found)

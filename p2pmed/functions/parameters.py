@@ -13,6 +13,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Json, schema, written_choice
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.desk import Desk
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -131,7 +132,7 @@ class Parameter(Value, kw_only=True):
                 self.name, count_max=self.says.items
             )
             if self.needed and not given:
-                raise ConfigError(f"{self.name}: at least one is needed")
+                raise ConfigError(say("{0}: at least one is needed", self.name))
             return tuple([await self._found(desk, each, *whose) for each in given])
         blank = self.says.find is not None or self.says.form == "card"
         if not self.needed and arguments.is_left_out(self.name, blank=blank):
@@ -158,7 +159,7 @@ class Parameter(Value, kw_only=True):
         signed_for = arguments.texts("person_roles", count_max=most) if roles else files
         if not len(files) == len(passphrases) == len(signed_for):
             what = "a key file, a role and a passphrase" if roles else "a key file and a passphrase"
-            raise ConfigError(f"{self.name}: each person needs {what}")
+            raise ConfigError(say("{0}: each person needs {1}", self.name, what))
         chosen = [_chosen(roles, each, "role") for each in signed_for] if roles else []
         people = [
             await desk.person(file, passphrase)
@@ -249,7 +250,9 @@ def _chosen(choices: type[Enum] | Mapping[str, Any], given: str, what: str) -> A
             if written_choice(each) == given:
                 return each
     if given not in known:
-        raise ConfigError(f"{what}: no such choice", hint=f"one of {', '.join(known)}")
+        raise ConfigError(
+            say("{0}: no such choice", what), hint=say("one of {0}", ", ".join(known))
+        )
     return known[given]
 
 

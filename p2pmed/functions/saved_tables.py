@@ -19,6 +19,7 @@ from zipfile import BadZipFile, ZipFile
 
 from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
+from p2pmed.sentences import say
 from p2pmed.wire.saved_text import saved_text
 
 TABLE_BYTES_MAX: Final = 8_000_000
@@ -48,7 +49,7 @@ def table_text(raw: bytes, what: str) -> str:
 
 def _unreadable(what: str) -> ConfigError:
     return ConfigError(
-        f"{what} cannot be read as a table", hint="save it as .xlsx, or as CSV in UTF-8"
+        say("{0} cannot be read as a table", what), hint="save it as .xlsx, or as CSV in UTF-8"
     )
 
 
@@ -121,15 +122,15 @@ def read_json(text: str, what: str) -> Any:
     def once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         twice = [key for key, count in Counter(key for key, _ in pairs).items() if count > 1]
         if twice:
-            raise ConfigError(f"{what}: {twice[0][:40]!r} stands twice")
+            raise ConfigError(say("{0}: {1} stands twice", what, repr(twice[0][:40])))
         return dict(pairs)
 
     try:
         return json.loads(text, object_pairs_hook=once)
     except json.JSONDecodeError as error:
         raise ConfigError(
-            f"{what}: not JSON at line {error.lineno}, column {error.colno}",
+            say("{0}: not JSON at line {1}, column {2}", what, error.lineno, error.colno),
             hint="look for a comma, quote or bracket that is missing or too much",
         ) from None
     except (ValueError, RecursionError):
-        raise ConfigError(f"{what}: not JSON") from None
+        raise ConfigError(say("{0}: not JSON", what)) from None

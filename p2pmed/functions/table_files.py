@@ -79,7 +79,9 @@ def lines_of(text: str, separator: str, *, singly: bool = False) -> Iterator[Lin
                 if cells:
                     yield before + reader.line_num, cells
         except csv.Error as error:
-            raise ConfigError(f"table: line {before + reader.line_num}: {error}") from None
+            raise ConfigError(
+                say("table: line {0}: {1}", before + reader.line_num, error)
+            ) from None
 
 
 def read_table(
@@ -105,7 +107,7 @@ def find_table(text: str, columns: Sequence[str], needed: Sequence[str]) -> Tabl
     for number, cells in [line for line in lines if line[0] >= start][1:]:
         where = f"table: line {number}"
         if len(cells) > len(names):
-            raise ConfigError(f"{where}: more columns than the table's head", hint=_COMMA)
+            raise ConfigError(say("{0}: more columns than the table's head", where), hint=_COMMA)
         row = dict.fromkeys(columns, "") | dict(zip(names, cells, strict=False))
         is_total = _TOTAL.fullmatch(next(filter(None, cells)))
         if cells == head or (is_total and not re.search(r"\d", row[needed[0]])):
@@ -140,11 +142,11 @@ def _names(cells: Sequence[str], columns: Sequence[str], needed: Sequence[str]) 
     absent = [name for name in columns if name not in names]
     for name in needed:
         if name in absent:
-            raise ConfigError(f"table: no column {name!r}", hint=hint)
+            raise ConfigError(say("table: no column {0}", repr(name)), hint=hint)
     for name in names:
         if name in columns and names.count(name) > 1:
-            raise ConfigError(f"table: {name!r} stands twice", hint=hint)
+            raise ConfigError(say("table: {0} stands twice", repr(name)), hint=hint)
         is_near = get_close_matches(name, absent, cutoff=0.75) or {*name.split("_")} & {*absent}
         if name not in columns and is_near:
-            raise ConfigError(f"table: nothing is called {name!r}", hint=hint)
+            raise ConfigError(say("table: nothing is called {0}", repr(name)), hint=hint)
     return names

@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 from unicodedata import combining, normalize
 
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly
 
@@ -121,7 +122,8 @@ def date_parts(text: str, what: str) -> Parts | None:
     if len(found) > 1:
         one, other = ("{:04}-{:02}-{:02}".format(*each) for each in found)
         raise ConfigError(
-            f"{what}: is {text.strip()} the day {one}, or {other}?", hint="write the year first"
+            say("{0}: is {1} the day {2}, or {3}?", what, text.strip(), one, other),
+            hint="write the year first",
         )
     return found[0]
 

@@ -12,6 +12,7 @@ from fractions import Fraction
 from typing import Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.wire.keyboards import plainly
 
 CHARS_MAX: Final = 40
@@ -60,7 +61,13 @@ def typed_number(text: str, what: str, mark: str = "") -> Fraction | None:
     found = number_meanings(text, mark)
     if len(found) > 1:
         raise ConfigError(
-            f"{what}: is {text.strip()} the number {float(found[0]):g}, or {found[1]}?",
+            say(
+                "{0}: is {1} the number {2}, or {3}?",
+                what,
+                text.strip(),
+                f"{float(found[0]):g}",
+                found[1],
+            ),
             hint="write thousands without a mark, and decimals with fewer or more than 3 digits",
         )
     return found[0] if found else None

@@ -40,6 +40,7 @@ from p2pmed.identity.manifest import (
     open_manifest,
 )
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
+from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -77,7 +78,7 @@ class Issuer:
         try:
             manifest, network_id = open_manifest(self.manifest_raw)
         except DecodeError as error:
-            raise CredentialError(f"the issuer's manifest cannot be read: {error}") from None
+            raise CredentialError(say("the issuer's manifest cannot be read: {0}", error)) from None
         keys = tuple(public_key(seed) for seed in self.seeds)
         own = None
         if self.chain:
@@ -100,7 +101,7 @@ class Issuer:
         Raises ``LocalProtocolError`` if the name or the number of roots cannot be.
         """
         if not 1 <= roots <= ROOT_KEYS_MAX:
-            raise LocalProtocolError(f"a network has 1 to {ROOT_KEYS_MAX} root keys")
+            raise LocalProtocolError(say("a network has 1 to {0} root keys", ROOT_KEYS_MAX))
         seeds = tuple(entropy.token(32) for _ in range(roots))
         raw = make_manifest(name, seeds, created_ms=created_ms, entropy=entropy)
         return cls(seeds=seeds, manifest_raw=raw)

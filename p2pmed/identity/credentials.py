@@ -29,6 +29,7 @@ from p2pmed.identity.keys import check_box_key, check_signing_key, public_key
 from p2pmed.identity.manifest import Manifest
 from p2pmed.identity.roles import Role
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, TimeMs, Wire
@@ -115,7 +116,9 @@ def sort_roles(roles: Iterable[Role | str]) -> tuple[Role, ...]:
     try:
         return tuple(sorted({Role(role) for role in roles}))
     except ValueError:
-        raise CredentialError("an unknown role", hint=f"roles are {', '.join(Role)}") from None
+        raise CredentialError(
+            "an unknown role", hint=say("roles are {0}", ", ".join(Role))
+        ) from None
 
 
 def covers(place: str, inner: str) -> bool:
@@ -139,7 +142,7 @@ def check_words(name: str, place: str) -> None:
     if not sound or len(parts) > PLACE_PARTS_MAX or not is_printable(place):
         raise CredentialError(
             "a place that is not written as one",
-            hint=f"at most {PLACE_PARTS_MAX} names with / between them, like county/village",
+            hint=say("at most {0} names with / between them, like county/village", PLACE_PARTS_MAX),
         )
 
 
@@ -152,7 +155,7 @@ def issue_credential(credential: Credential, *, seed: bytes) -> bytes:
         payload = cbor.encode_new(codec.plain(credential))
         _check_statement(codec.decode(payload, Credential))
     except (DecodeError, InvalidTransaction) as error:
-        raise CredentialError(f"no credential can say this: {error}") from None
+        raise CredentialError(say("no credential can say this: {0}", error)) from None
     if public_key(seed) != credential.issuer:
         raise CredentialError("the issuing key is not the issuer that the credential names")
     raw = cose.sign(
@@ -162,7 +165,7 @@ def issue_credential(credential: Credential, *, seed: bytes) -> bytes:
         external=cose.external_data(PURPOSE, credential.network),
     )
     if len(raw) > CREDENTIAL_BYTES_MAX:
-        raise CredentialError(f"a credential longer than {CREDENTIAL_BYTES_MAX} bytes")
+        raise CredentialError(say("a credential longer than {0} bytes", CREDENTIAL_BYTES_MAX))
     return raw
 
 
@@ -177,7 +180,7 @@ def open_credential(raw: bytes, *, network_id: bytes, verify: Verify = cose.veri
         )
         credential = codec.decode(signed.payload, Credential)
     except DecodeError as error:
-        raise CredentialError(f"not a credential: {error}") from None
+        raise CredentialError(say("not a credential: {0}", error)) from None
     if credential.network != network_id:
         raise CredentialError(
             "the credential is of another network",
@@ -209,7 +212,9 @@ def check_chain(
         raise CredentialError("no credential was shown")
     if len(chain) > CREDENTIAL_CHAIN_MAX:
         raise CredentialError(
-            f"a chain of {len(chain)} credentials where {CREDENTIAL_CHAIN_MAX} are allowed",
+            say(
+                "a chain of {0} credentials where {1} are allowed", len(chain), CREDENTIAL_CHAIN_MAX
+            ),
             hint="have the credential issued by somebody nearer to the authority",
         )
     links: list[Credential] = []
@@ -274,7 +279,7 @@ def _check_delegation(above: Credential, below: Credential) -> None:
         raise CredentialError("the credential is not signed by the one before it in the chain")
     for role in (*below.roles, *below.delegate):
         if role not in above.delegate:
-            raise CredentialError(f"the issuer may not issue the role {role.value}")
+            raise CredentialError(say("the issuer may not issue the role {0}", role.value))
     if not covers(above.place, below.place):
         raise CredentialError("the credential's place lies outside its issuer's")
     if below.not_before < above.not_before or below.not_after > above.not_after:

@@ -48,6 +48,7 @@ from p2pmed.identity.retired import unwrap, wrap
 from p2pmed.identity.roots import RetirementSigned
 from p2pmed.identity.spelling import check_composed
 from p2pmed.limits import CREDENTIAL_CHAIN_MAX
+from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.faults import in_words
@@ -148,7 +149,7 @@ def make_request(keys: DeviceKeys, *, name: str, roles: Iterable[Role | str], pl
         _check_request(codec.decode(payload, Request))
     except (DecodeError, InvalidTransaction, CredentialError) as error:
         said = in_words(str(error), Request)
-        raise ConfigError(f"no request can say this: {said}", hint=error.hint) from None
+        raise ConfigError(say("no request can say this: {0}", said), hint=error.hint) from None
     return keys.sign(payload, PURPOSE, b"")
 
 
@@ -194,7 +195,7 @@ def check_answer(
     try:
         manifest, found = open_manifest(answer.manifest)
     except DecodeError as error:
-        raise CredentialError(f"the answer's manifest cannot be read: {error}") from None
+        raise CredentialError(say("the answer's manifest cannot be read: {0}", error)) from None
     if network_id is not None and found != network_id:
         raise CredentialError(
             "the answer comes from another network",
@@ -283,13 +284,13 @@ def _from_text(label: Label, text: str) -> bytes:
     """The bytes in an armoured text. Raises ``ConfigError`` with what a person can act on."""
     called = _CALLED[label]
     if len(text) > (RETIRED_CHARS_MAX if label is Label.ANSWER_2 else TEXT_CHARS_MAX):
-        raise ConfigError(f"{len(text)} characters are too many for {called}")
+        raise ConfigError(say("{0} characters are too many for {1}", len(text), called))
     found = find_armoured(text, label.split("-")[1])
     if found is None or found.label != label:
-        raise ConfigError(_not_this(label, found), hint=f"it begins with {label}:")
+        raise ConfigError(_not_this(label, found), hint=say("it begins with {0}:", label))
     if not found.whole:
         raise ConfigError(
-            f"{called} is cut off: the full stop at its end is missing",
+            say("{0} is cut off: the full stop at its end is missing", called),
             hint="copy the whole text again",
         )
     try:
@@ -314,5 +315,5 @@ def _not_this(label: Label, found: Mailed | None) -> str:
 def _changed(label: Label, error: Exception | None) -> ConfigError:
     why = f" ({error})" if isinstance(error, DecodeError | CredentialError) else ""
     return ConfigError(
-        f"{_CALLED[label]} was changed on its way{why}", hint="copy the whole text again"
+        say("{0} was changed on its way{1}", _CALLED[label], why), hint="copy the whole text again"
     )

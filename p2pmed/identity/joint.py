@@ -28,6 +28,7 @@ from nacl.exceptions import CryptoError
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction
 from p2pmed.identity import sealing
+from p2pmed.sentences import say
 
 HOLDERS_MAX: Final = 32
 ORDER: Final = 2**252 + 27742317777372353535851937790883648493
@@ -47,7 +48,7 @@ def deal(*, threshold: int, count: int, entropy: Entropy) -> tuple[bytes, list[b
     Raises ``InvalidTransaction`` unless ``2 <= threshold <= count <= HOLDERS_MAX``.
     """
     if not 2 <= threshold <= count <= HOLDERS_MAX:
-        raise InvalidTransaction(f"{threshold} of {count} holders cannot be")
+        raise InvalidTransaction(say("{0} of {1} holders cannot be", threshold, count))
     rows = [
         int.from_bytes(bindings.crypto_core_ed25519_scalar_reduce(entropy.token(64)), "little")
         for _ in range(threshold)
@@ -102,7 +103,7 @@ class JointSecret:
     def unwrap(self, wrapped: bytes, *, domain: str, context: Sequence[bytes | str]) -> bytes:
         """As ``sealing.unwrap``. Raises ``DecodeError`` or ``Denied``."""
         if len(wrapped) < sealing.WRAP_BYTES:
-            raise DecodeError(f"a wrapped key of {len(wrapped)} bytes")
+            raise DecodeError(say("a wrapped key of {0} bytes", len(wrapped)))
         sealing.check_suite(wrapped[0])
         ephemeral, ciphertext = wrapped[1:33], wrapped[33:]
         shared = combine({point: give(ephemeral) for point, give in self._holders.items()})

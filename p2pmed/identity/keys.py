@@ -29,6 +29,7 @@ from nacl.exceptions import CryptoError
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
+from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.hashing import digest
@@ -258,7 +259,7 @@ class DeviceKeys:
             return self.vote_seeds[epoch]
         except KeyError:
             raise LocalProtocolError(
-                f"this device has no vote key for epoch {epoch}",
+                say("this device has no vote key for epoch {0}", epoch),
                 hint="past vote keys are deleted; later ones are made two epochs ahead",
             ) from None
 

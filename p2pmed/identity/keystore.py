@@ -26,6 +26,7 @@ from nacl.exceptions import CryptoError
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, DecodeError, Locked
 from p2pmed.identity.stretching import spellings
+from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
 from p2pmed.wire.hashing import digest
@@ -82,7 +83,9 @@ def seal_keystore(
     2..10 passes and 19 MiB..1 GiB.
     """
     if len(secret) > SECRET_BYTES_MAX:
-        raise ConfigError(f"a secret of {len(secret)} bytes where {SECRET_BYTES_MAX} are allowed")
+        raise ConfigError(
+            say("a secret of {0} bytes where {1} are allowed", len(secret), SECRET_BYTES_MAX)
+        )
     header = _Header(
         magic="p2pmed-keystore",
         version=1,
@@ -141,7 +144,7 @@ def open_keystore(raw: bytes, passphrase: str, *, exact: bool = False) -> bytes:
 def _key(passphrase: str, header: _Header) -> bytes:
     """32 bytes by argon2id; the passphrase is taken as NFC in UTF-8."""
     if not passphrase or len(passphrase) > PASSPHRASE_CHARS_MAX:
-        raise ConfigError(f"a passphrase has 1 to {PASSPHRASE_CHARS_MAX} characters")
+        raise ConfigError(say("a passphrase has 1 to {0} characters", PASSPHRASE_CHARS_MAX))
     try:
         spelled = composed(passphrase).encode()
     except UnicodeEncodeError:
@@ -158,7 +161,9 @@ def _key(passphrase: str, header: _Header) -> bytes:
         )
     except CryptoError:
         raise ConfigError(
-            f"this machine cannot spare the {header.memlimit_bytes // MIB} MiB of memory that "
-            "the keystore asks for",
+            say(
+                "this machine cannot spare the {0} MiB of memory that the keystore asks for",
+                header.memlimit_bytes // MIB,
+            ),
             hint="close other programs and try again",
         ) from None

@@ -18,6 +18,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import CredentialError, DecodeError, LocalProtocolError
 from p2pmed.identity.keys import check_signing_key, public_key
 from p2pmed.identity.spelling import check_composed
+from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, TimeMs, Wire
 from p2pmed.wire.hashing import hash_bytes
@@ -68,7 +69,7 @@ def make_manifest(
     try:
         _check(codec.decode(payload, Manifest))
     except (DecodeError, CredentialError) as error:
-        raise LocalProtocolError(f"no manifest can say this: {error}") from None
+        raise LocalProtocolError(say("no manifest can say this: {0}", error)) from None
     return cose.sign(
         payload,
         seed=root_seeds[0],

@@ -22,6 +22,7 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.credentials import CREDENTIAL_BYTES_MAX, Verify, open_credential
 from p2pmed.identity.manifest import ROOT_KEYS_MAX
 from p2pmed.identity.persons import Countersignature, PersonKeys, check_countersignature
+from p2pmed.sentences import say
 from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes32, Count, Wire
 from p2pmed.wire.hashing import digest, hash_bytes
@@ -132,5 +133,5 @@ def check_retirement(
         check_countersignature(word, network, PURPOSE, said, verify=verify)
     if len(signers) < votes_needed(len(voters)):
         raise CredentialError(
-            f"{len(signers)} roots said it where {votes_needed(len(voters))} are needed"
+            say("{0} roots said it where {1} are needed", len(signers), votes_needed(len(voters)))
         )

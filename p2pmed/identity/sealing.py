@@ -30,6 +30,7 @@ from nacl import bindings
 from nacl.exceptions import CryptoError
 
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction
+from p2pmed.sentences import say
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import hash_bytes
 
@@ -106,7 +107,7 @@ def box_id(public: bytes) -> bytes:
 def check_suite(suite: int) -> None:
     """Raises ``DecodeError`` unless ``suite`` is the one there is."""
     if suite != SUITE:
-        raise DecodeError(f"sealed with suite {suite}, and only {SUITE} is known")
+        raise DecodeError(say("sealed with suite {0}, and only {1} is known", suite, SUITE))
 
 
 def wrap(
@@ -143,7 +144,7 @@ def unwrap(
     if not isinstance(secret, bytes):
         return secret.unwrap(wrapped, domain=domain, context=context)
     if len(wrapped) < WRAP_BYTES:
-        raise DecodeError(f"a wrapped key of {len(wrapped)} bytes")
+        raise DecodeError(say("a wrapped key of {0} bytes", len(wrapped)))
     check_suite(wrapped[0])
     try:
         return _suite().decrypt(

@@ -17,6 +17,7 @@ from typing import Final
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import InvalidTransaction
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 SHARES_MAX: Final = 255
@@ -49,7 +50,7 @@ def split(secret: bytes, *, threshold: int, count: int, entropy: Entropy) -> lis
     Raises ``InvalidTransaction`` unless ``1 <= threshold <= count <= 255`` and there is a secret.
     """
     if not secret or not 1 <= threshold <= count <= SHARES_MAX:
-        raise InvalidTransaction(f"{threshold} of {count} shares cannot be made")
+        raise InvalidTransaction(say("{0} of {1} shares cannot be made", threshold, count))
     rows = [secret, *(entropy.token(len(secret)) for _ in range(threshold - 1))]
     return [SecretShare(point, _at(point, rows)) for point in range(1, count + 1)]
 

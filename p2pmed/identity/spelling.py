@@ -7,6 +7,7 @@ right; but nobody sees the difference on a screen, so the refusal holds the spel
 from __future__ import annotations
 
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.wire.text import composed
 
 
@@ -15,6 +16,9 @@ def check_composed(what: str, text: str) -> None:
     right = composed(text)
     if text != right:
         raise ConfigError(
-            f"the {what} is written with accents (or parts of letters) as characters of their own",
-            hint=f"it looks alike, but copy it from here and give it again: {right}",
+            say(
+                "the {0} is written with accents (or parts of letters) as characters of their own",
+                what,
+            ),
+            hint=say("it looks alike, but copy it from here and give it again: {0}", right),
         )

@@ -24,6 +24,7 @@ from p2pmed.errors import ConfigError, DecodeError, Denied, Locked
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import CHARS_MAX, USUAL, Cost, spellings, stretch
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, TimeMs, Wire
@@ -159,7 +160,7 @@ def _opened(way: _Way, spelled: Iterable[str], pepper: bytes, person: bytes, by_
         key = _key(words, way, pepper, _label(by_pin, person))
         with contextlib.suppress(DecodeError):
             return sealing.open_sealed(key, way.sealed[:24], way.sealed[24:], person)
-    raise Locked(f"wrong {'PIN' if by_pin else 'passphrase'}")
+    raise Locked(say("wrong {0}", "PIN" if by_pin else "passphrase"))
 
 
 def with_words(
@@ -174,7 +175,7 @@ def with_words(
 def with_pin(raw: bytes, pin: str, opened: OpenedStaff, *, entropy: Entropy, cost: Cost) -> bytes:
     """The file with a PIN beside the passphrase. Raises ``ConfigError`` for too short a one."""
     if not PIN_CHARS_MIN <= len(pin) <= CHARS_MAX:
-        raise ConfigError(f"a PIN of fewer than {PIN_CHARS_MIN} characters, or far too many")
+        raise ConfigError(say("a PIN of fewer than {0} characters, or far too many", PIN_CHARS_MIN))
     file, salt = read_staff(raw), entropy.token(16)
     way = _way(pin, opened.keys, opened.pin_pepper, salt, opened.pin_pepper, True, entropy, cost)
     return codec.encode(msgspec.structs.replace(file, pin=way))
@@ -202,7 +203,7 @@ def _under_words(
 ) -> _Way:
     if len(words) < WORDS_CHARS_MIN:
         raise ConfigError(
-            f"a passphrase of fewer than {WORDS_CHARS_MIN} characters",
+            say("a passphrase of fewer than {0} characters", WORDS_CHARS_MIN),
             hint="six random words are easy to remember and hard to guess",
         )
     return _way(words, keys, pin_pepper, entropy.token(16), pepper, False, entropy, cost)
@@ -237,7 +238,7 @@ def _key(words: str, way: _Way, pepper: bytes, label: bytes) -> bytes:
 
 def _wrap_boxes(boxes: Sequence[bytes], box_key: bytes, person: bytes, device: bytes) -> bytes:
     if not 1 <= len(boxes) <= BOXES_MAX:
-        raise ConfigError(f"{len(boxes)} box secrets where 1 to {BOXES_MAX} can be")
+        raise ConfigError(say("{0} box secrets where 1 to {1} can be", len(boxes), BOXES_MAX))
     context = (device, person)
     return sealing.wrap(box_key, b"".join(boxes), domain=DOMAIN, context=context)
 

@@ -16,6 +16,7 @@ from nacl import bindings
 from nacl.exceptions import CryptoError
 
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed
 
@@ -59,7 +60,7 @@ def stretch(words: str, *, salt: bytes, cost: Cost) -> bytes:
     Raises ``ConfigError`` if there are no words, too many, or no memory for it.
     """
     if not words or len(words) > CHARS_MAX:
-        raise ConfigError(f"a PIN or passphrase has 1 to {CHARS_MAX} characters")
+        raise ConfigError(say("a PIN or passphrase has 1 to {0} characters", CHARS_MAX))
     try:
         spelled = composed(words).encode()
     except UnicodeEncodeError:
@@ -76,6 +77,6 @@ def stretch(words: str, *, salt: bytes, cost: Cost) -> bytes:
         )
     except CryptoError:
         raise ConfigError(
-            f"this machine cannot spare {cost.memory_mib} MiB of memory",
+            say("this machine cannot spare {0} MiB of memory", cost.memory_mib),
             hint="close other programs and try again",
         ) from None

@@ -20,6 +20,7 @@ from enum import Enum
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 Tree: TypeAlias = Any
@@ -305,26 +306,30 @@ def _check(
 ) -> None:
     nodes[0] -= 1
     if nodes[0] < 0:
-        raise InvalidTransaction(f"rule at {path}: more than {NODES_MAX} expressions")
+        raise InvalidTransaction(say("rule at {0}: more than {1} expressions", path, NODES_MAX))
     if type(tree) not in (list, tuple):
         try:
             _constant(tree)
         except _Fault:
-            raise InvalidTransaction(f"rule at {path}: not a constant of the language") from None
+            raise InvalidTransaction(
+                say("rule at {0}: not a constant of the language", path)
+            ) from None
         return
     if depth == 0:
-        raise InvalidTransaction(f"rule at {path}: deeper than {DEPTH_MAX}")
+        raise InvalidTransaction(say("rule at {0}: deeper than {1}", path, DEPTH_MAX))
     name = tree[0] if tree and type(tree[0]) is str else None
     operation = OPERATIONS.get(name) if name is not None else None
     if operation is None:
-        raise InvalidTransaction(f"rule at {path}: not an operation of the language")
+        raise InvalidTransaction(say("rule at {0}: not an operation of the language", path))
     if not operation.least <= len(tree) - 1 <= operation.most:
-        raise InvalidTransaction(f"rule at {path}: {len(tree) - 1} operands of {name!r}")
+        raise InvalidTransaction(
+            say("rule at {0}: {1} operands of {2}", path, len(tree) - 1, repr(name))
+        )
     for place in operation.names:
         if not _is_name(tree[1 + place]):
-            raise InvalidTransaction(f"rule at {path}[{1 + place}]: not a name")
+            raise InvalidTransaction(say("rule at {0}[{1}]: not a name", path, 1 + place))
     if name == "var" and bound is not None and tree[1] not in bound:
-        raise InvalidTransaction(f"rule at {path}[1]: a name that nothing binds")
+        raise InvalidTransaction(say("rule at {0}[1]: a name that nothing binds", path))
     for index in range(1, len(tree)):
         if index - 1 in operation.names:
             continue

@@ -17,6 +17,7 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.errors import DecodeError, InvalidTransaction
+from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.faults import in_words
@@ -61,7 +62,7 @@ def check_gtin(gtin: str) -> None:
 def check_optional_id(field: str, value: bytes) -> None:
     """Raises ``FieldFault`` unless ``value`` is empty or 32 bytes."""
     if len(value) not in (0, 32):
-        raise FieldFault(f"{field}: neither empty nor 32 bytes")
+        raise FieldFault(say("{0}: neither empty nor 32 bytes", field))
 
 
 def period_fault(since: int, until: int) -> str:
@@ -78,7 +79,7 @@ def twice_fault(field: str, names: Iterable[object]) -> str:
 def check_fields(body: Wire) -> None:
     """Raises ``InvalidTransaction`` if fields of ``body`` cannot be beside each other."""
     if body.fault:
-        raise InvalidTransaction(f"{type(body).__name__}.{body.fault}")
+        raise InvalidTransaction(say("{0}.{1}", type(body).__name__, body.fault))
 
 
 def check_types(body: Wire) -> None:

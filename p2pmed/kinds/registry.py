@@ -22,6 +22,7 @@ from p2pmed.kinds.erasable import masked
 from p2pmed.kinds.reasons import RefusalReason, Rejection
 from p2pmed.ledger.state import BlockContext, Readable, View
 from p2pmed.ledger.transaction import Entry
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Value, field, replace
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, TimeMs, Wire
@@ -148,7 +149,7 @@ class Registry:
         self._by_body: dict[type[Wire], Kind[Any]] = {}
         for kind in next(editions_of(self._all)):
             if (kind.name, kind.version) in self._kinds or kind.body in self._by_body:
-                raise ConfigError(f"transaction type {kind.name!r} is registered twice")
+                raise ConfigError(say("transaction type {0} is registered twice", repr(kind.name)))
             self._kinds[kind.name, kind.version] = kind
             self._by_body[kind.body] = kind
 
@@ -164,7 +165,7 @@ class Registry:
         kind = self._by_body.get(type(body))
         if kind is None:
             raise ConfigError(
-                f"{type(body).__name__} is not a registered transaction type",
+                say("{0} is not a registered transaction type", type(body).__name__),
                 hint="pass its Kind to open_node(kinds=[...])",
             )
         return kind

@@ -18,6 +18,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError, DecodeError, StorageError
 from p2pmed.ledger.state import Readable, View
+from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -39,7 +40,7 @@ def _declare(name: str, prefix: bytes) -> bytes:
     taken = {at: other for other, at in _PREFIXES.items()}
     if len(prefix) != PREFIX_BYTES or not prefix.isalpha() or taken.get(prefix, name) != name:
         raise ConfigError(
-            f"table {name!r}: {prefix!r} is no prefix of its own",
+            say("table {0}: {1} is no prefix of its own", repr(name), repr(prefix)),
             hint="two ASCII letters that no other table has",
         )
     return _PREFIXES.setdefault(name, prefix)
@@ -49,7 +50,9 @@ def _declared(name: str) -> bytes:
     if name not in _PREFIXES:
         import_module("p2pmed.medical").kinds()  # as 0.1.0 had it: all tables were here
     if name not in _PREFIXES:
-        raise ConfigError(f"no table is called {name!r}", hint="declare it with a prefix")
+        raise ConfigError(
+            say("no table is called {0}", repr(name)), hint="declare it with a prefix"
+        )
     return _PREFIXES[name]
 
 
@@ -100,7 +103,9 @@ class Table(Generic[RowT]):
         try:
             row = codec.decode(raw, self.row)
         except DecodeError as error:
-            raise StorageError(f"a rotten {self.row.__name__} in the state: {error}") from None
+            raise StorageError(
+                say("a rotten {0} in the state: {1}", self.row.__name__, error)
+            ) from None
         if len(self._recent) >= ROWS_RECENT_MAX:
             self._recent.clear()
         self._recent[raw] = row

@@ -54,6 +54,7 @@ from p2pmed.mesh.seats import (
 )
 from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.quorum.possession import ProvenKey, is_proven
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes32, Count, Wire
 
@@ -130,7 +131,7 @@ class MeshChange(Wire):
 def check_devices(name: str, devices: Sequence[bytes]) -> None:
     """Raises ``FieldFault`` unless devices rise, each once: one change has one spelling."""
     if list(devices) != sorted(set(devices)):
-        raise FieldFault(f"{name}: devices not in rising order, or one twice")
+        raise FieldFault(say("{0}: devices not in rising order, or one twice", name))
 
 
 # --- rules ----------------------------------------------------------------------------------

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import moment_text
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.sentences import say
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -92,4 +93,4 @@ class Arrivals:
         since = self.since_ms()
         if moment_ms < since:
             when = f"only since {moment_text(since)}" if since < self._now() else "not yet"
-            raise ConfigError(f"known_at: this computer notes when entries come, {when}")
+            raise ConfigError(say("known_at: this computer notes when entries come, {0}", when))

@@ -33,6 +33,7 @@ from p2pmed.node.lookup import (
     open_person,
 )
 from p2pmed.node.staff_roles import CARE, has_role
+from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.chains import Chains
@@ -225,7 +226,10 @@ class NodeDesk:
             kind = self._node.inner.replica.registry.of(body)
             if not self.knows(kind.name, kind.version):
                 raise ConfigError(
-                    f"not written: the mesh goes by older rules, which lack the type {kind.name}",
+                    say(
+                        "not written: the mesh goes by older rules, which lack the type {0}",
+                        kind.name,
+                    ),
                     hint="update the program of every seat: `p2pmed mesh status` shows which lack "
                     "it",
                 )
@@ -365,7 +369,7 @@ def _file(path: Path, limit: int) -> bytes:
         with path.open("rb") as file:
             content = file.read(limit + 1)
     except OSError as error:
-        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
     if len(content) > limit:
-        raise ConfigError(f"{path} has more than {limit} bytes")
+        raise ConfigError(say("{0} has more than {1} bytes", path, limit))
     return content

@@ -14,6 +14,7 @@ from p2pmed.errors import ConfigError, StorageError
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import Erased, load
 from p2pmed.node.home.kinds import installed
+from p2pmed.sentences import say
 
 log = logging.getLogger(__name__)
 
@@ -193,8 +194,8 @@ def all_functions() -> Iterator[Function]:
 def not_offered(name: str) -> ConfigError:
     """Why a place refuses what its people do not work with."""
     return ConfigError(
-        f"this place does not offer `{name}`",
-        hint=f'add "{name}" to `functions` in p2pmed.toml, and start the node again',
+        say("this place does not offer `{0}`", name),
+        hint=say('add "{0}" to `functions` in p2pmed.toml, and start the node again', name),
     )
 
 

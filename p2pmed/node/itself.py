@@ -17,6 +17,7 @@ from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReaso
 from p2pmed.medical.oversight.discrepancies.service import things_named
 from p2pmed.node.core.pruning import keepers
 from p2pmed.node.lookup import find_entry_id
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.faults import in_words
 from p2pmed.wire.typed_codes import read_hex
@@ -61,7 +62,9 @@ def _key(name: str, size: int) -> Any:
         except ValueError:
             found = b""
         if len(found) != size:
-            raise ConfigError(f"{name}: {size} bytes in hex ({2 * size} digits) are needed")
+            raise ConfigError(
+                say("{0}: {1} bytes in hex ({2} digits) are needed", name, size, 2 * size)
+            )
         return found
 
     return find
@@ -180,11 +183,11 @@ class Itself:
         """Write any registered transaction."""
         known = self._node.inner.replica.registry.find(kind, version)
         if known is None:
-            raise ConfigError(f"no transaction type {kind!r} is registered here")
+            raise ConfigError(say("no transaction type {0} is registered here", repr(kind)))
         try:
             body = msgspec.convert(_by_position(fields, known.body), known.body, dec_hook=_refuse)
         except msgspec.ValidationError as error:
-            raise ConfigError(f"{kind}: {in_words(str(error), known.body)}") from None
+            raise ConfigError(say("{0}: {1}", kind, in_words(str(error), known.body))) from None
         return await self._node.submit(body, patient=patient, refs=refs)
 
 
@@ -193,7 +196,9 @@ def _by_position(fields: Mapping[str, Any], body: type[Any]) -> list[Any]:
     known = msgspec.structs.fields(body)
     unknown = sorted(set(fields) - {field.name for field in known})
     if unknown:
-        raise ConfigError(f"no field {unknown[0]!r}; there are {', '.join(f.name for f in known)}")
+        raise ConfigError(
+            say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(f.name for f in known))
+        )
     values = []
     for field in known:
         if field.name in fields:
@@ -201,7 +206,7 @@ def _by_position(fields: Mapping[str, Any], body: type[Any]) -> list[Any]:
         elif field.default is not msgspec.NODEFAULT:
             values.append(field.default)
         else:
-            raise ConfigError(f"the field {field.name!r} is missing")
+            raise ConfigError(say("the field {0} is missing", repr(field.name)))
     return values
 
 
@@ -218,7 +223,7 @@ def _unhex(value: Any) -> Any:
 
 
 def _refuse(kind: type[Any], value: Any) -> Any:
-    raise ConfigError(f"a {kind.__name__} cannot be given as JSON")
+    raise ConfigError(say("a {0} cannot be given as JSON", kind.__name__))
 
 
 class Rows:
@@ -238,13 +243,13 @@ class Rows:
         asked, or fails after so many seconds without a quorum in reach.
         """
         if not key.startswith(OWN_ROWS):
-            raise ConfigError(f"key: a row that begins with {OWN_ROWS} is needed")
+            raise ConfigError(say("key: a row that begins with {0} is needed", OWN_ROWS))
         if wait_s:
             try:
                 await self._node.read_barrier(timeout=wait_s)
             except TimeoutError:
                 raise LocalProtocolError(
-                    f"no quorum confirmed the read within {wait_s} s",
+                    say("no quorum confirmed the read within {0} s", wait_s),
                     hint="it needs a majority of the validators in reach",
                 ) from None
         return Row(self._node.final_state().get(key.encode()))

@@ -17,6 +17,7 @@ from typing import Final, TypeVar
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import StorageError
 from p2pmed.medical.care.terminology.rows import SCHEMA, SCHEMA_VERSION
+from p2pmed.sentences import say
 from p2pmed.storage.schema import storage_error
 
 T = TypeVar("T")
@@ -98,8 +99,8 @@ class Library:
             return
         if found:
             raise StorageError(
-                f"{FILE} has version {found}, this program knows {SCHEMA_VERSION}",
-                hint=f"delete {FILE} in the home, and load its works again",
+                say("{0} has version {1}, this program knows {2}", FILE, found, SCHEMA_VERSION),
+                hint=say("delete {0} in the home, and load its works again", FILE),
             )
         for statement in SCHEMA:
             connection.execute(statement)

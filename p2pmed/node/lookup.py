@@ -15,6 +15,7 @@ from p2pmed.identity.keys import short_id
 from p2pmed.identity.keystore import KEYSTORE_BYTES_MAX, open_keystore
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.sentences import say
 from p2pmed.storage.given import read_given
 from p2pmed.wire.typed_codes import is_same_code, read_hex
 from p2pmed.world import Space
@@ -30,13 +31,17 @@ def find_entry_id(node: Writing, text: str) -> bytes:
     """The id of the transaction here whose id begins with these digits. Raises ``ConfigError``."""
     wanted = read_hex(text)
     if len(wanted) < DIGITS_MIN or not set(wanted) <= set("0123456789abcdef"):
-        raise ConfigError(f"id: at least {DIGITS_MIN} digits of a transaction's id are needed")
+        raise ConfigError(
+            say("id: at least {0} digits of a transaction's id are needed", DIGITS_MIN)
+        )
     start, end = (bytes.fromhex(wanted[:64].ljust(64, fill)) for fill in "0f")
     rows = node.desk.disk.scan(Space.ENTRY_ID, start, end + b"\x00", limit=2)
     if not rows:
         raise LocalProtocolError("no such transaction is here")
     if len(rows) > 1:
-        raise ConfigError(f"several transactions begin with {wanted[:64]}", hint="give more digits")
+        raise ConfigError(
+            say("several transactions begin with {0}", wanted[:64]), hint="give more digits"
+        )
     return rows[0][0]
 
 
@@ -53,11 +58,14 @@ def find_device(desk: Desk, text: str) -> bytes:
         return named[0]
     if len(named) > 1:
         raise ConfigError(
-            f"{len(named)} devices are called so", hint="give the first digits of the key instead"
+            say("{0} devices are called so", len(named)),
+            hint="give the first digits of the key instead",
         )
     digits = read_hex(wanted)
     if len(digits) < DIGITS_MIN or not set(digits) <= set("0123456789abcdef"):
-        raise ConfigError(f"no member is called {wanted[:64]!r}", hint="see `p2pmed peers`")
+        raise ConfigError(
+            say("no member is called {0}", repr(wanted[:64])), hint="see `p2pmed peers`"
+        )
     return find_one((key for key, _ in members), wanted, "device", "see `p2pmed peers`")
 
 
@@ -97,6 +105,6 @@ def open_person(path: Path, passphrase: str) -> PersonKeys:
         return PersonKeys.from_secret_bytes(open_keystore(raw, passphrase))
     except ConfigError:
         raise ConfigError(
-            f"{path.name} holds no keys of a person",
+            say("{0} holds no keys of a person", path.name),
             hint="`p2pmed card person FILE` makes them",
         ) from None

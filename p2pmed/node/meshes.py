@@ -33,6 +33,7 @@ from p2pmed.node.mesh_answers import (
     Villages,
 )
 from p2pmed.node.mesh_status import mesh_status
+from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import is_same_code, read_hex
 
 if TYPE_CHECKING:
@@ -129,7 +130,7 @@ class Meshes:
         own = self._node.ledger
         if own is None or len(wanted) < 4 or not own.hex().startswith(wanted.lower()):
             raise ConfigError(
-                f"{wanted!r} is not the ledger in which this node lives",
+                say("{0} is not the ledger in which this node lives", repr(wanted)),
                 hint="give at least four digits of the id that `p2pmed status` shows",
             )
         return True
@@ -149,7 +150,7 @@ class Meshes:
         ]
         if len(found) != 1:
             raise ConfigError(
-                f"{text!r} names {len(found)} connected devices",
+                say("{0} names {1} connected devices", repr(text), len(found)),
                 hint="give the name that `p2pmed peers` shows; it tells two of one name apart by "
                 "the number behind it, which will do alone",
             )
@@ -192,7 +193,9 @@ class Meshes:
         heads = self._node.inner.replica.chains.heads()
         known = [name for name, _ in heads if name.hex().startswith(wanted)]
         if len(known) != 1:
-            raise ConfigError(f"{wanted!r} names {len(known)} known ledgers", hint=hint)
+            raise ConfigError(
+                say("{0} names {1} known ledgers", repr(wanted), len(known)), hint=hint
+            )
         return known[0]
 
     @act(words=words.villages)
@@ -239,7 +242,7 @@ class Meshes:
         if not home.ledger.hex().startswith(wanted):
             raise LocalProtocolError(
                 "this node lives in another ledger already",
-                hint=f"in {home.ledger.hex()[:8]}: see `p2pmed mesh status`",
+                hint=say("in {0}: see `p2pmed mesh status`", home.ledger.hex()[:8]),
             )
         try:
             async with asyncio.timeout(patience_s):
@@ -334,8 +337,12 @@ class Meshes:
         wanted = next((rules for rules in newer if ready[rules] >= home.epoch.quorum), None)
         if wanted is None:
             raise LocalProtocolError(
-                f"{max(ready.values())} of {len(home.epoch.validators)} seats are updated, "
-                f"and {home.epoch.quorum} are needed",
+                say(
+                    "{0} of {1} seats are updated, and {2} are needed",
+                    max(ready.values()),
+                    len(home.epoch.validators),
+                    home.epoch.quorum,
+                ),
                 hint="`p2pmed mesh status` shows which; update the others and let them meet",
             )
         return await self._node.submit(MeshRules(epoch=home.epoch.number, rules=wanted))

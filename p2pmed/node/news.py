@@ -15,6 +15,7 @@ from p2pmed.node.core import events as node_events
 from p2pmed.node.core.replica import Replica
 from p2pmed.node.progress import progress_text
 from p2pmed.node.unread import Unread
+from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 from p2pmed.wire.codec import Wire
 
@@ -91,7 +92,7 @@ class News:
         if not isinstance(wanted, type) or not any(issubclass(body, wanted) for body in bodies):
             name = getattr(wanted, "__name__", type(wanted).__name__)
             raise ConfigError(
-                f"{name} is not a registered transaction type",
+                say("{0} is not a registered transaction type", name),
                 hint="clinical facts arrive sealed, as RecordAdd: follow that, and read them "
                 "with node.patients.timeline",
             )

@@ -66,6 +66,7 @@ from p2pmed.node.progress import progress_text
 from p2pmed.node.repeats import noting
 from p2pmed.node.service_types import MedicalServices
 from p2pmed.node.sessions import Sessions
+from p2pmed.sentences import say
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.bundle import OrderFrame, StateFrame
@@ -203,7 +204,9 @@ class Node(MedicalServices):
             return self._service_of(self._declared[attribute])
         if attribute in PARTS and function not in self.functions:
             return getattr(self, attribute)
-        raise ConfigError(f"no function has a service called {attribute!r}", hint=function.service)
+        raise ConfigError(
+            say("no function has a service called {0}", repr(attribute)), hint=function.service
+        )
 
     def _hooks(self, named: Callable[[Function], Iterable[str]]) -> list[Any]:
         """The methods that the functions name for one hook."""
@@ -312,7 +315,9 @@ class Node(MedicalServices):
         if not isinstance(body, Wire):
             if not hasattr(body, "to_fhir"):
                 raise InvalidTransaction(
-                    f"expected a transaction or a clinical fact, not a {type(body).__name__}",
+                    say(
+                        "expected a transaction or a clinical fact, not a {0}", type(body).__name__
+                    ),
                     hint="such as Encounter(patient=..., period_start=...); FHIR as bytes goes to "
                     "node.patients.add",
                 )
@@ -334,7 +339,9 @@ class Node(MedicalServices):
         beside each other: it would stand in the ledger as malformed permanently.
         """
         if not 0 < len(drafts) <= SUBMIT_MAX:
-            raise LocalProtocolError(f"{len(drafts)} transactions where 1 to {SUBMIT_MAX} can be")
+            raise LocalProtocolError(
+                say("{0} transactions where 1 to {1} can be", len(drafts), SUBMIT_MAX)
+            )
         last = drafts[-1].body  # what somebody says; those before it are its parts
         placeholders = [bytes(32)] * (len(drafts) - 1)
         said = last if isinstance(last, Wire) else last(placeholders)
@@ -383,7 +390,7 @@ class Node(MedicalServices):
         if function is None:
             found = getattr(self, attribute, None)
             if found is None:
-                raise ConfigError(f"no function has a service called {attribute!r}")
+                raise ConfigError(say("no function has a service called {0}", repr(attribute)))
             return found
         if function not in self.functions and not self._is_offered(function):
             raise not_offered(function.name)

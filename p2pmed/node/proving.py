@@ -31,6 +31,7 @@ from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, Reco
 from p2pmed.mesh.county import ANCHOR, Anchor
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.known_roots import known_retirements, standing_chain, standing_founding
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire import codec
 
@@ -128,13 +129,13 @@ class Prover:
             ordering = ordering_of(disk, self._logs, ledger, height, body)
         if light is None or ordering is None:
             raise LocalProtocolError(
-                f"block {height} is not here with all that it orders and what proves it",
+                say("block {0} is not here with all that it orders and what proves it", height),
                 hint="wait until the node has caught up",
             )
         ids, verdicts = ordering.names(), ordering.verdicts()
         if merkle_root(_leaves(ids, verdicts)) != light.summary.verdicts:
             raise LocalProtocolError(
-                f"the verdicts of block {height} are not known here",
+                say("the verdicts of block {0} are not known here", height),
                 hint="ask a member of that ledger for the proof",
             )
         return _Block(ids, verdicts, light)

@@ -21,6 +21,7 @@ from p2pmed.mesh.membership import incarnations, member
 from p2pmed.mesh.retirements import RootsRetire, roots_now
 from p2pmed.mesh.root_tables import RETIRED, TOPS, VotersRow
 from p2pmed.node import words
+from p2pmed.sentences import say, sentence_of
 from p2pmed.values import Value
 from p2pmed.wire import codec
 
@@ -134,7 +135,7 @@ class Roots:
             else:
                 ends.append(known.name)
         if len(kept) > KEPT_MAX:
-            raise ConfigError(f"more than {KEPT_MAX} credentials of this root stay valid")
+            raise ConfigError(say("more than {0} credentials of this root stay valid", KEPT_MAX))
         says = Retirement(
             network=self._node.network,
             number=now.number,
@@ -166,6 +167,8 @@ class Roots:
         except DecodeError:
             raise ConfigError("not a statement of the roots", hint="copy the file again") from None
         except CredentialError as error:
-            raise ConfigError(str(error), hint="each root signs by `p2pmed network sign`") from None
+            raise ConfigError(
+                sentence_of(error), hint="each root signs by `p2pmed network sign`"
+            ) from None
         body = RootsRetire(manifest=self._node.desk.manifest, statement=signed)
         return Retired(retired=signed.says.retired, receipt=await self._node.submit(body))

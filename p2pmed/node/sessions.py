@@ -34,6 +34,7 @@ from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.recovery import were_told
+from p2pmed.sentences import say, sentence_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -241,7 +242,7 @@ class Sessions:
 
     def _locked(self) -> Locked:
         why = f": {self._why}" if self._why else ""
-        return Locked(f"this device is locked{why}", hint=HINT)
+        return Locked(say("this device is locked{0}", why), hint=HINT)
 
     def _refuse_if_closed(self) -> None:
         if self.closed:
@@ -382,7 +383,9 @@ class Sessions:
             vault, begun = await asyncio.to_thread(self._open, raw, words, pepper, by_pin)
         except Locked as locked:
             if by_pin:
-                raise Locked(str(locked), hint=f"{counted(left, 'try', 'tries')} left") from None
+                raise Locked(
+                    sentence_of(locked), hint=say("{0} left", counted(left, "try", "tries"))
+                ) from None
             raise
         files.forget_tries(home, file.person)
         if begun.pin_pepper:

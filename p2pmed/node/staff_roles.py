@@ -18,6 +18,7 @@ import msgspec
 from p2pmed.errors import ConfigError, Denied, StorageError
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:
@@ -119,7 +120,7 @@ def require_role(sessions: Sessions, needed: Collection[StaffRole]) -> None:
     """Raises ``Denied`` unless ``has_role``."""
     if not has_role(sessions, needed):
         raise Denied(
-            f"this needs one of these roles: {', '.join(needed)}",
+            say("this needs one of these roles: {0}", ", ".join(needed)),
             hint="ask a colleague; an administrator gives roles with `p2pmed staff role`",
         )
 
@@ -136,7 +137,7 @@ def roles_at(home: Path) -> Roles:
         return {} if raw is None else msgspec.json.decode(raw, type=Roles)
     except msgspec.DecodeError:
         raise StorageError(
-            f"{FILE} is damaged", hint="delete it, and give the roles again"
+            say("{0} is damaged", FILE), hint="delete it, and give the roles again"
         ) from None
 
 

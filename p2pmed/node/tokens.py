@@ -29,6 +29,7 @@ from p2pmed.identity.stretching import CHARS_MAX
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.node.staff_roles import roles_at
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.values import Value, replace
 
@@ -165,7 +166,9 @@ class Tokens:
         if not name.strip() or any(row.name == name for row in kept):
             raise ConfigError("a token of that name is there already, or it has no name")
         if len(kept) >= TOKENS_MAX:
-            raise ConfigError(f"there are {TOKENS_MAX} tokens", hint="revoke one that is not used")
+            raise ConfigError(
+                say("there are {0} tokens", TOKENS_MAX), hint="revoke one that is not used"
+            )
         self._check_acts(may)
         file = staff_files.file_of(self._home, staff)[0] if staff else None
         secret = secrets.token_urlsafe(SECRET_BYTES)
@@ -193,7 +196,7 @@ class Tokens:
             raise Denied("this needs a token that holds")
         for name in row.may:
             if not any(_covers(own, name) for own in parent.may):
-                raise Denied(f"this token does not allow {name[:64]}")
+                raise Denied(say("this token does not allow {0}", name[:64]))
         return replace(
             row,
             until_ms=min(filter(None, (row.until_ms, parent.until_ms)), default=0),
@@ -320,7 +323,7 @@ class Tokens:
         for name in may:
             if not any(fnmatchcase(each, name) for each in known):
                 raise ConfigError(
-                    f"no act over HTTP is called {name[:64]}",
+                    say("no act over HTTP is called {0}", name[:64]),
                     hint="GET /v1/openapi.json lists them; 'claim.*' names all of a function",
                 )
 
@@ -334,7 +337,7 @@ class Tokens:
             return msgspec.json.decode(raw, type=tuple[_Kept, ...]) if raw else ()
         except msgspec.DecodeError:
             raise StorageError(
-                f"{FILE} is damaged", hint="delete it, and make new tokens"
+                say("{0} is damaged", FILE), hint="delete it, and make new tokens"
             ) from None
 
     def _keep(self, rows: Iterable[_Kept]) -> None:

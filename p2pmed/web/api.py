@@ -27,6 +27,7 @@ from p2pmed.node.functions import functions
 from p2pmed.node.node import Happening, Node
 from p2pmed.node.operations import Arguments, carry_out
 from p2pmed.node.tokens import EVENTS, Token
+from p2pmed.sentences import say
 from p2pmed.web.event_ids import event_id, read_event_id
 from p2pmed.web.guard import bearer
 from p2pmed.web.idempotency import Idempotent
@@ -122,8 +123,8 @@ def _refuse_unknown(act: Act, values: dict[str, Any]) -> None:
     known = {*act.request()["properties"], WAIT}
     if strange := values.keys() - known:
         raise ConfigError(
-            f"no argument of {act.operation} is called {min(strange)[:64]}",
-            hint=f"there are: {', '.join(sorted(known))}",
+            say("no argument of {0} is called {1}", act.operation, min(strange)[:64]),
+            hint=say("there are: {0}", ", ".join(sorted(known))),
         )
 
 

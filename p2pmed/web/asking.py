@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError
-from p2pmed.sentences import from_parts
+from p2pmed.sentences import from_parts, say
 from p2pmed.web.program import program_mark
 
 SOCKET: Final = "control"
@@ -150,7 +150,9 @@ async def _lines(home: Path, operation: str, values: dict[str, Any]) -> AsyncGen
         await writer.drain()
         status = (await reader.readline()).split()
         if status and status[1:2] != [b"200"]:
-            raise LocalProtocolError(f"the running node refused the question ({status[1:2]!r})")
+            raise LocalProtocolError(
+                say("the running node refused the question ({0})", repr(status[1:2]))
+            )
         while (await reader.readline()).strip():
             pass  # the rest of the head says nothing that we ask
         while (line := await reader.readline()).endswith(b"\n"):  # half a line: it was killed

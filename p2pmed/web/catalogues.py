@@ -19,7 +19,7 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.sentences import ErrorText, Sentence, in_words
+from p2pmed.sentences import ErrorText, Sentence, from_parts, to_parts
 
 LOCALE: Final = Path(__file__).parent / "locale"
 LANGUAGES: Final = {
@@ -111,17 +111,18 @@ class Catalogue:
 
     def error(self, text: str) -> str:
         """Translate an error's message or hint by the template that it carries."""
+        text = from_parts(to_parts(text))  # templates and plain values only
         if not isinstance(text, Sentence):
             return self.told(text)
-        if type(text) is not Sentence or not text.values:
-            return in_words(text, self)
+        if not text.values:
+            return self.sentence(text)
         template = self._template(text.english)
         values = [
-            self.error(each) if isinstance(each, Sentence) else self._named(format(each))
+            self.error(each) if isinstance(each, Sentence) else self._named(each)
             for each in text.values
         ]
         if text.english.startswith("{0}: ") and not isinstance(text.values[0], Sentence):
-            values[0] = self._called(format(text.values[0]))
+            values[0] = self._called(text.values[0])
         if text.english.endswith(f": {{{len(values) - 1}}}") and values[-1] == text.values[-1]:
             values[-1] = self.words.gettext(values[-1]) if " " in values[-1] else values[-1]
         return template.format(*values)

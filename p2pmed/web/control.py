@@ -31,7 +31,7 @@ from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_sys
 from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
-from p2pmed.sentences import to_parts
+from p2pmed.sentences import say, to_parts
 from p2pmed.storage.files import replace_file
 from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
 from p2pmed.web.metrics import serve_metrics
@@ -120,7 +120,9 @@ async def _listen(runner: web.AppRunner, home: Path, key: str) -> None:
         finally:
             os.umask(before)
     except OSError as error:
-        raise ConfigError(f"the control socket cannot be made: {error.strerror or error}") from None
+        raise ConfigError(
+            say("the control socket cannot be made: {0}", error.strerror or error)
+        ) from None
 
 
 def _remove(path: Path) -> None:

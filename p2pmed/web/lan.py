@@ -20,6 +20,7 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.node.node import Node
 from p2pmed.node.pages import Shared
 from p2pmed.node.tls import SERVER_DAYS, certify, install
+from p2pmed.sentences import say
 from p2pmed.web.guard import HOST
 
 TLS_RECORD: Final = b"\x16"
@@ -96,7 +97,7 @@ class Lan:
             await asyncio.to_thread(install, self._context, *made)
         except OSError as error:
             raise ConfigError(
-                f"the pages' certificate cannot be written: {error.strerror}",
+                say("the pages' certificate cannot be written: {0}", error.strerror),
                 hint="free some space",
             ) from None
         self._hosts, self._authority = hosts, shared.certificate
@@ -115,7 +116,7 @@ class Lan:
             self._listening = await asyncio.start_server(self._take, host, port)
         except OSError as error:
             raise ConfigError(
-                f"port {port} is not free for the pages: {error.strerror}",
+                say("port {0} is not free for the pages: {1}", port, error.strerror),
                 hint="choose another: `p2pmed pages share --port 7444`",
             ) from None
         self.port = port

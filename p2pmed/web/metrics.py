@@ -18,6 +18,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.node.node import Node
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.web.guard import HOST, bearer, host_fault
 
@@ -49,7 +50,7 @@ async def serve_metrics(node: Node, home: Path, port: int) -> AsyncIterator[int]
             await site.start()
         except OSError:
             raise ConfigError(
-                f"another program already listens on {HOST}:{port}",
+                say("another program already listens on {0}:{1}", HOST, port),
                 hint="choose another port for `metrics` in p2pmed.toml",
             ) from None
         bound = int(runner.addresses[0][1])

@@ -20,6 +20,7 @@ from p2pmed.extras import Extra
 from p2pmed.medical.exchange.epcis_server.routes import add_epcis
 from p2pmed.medical.exchange.fhir_server.routes import add_fhir
 from p2pmed.node.node import Node
+from p2pmed.sentences import say
 from p2pmed.web.api import add_api
 from p2pmed.web.guard import HOST, host_fault
 from p2pmed.web.lan import Lan, serve_lan
@@ -130,10 +131,12 @@ async def _listen(runner: web.AppRunner, port: int) -> int:
             await web.TCPSite(runner, HOST, tried).start()
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
-                raise ConfigError(f"no page can be served on {HOST}: {error.strerror}") from None
+                raise ConfigError(
+                    say("no page can be served on {0}: {1}", HOST, error.strerror)
+                ) from None
             continue
         return int(runner.addresses[0][1])
     raise ConfigError(
-        f"all ports from {port} to {port + PORTS_TRIED - 1} are taken on {HOST}",
+        say("all ports from {0} to {1} are taken on {2}", port, port + PORTS_TRIED - 1, HOST),
         hint="choose another for `web` in p2pmed.toml",
     )

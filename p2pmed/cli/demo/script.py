@@ -34,6 +34,7 @@ from p2pmed.errors import ConfigError, P2pmedError, counted
 from p2pmed.functions.columns import money
 from p2pmed.node.home.config import Config
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
+from p2pmed.sentences import say, sentence_of
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.census import Census, take_census
 
@@ -80,7 +81,7 @@ async def _play(files: Sequence[Path], place: Path, *, kept: bool, quiet: bool) 
     try:
         await _scenes(story, files)
     except (P2pmedError, TimeoutError) as error:
-        failure = str(error) or "a step took too long"
+        failure = sentence_of(error) or "a step took too long"
         screen.say(failure)
     finally:
         watching.cancel()
@@ -91,7 +92,7 @@ async def _play(files: Sequence[Path], place: Path, *, kept: bool, quiet: bool) 
     try:
         report = await count_all(story, contradictions, failure, kept=kept)
     except P2pmedError as error:  # a node that never started has nothing to count
-        raise ConfigError(failure or str(error)) from None
+        raise ConfigError(failure or sentence_of(error)) from None
     screen.finish(report, story.steps)
     if report["ok"] and screen.is_watched:
         await stay(story)
@@ -103,14 +104,14 @@ def _records(source: Path | None, patients: int, folder: Path) -> list[Path]:
     if source is None:
         return write_day(folder / "village-day", patients)
     if not source.is_dir():
-        raise ConfigError(f"no folder {source}", hint="give a folder of FHIR R4 bundles")
+        raise ConfigError(say("no folder {0}", source), hint="give a folder of FHIR R4 bundles")
     found = sorted(
         path
         for path in source.rglob("*")
         if path.name.endswith(RECORD_SUFFIXES) and path.parent.name == "patients"
     ) or sorted(path for path in source.rglob("*") if path.name.endswith(RECORD_SUFFIXES))
     if not found:
-        raise ConfigError(f"no *.json or *.json.gz in {source}")
+        raise ConfigError(say("no *.json or *.json.gz in {0}", source))
     return found[:patients]
 
 
@@ -272,7 +273,9 @@ async def _record(story: Story, clinic: Actor, files: Sequence[Path]) -> None:
         answer = await clinic.ask("import.fhir", paths=[str(path.absolute())])
         if answer["refused"]:
             refused = answer["refused"][0]
-            raise ConfigError(f"{clinic.name} refused {refused['file']}: {refused['why']}")
+            raise ConfigError(
+                say("{0} refused {1}: {2}", clinic.name, refused["file"], refused["why"])
+            )
         records, patients = records + answer["records"], patients + answer["patients"]
         await _note_acknowledged(story, clinic)
     if files:
@@ -309,7 +312,7 @@ async def _check_acknowledged(story: Story, clinic: Actor) -> None:
     status = await clinic.ask("general.status")
     known = story.acknowledged.get(clinic.device, 0)
     if status["own_next"] < known:
-        raise ConfigError(f"{clinic.name} lost acknowledged records: that is a defect")
+        raise ConfigError(say("{0} lost acknowledged records: that is a defect", clinic.name))
 
 
 async def _claim(story: Story) -> None:
@@ -442,7 +445,7 @@ def folder_for(named: Path | None) -> Iterator[Path]:
     """
     if named is not None:
         if named.exists() and any(named.iterdir()):
-            raise ConfigError(f"{named} is not empty", hint="name a new folder")
+            raise ConfigError(say("{0} is not empty", named), hint="name a new folder")
         named.mkdir(parents=True, exist_ok=True)
         yield named
         return
@@ -474,7 +477,9 @@ async def until(
                 await asyncio.sleep(LOOK_S)
     except TimeoutError:
         if failure:
-            raise ConfigError(failure, hint=f"the nodes' logs are in {story.folder}") from None
+            raise ConfigError(
+                failure, hint=say("the nodes' logs are in {0}", story.folder)
+            ) from None
         raise
 
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 from p2pmed.cli.demo.screen import Screen
 from p2pmed.cli.demo.stage import Actor
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 
 PATIENCE_S: Final = 120
 """How long one scene may take before the demonstration says that it failed."""
@@ -59,5 +60,7 @@ async def submit_final(
     """Submit, and wait until it is final and applied."""
     answer = await submit(actor, kind, fields, wait_s=PATIENCE_S, **more)
     if answer["verdict"] != "applied" or answer["height"] is None:
-        raise ConfigError(f"{kind} at {actor.name}: {answer['verdict']}, {answer['level']}")
+        raise ConfigError(
+            say("{0} at {1}: {2}, {3}", kind, actor.name, answer["verdict"], answer["level"])
+        )
     return answer

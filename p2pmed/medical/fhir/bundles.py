@@ -17,6 +17,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import parse, typed
 from p2pmed.medical.fhir.references import Links, Place
 from p2pmed.medical.fhir.schema import NESTED_MAX, check_resource
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Mutable
 
 _UNSET: Final = msgspec.UNSET
@@ -93,7 +94,9 @@ def _leaves(
         yield Leaf(path=path, url=url, within=within, raw=raw)
         return
     if depth > NESTED_MAX:
-        raise InvalidTransaction(f"{path}: more than {NESTED_MAX} resources in each other")
+        raise InvalidTransaction(
+            say("{0}: more than {1} resources in each other", path, NESTED_MAX)
+        )
     if depth:
         check_resource(raw, holder.resourceType, path, entries=False)
         numbers.bundles += 1

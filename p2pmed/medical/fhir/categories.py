@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.json import as_objects, as_text
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.fhir.types import CATEGORY_CODES, CATEGORY_OF, SENSITIVE_CODES
+from p2pmed.sentences import say
 
 FINDINGS: Final = frozenset({"Observation", "DiagnosticReport"})
 """Types that any department writes."""
@@ -99,7 +100,7 @@ def category_of(name: str, members: Mapping[str, Any], dot: str, *, words: bool 
     """
     meta = members.get("meta", {})
     if not isinstance(meta, dict):
-        raise InvalidTransaction(f"{dot}meta: expected an object")
+        raise InvalidTransaction(say("{0}meta: expected an object", dot))
     usual = CATEGORY_OF.get(name, Category.GENERAL)
     _check_labels(meta.get("security", []), f"{dot}meta.security")
     if labelled := labelled_category(labels_in(members), named=usual is Category.DEMOGRAPHICS):

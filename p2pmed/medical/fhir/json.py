@@ -18,6 +18,7 @@ from typing import Any, Final, NoReturn, TypeVar
 import msgspec
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.sentences import say
 
 T = TypeVar("T")
 
@@ -72,9 +73,9 @@ def parse(text: str | bytes, path: str) -> Any:
             parse_constant=_refuse_constant,
         )
     except _TwiceError:
-        raise InvalidTransaction(f"{path}: a key stands twice in one object") from None
+        raise InvalidTransaction(say("{0}: a key stands twice in one object", path)) from None
     except RecursionError:
-        raise InvalidTransaction(f"{path}: nested too deep") from None
+        raise InvalidTransaction(say("{0}: nested too deep", path)) from None
     except ValueError:
         raise no_json(text, path) from None
 
@@ -89,7 +90,7 @@ def typed(raw: bytes | msgspec.Raw, kind: type[T], path: str) -> T:
     except msgspec.ValidationError as error:
         raise InvalidTransaction(_named(str(error), path)) from None
     except RecursionError:
-        raise InvalidTransaction(f"{path or 'document'}: nested too deep") from None
+        raise InvalidTransaction(say("{0}: nested too deep", path or "document")) from None
     except (msgspec.DecodeError, UnicodeDecodeError):
         raise no_json(bytes(raw), path or "document") from None
 
@@ -114,7 +115,7 @@ def no_json(text: str | bytes, path: str) -> InvalidTransaction:
     except (RecursionError, ValueError):
         pass
     where = f" (line {line})" if line else ""
-    return InvalidTransaction(f"{path}: not JSON in UTF-8{where}", hint=hint)
+    return InvalidTransaction(say("{0}: not JSON in UTF-8{1}", path, where), hint=hint)
 
 
 def canonical_json(raw: bytes) -> bytes:
@@ -175,7 +176,7 @@ def gunzip_bounded(raw: bytes, limit: int) -> bytes:
             raise InvalidTransaction("not a gzip file, or a damaged one") from None
         if len(piece) > room:
             raise InvalidTransaction(
-                f"a gzip file that unpacks to more than {limit} bytes",
+                say("a gzip file that unpacks to more than {0} bytes", limit),
                 hint="split it into smaller bundles",
             )
         if not stream.eof:
@@ -228,24 +229,24 @@ def _named(complaint: str, path: str) -> str:
 def as_objects(value: Any, path: str) -> list[dict[str, Any]]:
     """An array of objects. Raises ``InvalidTransaction`` that names what is none."""
     if not isinstance(value, list):
-        raise InvalidTransaction(f"{path}: expected a list")
+        raise InvalidTransaction(say("{0}: expected a list", path))
     for index, item in enumerate(value):
         if not isinstance(item, dict):
-            raise InvalidTransaction(f"{path}[{index}]: expected an object")
+            raise InvalidTransaction(say("{0}[{1}]: expected an object", path, index))
     return value
 
 
 def as_text(value: Any, path: str) -> str:
     """A text. Raises ``InvalidTransaction`` for anything else: a ``Number`` is none."""
     if type(value) is not str:
-        raise InvalidTransaction(f"{path}: expected a text")
+        raise InvalidTransaction(say("{0}: expected a text", path))
     return value
 
 
 def refuse_empty(value: Any, path: str) -> None:
     """Find the object that has no member, if it is not within a text."""
     if value == {}:
-        raise InvalidTransaction(f"{path}: an empty object")
+        raise InvalidTransaction(say("{0}: an empty object", path))
     members = value.items() if isinstance(value, dict) else ()
     for name, member in members:
         refuse_empty(member, f"{path}.{name}" if path else name)

@@ -15,6 +15,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.bundles import Numbers, leaves_of
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Deleted
 from p2pmed.medical.fhir.splitting import ENTRIES_MAX, cut_out, may_be_person, told
+from p2pmed.sentences import say
 
 LOOKED_AT: Final = 3
 """Lines of which one must be a resource: the first may be the odd one."""
@@ -54,7 +55,7 @@ def split_lines(raw: bytes) -> Bundle | None:
         entries += cut.entries
         deleted += cut.deleted
         if len(entries) > ENTRIES_MAX:
-            raise InvalidTransaction(f"line[{number}]: more than {ENTRIES_MAX} resources")
+            raise InvalidTransaction(say("line[{0}]: more than {1} resources", number, ENTRIES_MAX))
     if not entries and not deleted:
         raise InvalidTransaction("; ".join(faults[:LOOKED_AT]))
     return Bundle(

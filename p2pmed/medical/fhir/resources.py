@@ -26,6 +26,7 @@ from p2pmed.medical.fhir.display.names import is_former_name
 from p2pmed.medical.fhir.json import as_text, canonical_json, gunzip_bounded, parse, typed
 from p2pmed.medical.fhir.schema import check_resource, is_resource_type
 from p2pmed.medical.fhir.types import OCCURRED_FIELDS, PATIENT_FIELDS
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 __all__ = [
@@ -113,7 +114,9 @@ class Bundle(Discreet, kw_only=True):
         them by it. Raises ``InvalidTransaction`` if there are some, and not one for each.
         """
         if record_ids and len(record_ids) != len(self.entries):
-            raise InvalidTransaction(f"{len(record_ids)} ids for {len(self.entries)} resources")
+            raise InvalidTransaction(
+                say("{0} ids for {1} resources", len(record_ids), len(self.entries))
+            )
         raw = msgspec.json.encode(
             {
                 "p2pmed": SKELETON_VERSION,
@@ -165,13 +168,18 @@ def reread_resource(raw: bytes) -> Resource:
 def _read(raw: bytes, path: str, *, checked: bool) -> Resource:
     if len(raw) > RECORD_BYTES_MAX:
         raise InvalidTransaction(
-            f"{path or 'document'}: {len(raw)} bytes where {RECORD_BYTES_MAX} are allowed",
+            say(
+                "{0}: {1} bytes where {2} are allowed",
+                path or "document",
+                len(raw),
+                RECORD_BYTES_MAX,
+            ),
             hint="store large binaries as attachments",
         )
     head = typed(raw, _HeadJson, path)
     dot = path + "." if path else ""
     if not is_resource_type(head.resourceType):
-        raise InvalidTransaction(f"{dot}resourceType: not a resource type of FHIR R4")
+        raise InvalidTransaction(say("{0}resourceType: not a resource type of FHIR R4", dot))
     members = parse(raw, path or "document")
     if checked:
         check_resource(raw, head.resourceType, path)
@@ -189,7 +197,9 @@ def read_skeleton(raw: bytes) -> Skeleton:
     """Inverse of ``Bundle.skeleton``. Raises ``InvalidTransaction``."""
     skeleton = typed(raw, _SkeletonJson, "skeleton")
     if skeleton.p2pmed != SKELETON_VERSION:
-        raise InvalidTransaction(f"skeleton.p2pmed: only version {SKELETON_VERSION} is known")
+        raise InvalidTransaction(
+            say("skeleton.p2pmed: only version {0} is known", SKELETON_VERSION)
+        )
     try:
         record_ids = tuple(bytes.fromhex(text) for text in skeleton.records)
     except ValueError:
@@ -206,7 +216,7 @@ def join_bundle(skeleton: bytes, resources: Sequence[bytes]) -> bytes:
     """
     pieces = read_skeleton(skeleton).pieces
     if len(resources) != len(pieces) - 1:
-        raise InvalidTransaction(f"{len(resources)} resources for {len(pieces) - 1} gaps")
+        raise InvalidTransaction(say("{0} resources for {1} gaps", len(resources), len(pieces) - 1))
     joined = [pieces[0].encode()]
     for resource, piece in zip(resources, pieces[1:], strict=True):
         joined += (resource, piece.encode())
@@ -238,7 +248,7 @@ def _occurred_text(members: Mapping[str, Any], dot: str) -> tuple[str, str] | No
         while value is not None and rest:
             head, _, rest = rest.partition(".")
             if not isinstance(value, dict):
-                raise InvalidTransaction(f"{dot}{field}: expected an object above it")
+                raise InvalidTransaction(say("{0}{1}: expected an object above it", dot, field))
             value = value.get(head)
         if value is not None:
             return dot + field, as_text(value, dot + field)

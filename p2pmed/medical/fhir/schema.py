@@ -25,6 +25,7 @@ from msgspec import UNSET, Meta, UnsetType
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import in_words, refuse_empty
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 NESTED_MAX: Final = 8
@@ -281,7 +282,7 @@ def check_resource(raw: bytes, name: str, path: str = "", *, entries: bool = Tru
         if _EMPTY.search(raw):
             refuse_empty(json.loads(raw), path)
     except RecursionError:
-        raise InvalidTransaction(f"{path or name}: nested too deep") from None
+        raise InvalidTransaction(say("{0}: nested too deep", path or name)) from None
 
 
 def _check(raw: bytes, name: str, path: str, *, entries: bool) -> None:
@@ -289,7 +290,9 @@ def _check(raw: bytes, name: str, path: str, *, entries: bool) -> None:
     while waiting:
         raw, name, path, depth = waiting.pop()
         if depth > NESTED_MAX:
-            raise InvalidTransaction(f"{path}: more than {NESTED_MAX} resources in each other")
+            raise InvalidTransaction(
+                say("{0}: more than {1} resources in each other", path, NESTED_MAX)
+            )
         try:
             read = _decoder(name).decode(raw)
         except msgspec.ValidationError as error:
@@ -317,7 +320,7 @@ def _type_of(raw: msgspec.Raw, path: str) -> str:
     except msgspec.ValidationError:
         name = ""
     if not is_resource_type(name):
-        raise InvalidTransaction(f"{path}.resourceType: not a resource type of FHIR R4")
+        raise InvalidTransaction(say("{0}.resourceType: not a resource type of FHIR R4", path))
     return name
 
 
@@ -360,13 +363,15 @@ def _complaint(text: str, name: str, path: str) -> InvalidTransaction:
         hint = "use one of: " + " ".join(codes_of(name, place))
     # The envelope names the patient, but what is exported must be FHIR for other programs too.
     if what == "missing" and place in ("patient", "subject"):
-        hint = f'add "{place}": {{"reference": "Patient/3f2a"}}; it is kept under whom you name'
+        hint = say(
+            'add "{0}": {{"reference": "Patient/3f2a"}}; it is kept under whom you name', place
+        )
     if what.startswith("not a FHIR date") or what.endswith("instant"):
         hint = "write 2026-12-23, or with a time and its zone 2026-12-23T08:30:00+08:00"
     what, quoted = in_words(what)
     what, hint = what.replace("`", ""), hint or quoted
     whole = ".".join(filter(None, (path, place))) or name
-    return InvalidTransaction(f"{whole}: {what[:1].lower()}{what[1:]}", hint=hint)
+    return InvalidTransaction(say("{0}: {1}{2}", whole, what[:1].lower(), what[1:]), hint=hint)
 
 
 def codes_of(name: str, place: str) -> tuple[str, ...]:

@@ -22,6 +22,7 @@ from p2pmed.medical.fhir.resources import (
     read_resource,
 )
 from p2pmed.medical.fhir.schema import check_resource
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 BUNDLE_BYTES_MAX: Final = 128 * 1024 * 1024
@@ -48,7 +49,7 @@ def split_bundle(raw: bytes, *, partly: bool = False) -> Bundle:
     """
     if len(raw) > BUNDLE_BYTES_MAX:
         raise InvalidTransaction(
-            f"document: {len(raw)} bytes where {BUNDLE_BYTES_MAX} are allowed",
+            say("document: {0} bytes where {1} are allowed", len(raw), BUNDLE_BYTES_MAX),
             hint="split it into smaller bundles",
         )
     document = typed(raw, _BundleJson, "")
@@ -79,7 +80,7 @@ def cut_out(raw: bytes, leaves: Iterable[Leaf], first: int = 0, *, partly: bool 
             continue
         if len(entries) == ENTRIES_MAX:
             raise InvalidTransaction(
-                f"entry: more than {ENTRIES_MAX}", hint="split it into smaller bundles"
+                say("entry: more than {0}", ENTRIES_MAX), hint="split it into smaller bundles"
             )
         # An equal slice further left may be found; put back, it gives the same bytes.
         start = raw.index(leaf.raw, end)

@@ -34,6 +34,7 @@ from p2pmed.medical.record.terms import (
     phone_term,
     word_terms,
 )
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 WHOLE: Final = frozenset({Field.LETTERS, Field.SOUNDS})
@@ -65,7 +66,7 @@ class PersonQuery(Discreet, kw_only=True):
     def of(cls, *, name: str, birth: str, number: str, phone: str) -> PersonQuery:
         """Raises ``ConfigError`` if nothing is asked for, or not as it can be."""
         if max(len(name), len(birth), len(number), len(phone)) > NAME_CHARS_MAX:
-            raise ConfigError(f"more than {NAME_CHARS_MAX} characters to search for")
+            raise ConfigError(say("more than {0} characters to search for", NAME_CHARS_MAX))
         births = birth_variants(birth.strip())
         if birth.strip() and not births:
             raise ConfigError("birth: a date is needed", hint="as 1985-03-12")

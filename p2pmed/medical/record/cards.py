@@ -30,6 +30,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.custody import MASTER_WRAP_BYTES
 from p2pmed.medical.record.patients import about_patient, key_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, said
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
@@ -213,7 +214,7 @@ def _printed(body: Wire, domain: str, seed: bytes, issuer: bytes, network: bytes
 def _parsed(
     text: str, prefix: str, chars_max: int, domain: str, network: bytes
 ) -> tuple[bytes, bytes]:
-    fault = DecodeError(f"not a code of {prefix} and at most {chars_max} characters")
+    fault = DecodeError(say("not a code of {0} and at most {1} characters", prefix, chars_max))
     for spelled in _spelled(text, prefix) if len(text) <= 2 * chars_max else ():
         if len(spelled) > chars_max:
             continue
@@ -267,7 +268,7 @@ def cards_of(view: Readable, patient: bytes) -> dict[bytes, CardRow]:
 def cards_by_number(view: Readable, number: str) -> list[tuple[bytes, CardRow]]:
     """Card id and row of every card with this fallback number: none, one, or some to pick from."""
     if len(number) != NUMBER_DIGITS or not (number.isascii() and number.isdigit()):
-        raise DecodeError(f"a card's number has {NUMBER_DIGITS} digits")
+        raise DecodeError(say("a card's number has {0} digits", NUMBER_DIGITS))
     found = [name for name, _ in NUMBERS.scan(view, int(number).to_bytes(4, "big"))]
     return [(name, row) for name in found if (row := card_row(view, name)) is not None]
 

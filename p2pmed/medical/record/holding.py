@@ -24,6 +24,7 @@ from p2pmed.errors import DecodeError, Denied, InvalidTransaction
 from p2pmed.identity import sealing
 from p2pmed.identity.keys import public_key
 from p2pmed.identity.shamir import SecretShare, join, split
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -90,7 +91,9 @@ class PatientSecrets(Value, eq=False):
     def renewed(self, entropy: Entropy) -> PatientSecrets:
         """With one generation more. Raises ``InvalidTransaction`` beyond ``GENERATIONS_MAX``."""
         if len(self.pairs) >= GENERATIONS_MAX:
-            raise InvalidTransaction(f"a patient's keys were renewed {GENERATIONS_MAX} times")
+            raise InvalidTransaction(
+                say("a patient's keys were renewed {0} times", GENERATIONS_MAX)
+            )
         return PatientSecrets((*self.pairs, _Pair(entropy.token(32), entropy.token(32))))
 
     @property
@@ -196,7 +199,7 @@ def join_master(holding: Holding, shares: Sequence[SecretShare]) -> bytes:
     distinct = {share.point: share for share in shares}
     if len(distinct) < holding.threshold:
         raise Denied(
-            f"{len(distinct)} of {holding.threshold} shares of this patient's key",
+            say("{0} of {1} shares of this patient's key", len(distinct), holding.threshold),
             hint="ask another custodian to release theirs",
         )
     chosen = [distinct[point] for point in sorted(distinct)][: holding.threshold]

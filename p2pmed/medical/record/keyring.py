@@ -37,6 +37,7 @@ from p2pmed.medical.record.category_keys import (
     open_lock,
 )
 from p2pmed.medical.record.locks import LOCKED_BYTES, Lock, part_locked
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import Bytes16, Count, Wire
@@ -99,7 +100,9 @@ class KeyRing:
         ordered = sorted(keys, key=lambda key: (key.order, bool(key.key)))
         self._by_id = {key.key_id: key for key in ordered}  # of two alike, the open one
         if len(self._by_id) > KEYS_MAX:
-            raise InvalidTransaction(f"{len(self._by_id)} keys where {KEYS_MAX} are allowed")
+            raise InvalidTransaction(
+                say("{0} keys where {1} are allowed", len(self._by_id), KEYS_MAX)
+            )
 
     def __iter__(self) -> Iterator[CategoryKey]:
         return iter(self._by_id.values())
@@ -204,7 +207,7 @@ class KeyRing:
         Raises ``InvalidTransaction`` unless ``epoch`` is newer than all in the ring.
         """
         if epoch <= self.epoch:
-            raise InvalidTransaction(f"epoch {epoch} is not newer than {self.epoch}")
+            raise InvalidTransaction(say("epoch {0} is not newer than {1}", epoch, self.epoch))
         return self.joined(KeyRing.generate(self.patient, entropy, epoch=epoch, locks=self.locks))
 
     def only(self, categories: Iterable[Category], *, since_epoch: int = 0) -> KeyRing:

@@ -15,6 +15,7 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import CLOCK_HINT, asked_about
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_ms
+from p2pmed.sentences import say
 
 _EFFECTIVE: Final = ("effectiveDateTime", "effectiveInstant", "effectivePeriod.start", "issued")
 HAPPENED: Final = {
@@ -58,10 +59,10 @@ def check_lived(raw: bytes, *, today: date, now_ms: int, path: str = "") -> None
                 question = asked_about(text, max(today, there), what)
             elif there == today:
                 question = ConfigError(
-                    f"{what}: {text[11:16]} o'clock is still to come", hint=CLOCK_HINT
+                    say("{0}: {1} o'clock is still to come", what, text[11:16]), hint=CLOCK_HINT
                 )
         if question is not None:
-            raise InvalidTransaction(str(question), hint=question.hint)
+            raise InvalidTransaction(question.sentence, hint=question.hint)
 
 
 def has_happened(raw: bytes) -> bool:

@@ -40,6 +40,7 @@ from p2pmed.medical.record.names import (
     whole_sounds,
 )
 from p2pmed.medical.record.patients import about_patient
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Value, field, replace
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import ERASABLE, Bytes16, Count, Wire
@@ -200,7 +201,7 @@ def seal_encoding(key: CategoryKey, encoding: Encoding, patient: bytes, entropy:
 def open_encoding(key: CategoryKey, sealed: bytes, patient: bytes) -> Encoding:
     """Inverse of ``seal_encoding``. Raises ``DecodeError`` for another key or patient."""
     if len(sealed) < SEALED_BYTES:
-        raise DecodeError(f"a sealed encoding of {len(sealed)} bytes")
+        raise DecodeError(say("a sealed encoding of {0} bytes", len(sealed)))
     padded = sealing.open_sealed(_sealing_key(key), sealed[:24], sealed[24:], patient)
     return codec.decode(sealing.unpad(padded), Encoding)
 

@@ -18,6 +18,7 @@ from typing import Final, TypeVar
 from p2pmed.errors import Denied
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing
+from p2pmed.sentences import say
 from p2pmed.wire import cbor
 
 PURPOSES: Final = {
@@ -44,7 +45,7 @@ def purpose_pseudonym(ring: KeyRing, purpose: Purpose, audience: str) -> bytes:
     if not held:
         raise Denied(
             "no key of this patient makes that pseudonym",
-            hint=f"ask the patient for a grant of {category.value}",
+            hint=say("ask the patient for a grant of {0}", category.value),
         )
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))
     info = cbor.encode(["p2pmed/1 pseudonym", purpose.value, audience])

@@ -27,6 +27,7 @@ from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import View
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import about_patient
+from p2pmed.sentences import say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import ERASABLE, Bytes32, Wire
 from p2pmed.wire.hashing import digest
@@ -163,7 +164,9 @@ class Gate:
         Raises ``LocalProtocolError`` if too many are open at once.
         """
         if len(self._batches) >= BATCHES_MAX:
-            raise LocalProtocolError(f"{BATCHES_MAX} batches of records are being read already")
+            raise LocalProtocolError(
+                say("{0} batches of records are being read already", BATCHES_MAX)
+            )
         self._tokens += 1
         self._batches[self._tokens] = tuple(records)
         return self._tokens

@@ -11,6 +11,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.records import RecordRetract, seal_record
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -38,7 +39,9 @@ def amendment(
     standing: tuple[bytes, ...] = ()
     if node.people.is_about(node.find(target)):
         if resource.type != "Patient":
-            raise InvalidTransaction(f"a Patient is amended by a Patient, not {resource.type}")
+            raise InvalidTransaction(
+                say("a Patient is amended by a Patient, not {0}", resource.type)
+            )
         category = node.people.category(patient)
         standing = node.consent.standing(patient)  # it counts by the author's leave
     elif refiled:

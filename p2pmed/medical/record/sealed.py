@@ -30,6 +30,7 @@ from p2pmed.identity import sealing
 from p2pmed.limits import RECORD_BYTES_MAX, SEALED_PART_BYTES_MAX
 from p2pmed.medical.fhir.dictionary import FHIR_1
 from p2pmed.medical.record.keyring import CategoryKey
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import cbor, codec
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, TimeMs, Wire
@@ -127,7 +128,7 @@ class SealedDraft(Discreet, kw_only=True):
         Raises ``InvalidTransaction`` unless there is one id for each part.
         """
         if len(part_ids) != len(self.parts):
-            raise InvalidTransaction(f"{len(part_ids)} ids for {len(self.parts)} parts")
+            raise InvalidTransaction(say("{0} ids for {1} parts", len(part_ids), len(self.parts)))
         return msgspec.structs.replace(self.inline, parts=tuple(part_ids))
 
 
@@ -153,7 +154,7 @@ def seal_body(
     """
     if len(resource) > RECORD_BYTES_MAX:
         raise InvalidTransaction(
-            f"a resource of {len(resource)} bytes where {RECORD_BYTES_MAX} are allowed",
+            say("a resource of {0} bytes where {1} are allowed", len(resource), RECORD_BYTES_MAX),
             hint="store large binaries as attachments",
         )
     salt, nonce = salt or entropy.token(32), entropy.token(16)

@@ -19,6 +19,7 @@ import msgspec
 from p2pmed.errors import InvalidTransaction
 from p2pmed.limits import TEXT_CHARS_MAX
 from p2pmed.medical.fhir.resources import occurred_ms
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.text import digits
 
@@ -187,7 +188,7 @@ def _text(empty: bool, value: str, name: str) -> str:
 
 def refuse(field: str, why: str, *, hint: str = "") -> NoReturn:
     """Raise ``InvalidTransaction`` about ``field``."""
-    raise InvalidTransaction(f"{field}: {why}", hint=hint)
+    raise InvalidTransaction(say("{0}: {1}", field, why), hint=hint)
 
 
 def check_patient(value: bytes, field: str) -> None:

@@ -33,6 +33,7 @@ from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.audit.findings import Findings, log_name
 from p2pmed.node.audit.ledgers import BlockChecks
 from p2pmed.node.audit.signatures import SignatureChecks
+from p2pmed.sentences import say
 from p2pmed.sync.bundle import (
     BlockFrame,
     BundleFrame,
@@ -95,7 +96,9 @@ class _BundleAudit:
                             self._frame += 1
             except OSError as error:
                 if reader.offset == 0:
-                    raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+                    raise ConfigError(
+                        say("{0} cannot be read: {1}", path, error.strerror)
+                    ) from None
                 self._findings.add(str(path), f"the medium fails: {error.strerror}", do=DO_COPY)
         status = reader.finish()
         self._end(reader, status, checks.count)

@@ -16,6 +16,7 @@ from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Checkpoint
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock, carried_height
 from p2pmed.quorum.certificate import epoch_digest
+from p2pmed.sentences import say
 from p2pmed.storage.home import look_into
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space
@@ -53,13 +54,18 @@ def _start(disk: Disk, mark: Mark) -> Checkpoint:
     raw = disk.get(Space.LEDGER, mark.ledger)
     if raw is None:
         raise ConfigError(
-            f"the checkpoint is of ledger {name}, which this home does not keep",
+            say("the checkpoint is of ledger {0}, which this home does not keep", name),
             hint="`p2pmed status` names the ledgers that it keeps",
         )
     height, head = mark.height, carried_height(disk, mark.ledger)
     if height > head:
         raise ConfigError(
-            f"the checkpoint is of height {height}, and this home has ledger {name} up to {head}",
+            say(
+                "the checkpoint is of height {0}, and this home has ledger {1} up to {2}",
+                height,
+                name,
+                head,
+            ),
             hint="let the node catch up, or take an earlier checkpoint",
         )
     stored = _stored(disk, mark.ledger, height) if height else None
@@ -69,7 +75,12 @@ def _start(disk: Disk, mark: Mark) -> Checkpoint:
     if is_other or epoch_digest(epoch) != mark.epoch:
         what = "another block" if is_other else "other seats"
         raise CredentialError(
-            f"the checkpoint names {what} at height {height} of ledger {name} than this home has",
+            say(
+                "the checkpoint names {0} at height {1} of ledger {2} than this home has",
+                what,
+                height,
+                name,
+            ),
             hint="compare it with its source, letter by letter; if it is right, this home's "
             "ledger is not theirs: keep the home as it is, and tell the network's authority",
         )

@@ -38,6 +38,7 @@ from p2pmed.node.core.county import is_county
 from p2pmed.node.home.config import read_config
 from p2pmed.node.home.kinds import discovered_kinds
 from p2pmed.node.home.setup import read_chain
+from p2pmed.sentences import sentence_of
 from p2pmed.storage.files import read_file
 from p2pmed.storage.home import DATABASE, HomeFile, lock_home
 from p2pmed.sync.chains import Chains
@@ -94,7 +95,7 @@ def _locked(home: Path) -> Any:
         stack.enter_context(lock_home(home))
     except InUse as error:
         raise InUse(
-            str(error),
+            sentence_of(error),
             hint="stop the node; or make a backup while it runs, restore that to another "
             "folder, and verify that",
         ) from None

@@ -21,6 +21,7 @@ from p2pmed.consensus.interface import ReadAt, ReadFailed
 from p2pmed.errors import LocalProtocolError, P2pmedError
 from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
+from p2pmed.sentences import say
 
 READERS_MAX: Final = 1_024
 
@@ -50,7 +51,7 @@ class Barriers:
         """
         if len(self._asked) + len(self._waiting) >= READERS_MAX:
             raise LocalProtocolError(
-                f"{READERS_MAX} readers wait already", hint="let them be answered first"
+                say("{0} readers wait already", READERS_MAX), hint="let them be answered first"
             )
         self._tokens += 1
         self._asked[self._tokens] = (request, epoch)

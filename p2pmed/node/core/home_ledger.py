@@ -56,6 +56,7 @@ from p2pmed.node.core.step import Turn
 from p2pmed.node.core.vote_keys import VoteKeys
 from p2pmed.node.core.voting import ENGINES, Engines, forget_rows, row_key, rows_of
 from p2pmed.quorum.certificate import Certificate, Epoch, Verify
+from p2pmed.sentences import say
 from p2pmed.sync.placing import is_placing
 from p2pmed.wire import cose
 from p2pmed.world import Space, World
@@ -309,7 +310,7 @@ class HomeLedger:
             if height <= self.chain.height:
                 continue
             if self.chain.check(stored.block) is not Check.VALID:
-                raise InvariantError(f"block {height} is decided and does not apply")
+                raise InvariantError(say("block {0} is decided and does not apply", height))
             self._apply(turn, with_tail(stored, run[place + 1 :]))
 
     def take(self, turn: Turn, stored: StoredBlock) -> None:

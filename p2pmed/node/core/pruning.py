@@ -39,6 +39,7 @@ from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.step import Turn
 from p2pmed.quorum.certificate import Epoch
+from p2pmed.sentences import say
 from p2pmed.sync.snapshots import KeepAsk, Kept
 from p2pmed.values import Mutable, field
 from p2pmed.wire import codec
@@ -120,7 +121,9 @@ class Pruning:
             raise LocalProtocolError("old entries are being let go already")
         unknown = sorted(command.keep.keys() - self._registry.prunable)
         if unknown:
-            raise LocalProtocolError(f"entries of the type {unknown[0]!r} are kept permanently")
+            raise LocalProtocolError(
+                say("entries of the type {0} are kept permanently", repr(unknown[0]))
+            )
         if command.keep and len(home.epoch.validators) < command.copies:
             raise LocalProtocolError(
                 "the ledger has fewer seats than copies are wanted, so nothing is let go"

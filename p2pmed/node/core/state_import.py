@@ -27,6 +27,7 @@ from p2pmed.ledger.parts import PartRef
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.step import Turn
+from p2pmed.sentences import say
 from p2pmed.sync.bundle import StateFrame
 from p2pmed.sync.gathering import Forked, Gathering, Line
 from p2pmed.wire.hashing import hash_bytes
@@ -153,7 +154,7 @@ class StateImport:
         if state.ledger not in dict(self._ledgers.succession.line(home)):
             raise LocalProtocolError(
                 "the state is that of a ledger which follows this node's own",
-                hint=f"`p2pmed mesh follow {state.ledger.hex()[:12]}`, and import again",
+                hint=say("`p2pmed mesh follow {0}`, and import again", state.ledger.hex()[:12]),
             )
         self.gathered = self.deadline = None
         self.height = state.height

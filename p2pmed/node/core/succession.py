@@ -21,6 +21,7 @@ from p2pmed.node.core.home_ledger import PLACING, HomeLedger
 from p2pmed.node.core.identity import Identity
 from p2pmed.node.core.trust import Trust
 from p2pmed.quorum.certificate import Epoch
+from p2pmed.sentences import say
 from p2pmed.sync.chains import Chains
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.world import Disk, Space
@@ -41,7 +42,7 @@ def check_elder(founding: Founding, home: bytes) -> None:
     if elder != home:
         raise LocalProtocolError(
             "this ledger begins with the state of another one, which is not here",
-            hint=f"follow {elder.hex()[:12]} first, and then this one",
+            hint=say("follow {0} first, and then this one", elder.hex()[:12]),
         )
 
 

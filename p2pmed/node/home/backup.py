@@ -48,6 +48,7 @@ from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
 from p2pmed.node.staff_roles import FILE as ROLES
 from p2pmed.node.tokens import FILE as TOKENS
+from p2pmed.sentences import say
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,
     disk_error,
@@ -96,7 +97,7 @@ def backed_up(home: Path) -> str | None:
 def is_running(home: Path) -> bool:
     """Whether some process holds the home's lock. Raises ``ConfigError`` if there is no home."""
     if not home.is_dir():
-        raise ConfigError(f"no home at {home}", hint="make a home with: p2pmed init")
+        raise ConfigError(say("no home at {0}", home), hint="make a home with: p2pmed init")
     try:
         handle = os.open(home / "lock", os.O_RDONLY | PRIVATELY)
     except OSError:
@@ -129,7 +130,7 @@ def copy_home(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
     files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: pack_works(home)}
     database = home / DATABASE
     if not database.exists():
-        raise ConfigError(f"{home} has never run: there is nothing to back up")
+        raise ConfigError(say("{0} has never run: there is nothing to back up", home))
     temporary = temporary_name(path)
     try:
         with _sqlite("reading the database"), closing(_open_home(database)) as source:
@@ -161,7 +162,7 @@ def _small_files(home: Path) -> dict[str, bytes]:
     for name in HomeFile:
         content = read_file(home / name)
         if content is None:
-            raise ConfigError(f"no {name} in {home}", hint="is this an enrolled home?")
+            raise ConfigError(say("no {0} in {1}", name, home), hint="is this an enrolled home?")
         found[str(name)] = content
     found[STAFF] = pack_staff(home)
     more = {name: read_file(home / name) for name in SOMETIMES}
@@ -177,8 +178,12 @@ def _refuse_if_short(folder: Path, size: int) -> None:
     free = shutil.disk_usage(folder).free
     if free < size + ROOM_SPARE_BYTES:
         raise DiskFull(
-            f"{folder} has {free // 1024**2} MiB of room and the backup needs "
-            f"{(size + ROOM_SPARE_BYTES) // 1024**2}",
+            say(
+                "{0} has {1} MiB of room and the backup needs {2}",
+                folder,
+                free // 1024**2,
+                (size + ROOM_SPARE_BYTES) // 1024**2,
+            ),
             hint="free some room, or name another place",
         )
 
@@ -255,7 +260,7 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
     from p2pmed.node.home.backup_works import unpack_works
 
     if not source.is_file():
-        raise ConfigError(f"no backup at {source}")
+        raise ConfigError(say("no backup at {0}", source))
     try:
         with _sqlite("reading the backup"):
             files = _check_backup(source)
@@ -315,7 +320,7 @@ def _check_backup(source: Path) -> dict[str, bytes]:
     try:
         with closing(_open_backup(source)) as connection:
             if connection.execute("PRAGMA application_id").fetchone()[0] != APPLICATION_ID:
-                raise ConfigError(f"{source} is not a backup of a p2pmed home")
+                raise ConfigError(say("{0} is not a backup of a p2pmed home", source))
             version = connection.execute("PRAGMA user_version").fetchone()[0]
             if version > SCHEMA_VERSION:
                 raise StorageError("the backup is of a newer program", hint="use that program")
@@ -324,7 +329,7 @@ def _check_backup(source: Path) -> dict[str, bytes]:
             return _read_files(connection, source)
     except sqlite3.DatabaseError as error:
         if error.sqlite_errorname == "SQLITE_NOTADB":
-            raise ConfigError(f"{source} is not a backup of a p2pmed home") from None
+            raise ConfigError(say("{0} is not a backup of a p2pmed home", source)) from None
         raise
 
 
@@ -332,7 +337,7 @@ def _check_tables(connection: sqlite3.Connection, source: Path) -> None:
     """No view, trigger or table that we did not make: a hostile schema runs when it is used."""
     rows = connection.execute("SELECT type, name FROM sqlite_schema WHERE type <> 'index'")
     if frozenset(rows.fetchall()) - {("table", TABLE)} != _TABLES:
-        raise ConfigError(f"{source} is not a backup of a p2pmed home")
+        raise ConfigError(say("{0} is not a backup of a p2pmed home", source))
 
 
 def _read_files(connection: sqlite3.Connection, source: Path) -> dict[str, bytes]:
@@ -343,7 +348,7 @@ def _read_files(connection: sqlite3.Connection, source: Path) -> dict[str, bytes
     ).fetchall()
     found = {name: content for name, content in rows if isinstance(content, bytes)}
     if not names <= found.keys() <= {*names, *SOMETIMES}:
-        raise ConfigError(f"{source} lacks files of the home")
+        raise ConfigError(say("{0} lacks files of the home", source))
     return found
 
 

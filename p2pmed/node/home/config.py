@@ -17,6 +17,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar
 from p2pmed.kinds.retention import DAYS_MAX, KEEPERS_MAX, Retention
 from p2pmed.mesh.files import COPIES_MAX
+from p2pmed.sentences import say
 from p2pmed.sync.attachments.placement import DEFAULTS, AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.values import Value, field
@@ -110,7 +111,7 @@ class Config(Value, kw_only=True):
             try:
                 parse_address(address, default_port=DEFAULT_PORT)
             except ConfigError as error:
-                raise ConfigError(f"peers: {error}", hint=error.hint) from None
+                raise ConfigError(say("peers: {0}", error), hint=error.hint) from None
 
 
 _PLAIN: Final = ("host", "port", "discovery", "loopback", "peers", "metrics", "web")
@@ -122,19 +123,23 @@ def read_config(text: str | bytes) -> Config:
     try:
         raw = tomllib.loads(said)
     except tomllib.TOMLDecodeError as error:
-        raise ConfigError(f"p2pmed.toml: {error}") from None
+        raise ConfigError(say("p2pmed.toml: {0}", error)) from None
     try:
         read = msgspec.convert(raw, _Settings)
     except msgspec.ValidationError as error:
-        hint = f"calendar is one of {', '.join(Calendar)}" if "$.calendar" in str(error) else ""
-        raise ConfigError(f"p2pmed.toml: {in_words(str(error), _Settings)}", hint=hint) from None
+        hint = (
+            say("calendar is one of {0}", ", ".join(Calendar)) if "$.calendar" in str(error) else ""
+        )
+        raise ConfigError(
+            say("p2pmed.toml: {0}", in_words(str(error), _Settings)), hint=hint
+        ) from None
     if read.retention.days and (unknown := _kept(read.retention.days)):
         raise ConfigError(
-            f"p2pmed.toml: retention.days: {unknown[0]!r} is no type that may be deleted"
+            say("p2pmed.toml: retention.days: {0} is no type that may be deleted", repr(unknown[0]))
         )
     if read.functions != EVERY_FUNCTION and (unknown := _no_function(read.functions)):
         raise ConfigError(
-            f"p2pmed.toml: functions: {unknown[0]!r} is no command of a function",
+            say("p2pmed.toml: functions: {0} is no command of a function", repr(unknown[0])),
             hint="`p2pmed --help` lists them; `all` means every one",
         )
     mesh = MeshPolicy(**msgspec.structs.asdict(read.mesh))

@@ -23,6 +23,7 @@ from p2pmed.identity.keys import short_id
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.node.home.backup import SUFFIX, copy_home
 from p2pmed.node.home.setup import read_chain
+from p2pmed.sentences import say
 from p2pmed.storage.disks import mount_of, share_a_disk, sticks
 from p2pmed.storage.home import HomeFile, read_home
 
@@ -46,10 +47,10 @@ def daily_name(home: Path) -> str:
 def daily_file(home: Path, folder: Path) -> Path:
     """The new file on the stick that ``folder`` is on. Raises ``ConfigError`` if that is none."""
     if not folder.is_dir():
-        raise ConfigError(f"no folder {folder}", hint=PLUG)
+        raise ConfigError(say("no folder {0}", folder), hint=PLUG)
     stick = mount_of(folder)
     if share_a_disk(stick, home):
-        raise ConfigError(f"{folder} is on the same disk as the home", hint=PLUG)
+        raise ConfigError(say("{0} is on the same disk as the home", folder), hint=PLUG)
     day = time.strftime("%Y-%m-%d-%H%M%S", time.gmtime())
     return stick / f"{daily_name(home)}{day}{SUFFIX}"
 

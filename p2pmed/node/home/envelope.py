@@ -28,6 +28,7 @@ from p2pmed.identity.stretching import CHEAP, USUAL, Cost
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.setup import check_passphrase, load_keys, seal_secret
 from p2pmed.node.home.staff_files import ENVELOPE
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file, replace_file
 from p2pmed.storage.home import HomeFile, lock_home
 from p2pmed.wire.typed_codes import read_base32
@@ -120,7 +121,7 @@ def open_envelope(
         who = name or (others[0] if len(others) == 1 else "" if others else files.DEFAULT_NAME)
         if others and who not in others:
             raise ConfigError(
-                "which staff member?", hint=f"add a name to the command: {', '.join(others)}"
+                "which staff member?", hint=say("add a name to the command: {0}", ", ".join(others))
             )
         # Nobody beside the paper: this very act was cut short before.
         old = files.file_of(home, who)[0] if others else None
@@ -154,7 +155,7 @@ def _opened(sealed: bytes, typed: str) -> tuple[str, bytes]:
             return words, open_keystore(sealed, words, exact=True)
     raise Locked(
         "those are not the words of this home's newest envelope",
-        hint=f"they have {WORDS_SIGNS} letters and digits; {signs} were typed"
+        hint=say("they have {0} letters and digits; {1} were typed", WORDS_SIGNS, signs)
         if signs != WORDS_SIGNS
         else "let them be read out once more: M or N, S or F, 5 or 9",
     )

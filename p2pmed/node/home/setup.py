@@ -33,6 +33,7 @@ from p2pmed.identity.roots import RetirementSigned, with_word
 from p2pmed.identity.stretching import CHEAP, USUAL
 from p2pmed.node.home.config import Config, write_config
 from p2pmed.node.home.staff_files import create_staff
+from p2pmed.sentences import say
 from p2pmed.storage.files import FILE_BYTES_MAX, make_folder, read_file, replace_file
 from p2pmed.storage.home import HomeFile, create_home, lock_home, read_home, write_home
 from p2pmed.wire import codec
@@ -56,7 +57,7 @@ def check_passphrase(passphrase: str) -> None:
     """Raises ``ConfigError`` for one that is guessed too soon."""
     if len(passphrase) < PASSPHRASE_CHARS_MIN:
         raise ConfigError(
-            f"a passphrase of fewer than {PASSPHRASE_CHARS_MIN} characters",
+            say("a passphrase of fewer than {0} characters", PASSPHRASE_CHARS_MIN),
             hint="six random words are easy to remember and hard to guess",
         )
 
@@ -81,7 +82,7 @@ def create_network(
     check_passphrase(passphrase)
     if name.startswith(PRACTICE):
         raise ConfigError(
-            f"a name that begins with {PRACTICE!r} is for practice", hint="use another"
+            say("a name that begins with {0} is for practice", repr(PRACTICE)), hint="use another"
         )
     issuer = Issuer.create_network(
         name, created_ms=SystemClock().wall_ms(), entropy=SystemEntropy(), roots=1 + spares
@@ -141,7 +142,9 @@ def request_text(folder: Path) -> str:
     """The request that ``init_home`` left in the home."""
     raw = read_file(folder / "request.txt")
     if raw is None:
-        raise ConfigError(f"no request in {folder}", hint="make a home with `p2pmed init` first")
+        raise ConfigError(
+            say("no request in {0}", folder), hint="make a home with `p2pmed init` first"
+        )
     return raw.decode("utf-8", "replace")
 
 
@@ -229,7 +232,7 @@ def read_retirements(files: Iterable[Path]) -> list[RetirementSigned]:
         try:
             found.append(codec.decode(read_file(file) or b"", RetirementSigned))
         except DecodeError:
-            raise ConfigError(f"{file} is no statement of a network's roots") from None
+            raise ConfigError(say("{0} is no statement of a network's roots", file)) from None
     return found
 
 
@@ -325,7 +328,7 @@ def read_chain(folder: Path) -> Chain:
     try:
         return codec.decode(raw, Chain, limit=CHAIN_BYTES_MAX)
     except DecodeError:
-        raise ConfigError(f"the credential chain in {folder} is damaged") from None
+        raise ConfigError(say("the credential chain in {0} is damaged", folder)) from None
 
 
 def seal_secret(secret: bytes, passphrase: str, cheap: bool = False) -> bytes:

@@ -23,6 +23,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, DecodeError, Locked
 from p2pmed.identity.staff import STAFF_BYTES_MAX, StaffFile, make_staff, read_staff
 from p2pmed.identity.stretching import USUAL, Cost
+from p2pmed.sentences import say
 from p2pmed.storage.files import make_folder, read_file, replace_file
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Wire
@@ -77,7 +78,7 @@ def pepper_of(home: Path) -> bytes:
     raw = read_file(home / FOLDER / PEPPER)
     if raw is None or len(raw) != 32:
         raise ConfigError(
-            f"no pepper in {home / FOLDER}",
+            say("no pepper in {0}", home / FOLDER),
             hint="restore a backup; without one, treat the device as lost",
         )
     return raw
@@ -116,9 +117,10 @@ def file_of(home: Path, name: str) -> tuple[StaffFile, bytes]:
         )
     names = ", ".join(file.name for file, _ in people)
     if not fits:
-        raise ConfigError("no such staff member on this device", hint=f"there are: {names}")
+        raise ConfigError("no such staff member on this device", hint=say("there are: {0}", names))
     raise ConfigError(
-        "which staff member?", hint=f"add a name to the command (to `unlock` with --as): {names}"
+        "which staff member?",
+        hint=say("add a name to the command (to `unlock` with --as): {0}", names),
     )
 
 
@@ -136,7 +138,7 @@ def keep_staff(home: Path, raw: bytes, *, former: bytes = b"") -> StaffFile:
     own = (file.person, former)
     others = [each for each, _ in every_staff(home) if each.person not in own]
     if len(others) >= STAFF_MAX:
-        raise ConfigError(f"{STAFF_MAX} staff members on one device are the most")
+        raise ConfigError(say("{0} staff members on one device are the most", STAFF_MAX))
     if any(each.name == file.name for each in others):
         raise ConfigError("a staff member of that name is there already")
     replace_file(_path(home, file.person, SUFFIX), raw)
@@ -161,7 +163,7 @@ def next_try(home: Path, person: bytes) -> int:
     used = raw[0] if raw else 0
     if used >= PIN_TRIES_MAX:
         raise Locked(
-            f"{PIN_TRIES_MAX} wrong PINs: this PIN opens nothing any more",
+            say("{0} wrong PINs: this PIN opens nothing any more", PIN_TRIES_MAX),
             hint="unlock by passphrase",
         )
     replace_file(path, bytes([used + 1]))

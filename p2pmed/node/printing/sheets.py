@@ -28,6 +28,7 @@ from p2pmed.medical.fhir.instants import day_of
 from p2pmed.medical.record.romanise import han_words, is_han, latin
 from p2pmed.node.printing.bidi import drawn
 from p2pmed.node.printing.papers import PAPERS, Paper
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 PAGES_MAX: Final = 20
@@ -197,13 +198,13 @@ def _embedded(path: Path) -> str:
     from reportlab.pdfbase.ttfonts import TTFError, TTFont
 
     if not path.is_file() or path.stat().st_size > FONT_BYTES_MAX:
-        raise ConfigError(f"{path}: no font file of at most {FONT_BYTES_MAX} bytes")
+        raise ConfigError(say("{0}: no font file of at most {1} bytes", path, FONT_BYTES_MAX))
     name = f"file-{path.stem}"
     try:
         pdfmetrics.registerFont(TTFont(name, str(path)))
     except (TTFError, ValueError, KeyError, IndexError, struct.error):
         raise ConfigError(
-            f"{path}: not a font that can be embedded",
+            say("{0}: not a font that can be embedded", path),
             hint="TrueType outlines are needed (.ttf); fonts with PostScript outlines are not read",
         ) from None
     return name

@@ -15,6 +15,7 @@ from typing import Any, Final
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.ports import Machine
+from p2pmed.sentences import say
 from p2pmed.sync.bundle import SNAPSHOT_VERSION, VERSION, BundleFault
 from p2pmed.sync.bundle_summary import BundleSummary, inspect_bundle
 from p2pmed.values import Value, field
@@ -51,7 +52,7 @@ def _chunks(path: Path) -> Iterator[bytes]:
             while chunk := file.read(READ_BYTES):
                 yield chunk
     except OSError as error:
-        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
 
 
 def describe_fault(fault: BundleFault | None) -> dict[str, Any] | None:
@@ -145,19 +146,19 @@ def read_known(path: Path, network: bytes) -> Known:
         with path.open("rb") as file:
             head = file.read(1)
     except OSError as error:
-        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
     if head == b"{":
         listed = _read_list(path, network)
     else:
         summary = inspect_file(path, network=network)
         if summary.header is None:
             reason = summary.fault.reason if summary.fault else "it is empty"
-            raise ConfigError(f"{path} tells nothing of what its receiver has: {reason}")
+            raise ConfigError(say("{0} tells nothing of what its receiver has: {1}", path, reason))
         listed = describe_summary(summary)
     try:
         return _known(listed)
     except (KeyError, TypeError, ValueError):
-        raise ConfigError(f"{path} is not a list that `p2pmed bundle have` prints") from None
+        raise ConfigError(say("{0} is not a list that `p2pmed bundle have` prints", path)) from None
 
 
 def _read_list(path: Path, network: bytes) -> dict[str, Any]:
@@ -168,9 +169,9 @@ def _read_list(path: Path, network: bytes) -> dict[str, Any]:
     except ValueError:
         listed = None
     if not isinstance(listed, dict):
-        raise ConfigError(f"{path} is not a list that `p2pmed bundle have` prints")
+        raise ConfigError(say("{0} is not a list that `p2pmed bundle have` prints", path))
     if listed.get("network") != network.hex():
-        raise ConfigError(f"{path} is about another network")
+        raise ConfigError(say("{0} is about another network", path))
     return listed
 
 

@@ -39,6 +39,7 @@ from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
 from p2pmed.node.ports import Operator
 from p2pmed.node.stick.contents import READ_BYTES, describe_fault
 from p2pmed.node.stick.state import StateReader
+from p2pmed.sentences import say
 from p2pmed.sync.bundle import (
     BlockFrame,
     BundleFault,
@@ -103,7 +104,7 @@ async def import_bundle(
                     break
         await node.import_state(())
     except OSError as error:
-        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
     return importer.describe(path, reader)
 
 

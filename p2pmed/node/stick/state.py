@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.sentences import say
 from p2pmed.sync.bundle import BundleWriter, OrderFrame, StateFrame
 from p2pmed.sync.snapshots import OrderAsk, Orders, Outline, OutlineAsk, PartAsk, PartRows
 from p2pmed.world import Space
@@ -93,7 +94,7 @@ def order_pieces(node: Machine, writer: BundleWriter, ledger: bytes, top: int) -
         orders = [ordering for ordering in page.orders if ordering.height <= top]
         if not orders:
             raise LocalProtocolError(
-                f"what block {low + 1} orders is not known here yet",
+                say("what block {0} orders is not known here yet", low + 1),
                 hint="wait until this node has caught up, and export again",
             )
         yield writer.orders(ledger, orders)

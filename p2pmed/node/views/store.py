@@ -15,6 +15,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.views import Row, View
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 try:
@@ -123,7 +124,9 @@ class Store:
                 if is_damage(error):
                     raise
                 self.sql.execute("ROLLBACK TO declaring")
-                raise ConfigError(f"the view {view.name} cannot be made: {error}") from None
+                raise ConfigError(
+                    say("the view {0} cannot be made: {1}", view.name, error)
+                ) from None
             self.sql.execute("RELEASE declaring")
             self.shapes[view.name] = shape
             self._checked = {each for each in self._checked if each.name != view.name}

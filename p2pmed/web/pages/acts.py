@@ -143,7 +143,7 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
         arguments = Arguments(values)  # its only paths are those of files that came along
         answer = await carry_out(function, act, site.node, arguments, lambda progress: None)
     except P2pmedError as error:
-        return _form(site, request, function, act, given, f"{error}. {error.hint}".strip())
+        return _form(site, request, function, act, given, error.with_hint)
     told = await outcome(site, act, answer)
     return site.show(request, "answer.html", function=function, act=act, answer=answer, **told)
 
@@ -177,7 +177,7 @@ def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
             return bool(text)
         case "decision":
             if text not in ("yes", "no"):
-                raise ConfigError(f"{parameter.name}: choose yes or no")
+                raise ConfigError(say("{0}: choose yes or no", parameter.name))
             return text == "yes"
         case "file":
             paths = list(map(str, form.files.getall(parameter.name, [])))
@@ -186,7 +186,7 @@ def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
             try:
                 return int(text)
             except ValueError:
-                raise ConfigError(f"{parameter.name}: a whole number is needed") from None
+                raise ConfigError(say("{0}: a whole number is needed", parameter.name)) from None
         case "lines" if parameter.many:
             return [line.strip() for line in text.splitlines() if line.strip()]
         case "lines" if parameter.says.form == "json" and text.strip():

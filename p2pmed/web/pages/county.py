@@ -112,7 +112,7 @@ async def _recall(site: Site, request: web.Request, typed: Mapping[str, str]) ->
             typed.get("pack", "").strip(), typed["lot"].strip(), typed.get("reason") or "other"
         )
     except P2pmedError as error:
-        return _page(site, request, refused=[f"{error}. {error.hint}".strip()], typed=typed)
+        return _page(site, request, refused=[error.with_hint], typed=typed)
     if not answer.receipt.verdict.applied:
         return _page(site, request, refused=[answer.receipt.meaning], typed=typed)
     return _page(site, request, stopped=answer)

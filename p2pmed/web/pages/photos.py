@@ -18,6 +18,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.extras import Extra
 from p2pmed.medical.supply.drugs.elements import GTIN, elements_of
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.uploads import BYTES_MAX, parts
 
@@ -108,7 +109,7 @@ def read_photo(raw: bytes) -> str:
     texts = {text for text in texts if text.zfill(GTIN_DIGITS) not in products}
     if len(texts) != 1:
         raise ConfigError(
-            f"{len(texts)} codes are on the photograph" if texts else "no code was found",
+            say("{0} codes are on the photograph", len(texts)) if texts else "no code was found",
             hint="photograph one code, close and in good light, until it fills half the picture",
         )
     return texts.pop()

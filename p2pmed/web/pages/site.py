@@ -169,7 +169,9 @@ class Site:
                 except Locked:
                     raise web.HTTPSeeOther("/signin") from None
                 except P2pmedError as error:
-                    return self.show(request, "sorry.html", 400, title=str(error), hint=error.hint)
+                    return self.show(
+                        request, "sorry.html", 400, title=error.sentence, hint=error.hint
+                    )
 
             return answered
 
@@ -284,7 +286,9 @@ class Site:
                 raise web.HTTPSeeOther(f"/signin?to={quote(_path(request.path_qs))}") from None
             except P2pmedError as error:
                 status = 404 if isinstance(error, UnknownHandle) else 400
-                return self.show(request, "sorry.html", status, title=str(error), hint=error.hint)
+                return self.show(
+                    request, "sorry.html", status, title=error.sentence, hint=error.hint
+                )
 
         return served
 
@@ -361,7 +365,7 @@ class Site:
                 request, answer, str(form.get("person")), str(form.get("words"))
             )
         except (Locked, ConfigError) as error:
-            fault = f"{error}. {error.hint}".strip()
+            fault = error.with_hint
             return self._asked_who(request, to=to, fault=fault, status=403)
         raise answer
 

@@ -89,7 +89,7 @@ async def _preview(site: Site, request: web.Request) -> web.StreamResponse:
         if sheet.check is not None:
             sheet.check(site.node.desk, value)
     except P2pmedError as error:
-        return _shown(site, request, **read, fault=f"{error}. {error.hint}".strip())
+        return _shown(site, request, **read, fault=error.with_hint)
     return _shown(site, request, **read, text=text)
 
 

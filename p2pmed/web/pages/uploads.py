@@ -18,6 +18,7 @@ from multidict import MultiDict
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.fhir.secrecy import choose
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.once import FIELD, claim
 
@@ -72,7 +73,7 @@ async def parts(
             total += len(chunk)
             if total > bytes_max:
                 megabytes = bytes_max // 1024**2
-                raise ConfigError("the file is too large", hint=f"at most {megabytes} MB")
+                raise ConfigError("the file is too large", hint=say("at most {0} MB", megabytes))
         contents.update(repr((part.name, len(raw))).encode())
         contents.update(raw)
         if part.name == FIELD:

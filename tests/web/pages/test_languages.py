@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
@@ -11,7 +12,11 @@ import pytest
 from babel.messages.pofile import read_po
 
 from p2pmed.cli import main
+from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import find_one
+from p2pmed.sentences import from_parts, say
 from p2pmed.web import catalogues
+from p2pmed.web.control import _failed
 from p2pmed.web.pages import languages
 from p2pmed.web.pages.languages import LANGUAGES, chosen
 
@@ -118,6 +123,25 @@ def test_a_sentence_with_values_keeps_them(tmp_path: Path, monkeypatch: Any) -> 
     chinese = catalogues.Catalogue("zh")
     assert chinese.told("{1} names 2 cards. scan it again") == "{1} 指 2 个 card. 再扫一次"
     assert chinese.told("something else") == "something else"
+
+
+def test_an_error_is_translated_by_the_sentence_that_it_carries(monkeypatch: Any) -> None:
+    """No finished English is matched, also behind the control socket; typed values stay."""
+    monkeypatch.delattr(catalogues.Catalogue, "_patterns")
+    french = catalogues.Catalogue("fr")
+    with pytest.raises(ConfigError) as raised:
+        find_one([], "ffff", "vial", say("{0}: not a date", "birth_date"))
+    error = raised.value
+    assert type(str(error)) is str
+    assert str(error) == "0 vials have a number that begins with ffff"
+    template = french.words.gettext("{0} vials have a number that begins with {1}")
+    assert "vials" not in template
+    sent = json.loads(json.dumps(_failed(error)))["parts"]
+    message, hint = map(from_parts, sent)
+    for each in (error, ConfigError(message, hint=hint)):
+        assert french.told(each.sentence) == template.format(0, "ffff")
+        assert not re.search("birth|not a", french.told(each.hint))
+        assert str(each.with_hint) == f"{error}. birth_date: not a date"
 
 
 def test_commands_are_explained_in_the_language_of_the_machine(

@@ -24,6 +24,7 @@ from p2pmed.medical.care.appointments.slip import PREFIX, Slip, parse_slip
 from p2pmed.medical.care.appointments.words import SENTENCES
 from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Moment
 
 DIGITS: Final = 8
@@ -83,7 +84,9 @@ def scanned(desk: Desk, text: str) -> Slip:
     try:
         checked = parse_slip(text, network=desk.network)
     except DecodeError as error:
-        raise ConfigError(f"slip: {error}", hint="scan it again, or type its number") from None
+        raise ConfigError(
+            say("slip: {0}", error), hint="scan it again, or type its number"
+        ) from None
     signer = member(desk.state(), checked.signer)
     if signer is None or signer.revoked:
         raise ConfigError("slip: nobody known here has signed it", hint="ask its hospital")

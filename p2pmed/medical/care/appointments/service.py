@@ -68,6 +68,7 @@ from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.sealed import Place
+from p2pmed.sentences import say
 from p2pmed.values import Moment
 
 if TYPE_CHECKING:
@@ -90,7 +91,9 @@ def _minute(_: Desk, text: str) -> int:
     """``09:30`` as minutes of the day."""
     found = CLOCK.fullmatch(text.strip())
     if found is None:
-        raise ConfigError(f"at: {text[:20]!r} is no time of the day", hint="write it as 09:30")
+        raise ConfigError(
+            say("at: {0} is no time of the day", repr(text[:20])), hint="write it as 09:30"
+        )
     return int(found[1]) * 60 + int(found[2])
 
 
@@ -141,7 +144,9 @@ class Appointments:
             for minute in sorted(at)
         ]
         if not 1 <= len(starts) <= SLOTS_MAX:
-            raise ConfigError(f"{len(starts)} times at once: from 1 to {SLOTS_MAX} are possible")
+            raise ConfigError(
+                say("{0} times at once: from 1 to {1} are possible", len(starts), SLOTS_MAX)
+            )
         if starts[0] < self._desk.now_ms():
             raise ConfigError("date: that is over already")
         body = built(
@@ -212,13 +217,13 @@ class Appointments:
         row = self._row(slot, booking)
         here = place_of(self._desk)
         if row.place != here:
-            raise ConfigError(f"this appointment is at {row.place}, and not here")
+            raise ConfigError(say("this appointment is at {0}, and not here", row.place))
         return slot, name
 
     def _row(self, slot: Slot, booking: str) -> SlotRow:
         if slot.row is None:  # a hospital has always given its own times itself
             where = scanned(self._desk, booking).place if PREFIX in booking.upper() else "elsewhere"
-            raise ConfigError(f"this appointment is at {where}, and not here")
+            raise ConfigError(say("this appointment is at {0}, and not here", where))
         return slot.row
 
     def _standby(self, slot: Slot, name: bytes, row: SlotRow) -> str:

@@ -12,6 +12,7 @@ import msgspec
 
 from p2pmed.errors import DecodeError
 from p2pmed.medical.care.appointments.rows import Minutes
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
@@ -54,7 +55,7 @@ def parse_slip(text: str, *, network: bytes) -> CheckedSlip:
     """A scanned code. Raises ``DecodeError`` if it is none, altered, or another network's."""
     spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
     if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
-        raise DecodeError(f"not the code of an appointment, which begins with {PREFIX}")
+        raise DecodeError(say("not the code of an appointment, which begins with {0}", PREFIX))
     external = cose.external_data(DOMAIN, network)
     signed = cose.open_signed(base45.decode(spelled.removeprefix(PREFIX)), external=external)
     if not cose.verify(signed.signer, signed.signature, signed.to_be_signed):

@@ -20,6 +20,7 @@ from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import one_line, plain
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
@@ -104,13 +105,13 @@ Told = dict[str, Any]
 def sick_note(seen: int, first: int, last: int, *, light: bool) -> Told:
     """From which day until which. Raises ``ConfigError`` for days that no note may have."""
     if first < seen - BACKDATED_DAYS:
-        raise ConfigError(f"since: a note begins {BACKDATED_DAYS} days back at most")
+        raise ConfigError(say("since: a note begins {0} days back at most", BACKDATED_DAYS))
     if last < first:
         raise ConfigError("until: the last day is before the first one")
     if last >= first + SICK_DAYS:
         latest = day_text(first + SICK_DAYS - 1)
         raise ConfigError(
-            "until: not within 90 days of the first one", hint=f"{latest} at the latest"
+            "until: not within 90 days of the first one", hint=say("{0} at the latest", latest)
         )
     lines = ["Can do light work" if light else "Cannot work"]
     lines += ["Written later than the first day"] if first < seen else []
@@ -260,7 +261,7 @@ def parse_certificate(text: str) -> CheckedCertificate:
     """A scanned code. Raises ``DecodeError`` if it is none, or was changed."""
     spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
     if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
-        raise DecodeError(f"not a code that begins with {PREFIX}")
+        raise DecodeError(say("not a code that begins with {0}", PREFIX))
     raw = base45.decode(spelled.removeprefix(PREFIX))
     # The network stands in what is signed: it is read first, and believed after the check.
     certificate = codec.decode(cose.open_signed(raw, external=b"").payload, Certificate)

@@ -44,6 +44,7 @@ from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Moment
 
 if TYPE_CHECKING:
@@ -142,7 +143,7 @@ class Certificates:
             await node.patients.correct(patient, died, reason="died")
         elif not day_text(day).startswith(known):
             raise ConfigError(
-                f"day: by the record this person died on {known}",
+                say("day: by the record this person died on {0}", known),
                 hint="correct the record first, if that is wrong",
             )
         cards = [fallback_number(card) for card in node.cards.known(patient)]
@@ -241,7 +242,7 @@ class Certificates:
         entry = self._node.find(record)
         opened = await self._node.patients.opened(entry)
         if entry is None or opened is None or opened[0] != kind:
-            raise ConfigError(f"that record is no {kind}", hint="`p2pmed patient timeline`")
+            raise ConfigError(say("that record is no {0}", kind), hint="`p2pmed patient timeline`")
         return entry.envelope.subject, parse(opened[1], "record")
 
 

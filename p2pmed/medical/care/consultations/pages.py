@@ -19,6 +19,7 @@ from p2pmed.medical.record.access.files import FHIR_TYPE, SHORT_BYTES_MAX
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.photos import Upload, opened_photo, read_form
@@ -143,7 +144,7 @@ async def _sent(site: Site, request: web.Request, form: Upload) -> bytes:
 def _attached(files: list[bytes]) -> tuple[Attachment, ...]:
     """Photographs as they travel. Blocking. Raises ``ConfigError``."""
     if len(files) > PHOTOS_MAX:
-        raise ConfigError(f"at most {PHOTOS_MAX} photographs go along")
+        raise ConfigError(say("at most {0} photographs go along", PHOTOS_MAX))
     return tuple(
         Attachment(name=f"photo-{number}.jpg", type="image/jpeg", content=_small(raw))
         for number, raw in enumerate(files, 1)
@@ -178,7 +179,7 @@ async def _one(
         question = await node.consultations.question(found.id)
         answers: list[Answered] = await node.consultations.answers(found.id)
     except Denied as error:
-        return site.show(request, "sorry.html", 403, title=str(error), hint=error.hint)
+        return site.show(request, "sorry.html", 403, title=error.sentence, hint=error.hint)
     handle = site.handles.handle(found.patient)
     files = [*question.attachments, *(a for each in answers for a in each.reply.attachments)]
     return site.show(

@@ -27,6 +27,7 @@ from p2pmed.medical.care.forms.operations import (
     is_time,
     ordered,
 )
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 STEPS_MAX: Final = 200_000
@@ -107,7 +108,7 @@ def check_expression(expression: str) -> None:
     """Raise ``ConfigError`` if it cannot be calculated here."""
     for each in parsed(expression).every():
         if each.kind == "function" and len(each.parts) not in FUNCTIONS.get(each.name, ()):
-            raise ConfigError(f"{each.name[:64]}() is not calculated here")
+            raise ConfigError(say("{0}() is not calculated here", each.name[:64]))
 
 
 def calculate(
@@ -551,10 +552,10 @@ class Tree(Value):
 def parsed(expression: str) -> Tree:
     """The tree of an expression. Raises ``ConfigError`` if it is not FHIRPath."""
     if len(expression) > LENGTH_MAX:
-        raise ConfigError(f"longer than {LENGTH_MAX} characters")
+        raise ConfigError(say("longer than {0} characters", LENGTH_MAX))
     tree = _parsed(expression)
     if tree is None:
-        raise ConfigError(f"not FHIRPath: {expression[:200]}")
+        raise ConfigError(say("not FHIRPath: {0}", expression[:200]))
     return tree
 
 

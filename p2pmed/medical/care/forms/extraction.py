@@ -20,6 +20,7 @@ from p2pmed.medical.care.forms.questionnaire import Extension, Item, Questionnai
 from p2pmed.medical.care.forms.reading import Member, shown
 from p2pmed.medical.fhir.json import Number
 from p2pmed.medical.fhir.schema import is_resource_type, spellings
+from p2pmed.sentences import say
 
 OBSERVATION: Final = "sdc-questionnaire-observationExtract"
 CATEGORY: Final = "sdc-questionnaire-observation-extract-category"
@@ -230,7 +231,7 @@ def _place(made: dict[str, Any], kind: str, path: str, answers: Sequence[Member]
     for at, part in enumerate(parts):
         choices = spellings(owner, part.removesuffix("[x]"))
         if not choices:
-            raise ConfigError(f"{path} is no element of FHIR R4")
+            raise ConfigError(say("{0} is no element of FHIR R4", path))
         field, type_, several = choices[0]
         if at < len(parts) - 1:
             inner: Any = here.setdefault(field, [{}] if several else {})
@@ -248,7 +249,7 @@ def _fitting(
         values = [_as(type_, *answer) for answer in answers]
         if None not in values:
             return field, values
-    raise ConfigError(f"{path}: the answer is of another type")
+    raise ConfigError(say("{0}: the answer is of another type", path))
 
 
 def _as(type_: str, name: str, value: Any) -> Any:

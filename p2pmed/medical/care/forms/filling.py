@@ -39,6 +39,7 @@ from p2pmed.medical.care.forms.reading import (
     shown,
 )
 from p2pmed.medical.fhir.json import spelled
+from p2pmed.sentences import say, sentence_of
 from p2pmed.values import Mutable, Value, field, replace
 
 Path = tuple[str | int, ...]
@@ -234,7 +235,7 @@ def _check_links(items: Sequence[Item], answers: Mapping[str, Any]) -> None:
     for link in answers:
         if link not in known:
             raise ConfigError(
-                f"{link[:64]!r} is no question of the form",
+                say("{0} is no question of the form", repr(link[:64])),
                 hint="answers of a group that repeats go in a list under its linkId",
             )
 
@@ -251,7 +252,7 @@ def _asked(
     for item in items:
         page.made.append(prefix)
         if len(page.made) > ASKED_MAX:
-            raise ConfigError(f"at most {ASKED_MAX} of these")
+            raise ConfigError(say("at most {0} of these", ASKED_MAX))
         if item.type == "group" and item.repeats:
             times = _times(item, answers.get(item.link_id))
             for number, inner in enumerate(times):
@@ -275,7 +276,9 @@ def _asked(
 def _times(item: Item, answered: Any) -> list[Mapping[str, Any]]:
     times = answered if isinstance(answered, list) else [answered or {}]
     if len(times) > REPEATS_MAX or not all(isinstance(each, Mapping) for each in times):
-        raise ConfigError(f"{item.link_id}: a list of at most {REPEATS_MAX} objects is needed")
+        raise ConfigError(
+            say("{0}: a list of at most {1} objects is needed", item.link_id, REPEATS_MAX)
+        )
     return times or [{}]
 
 
@@ -299,9 +302,9 @@ def _answer(one: Asked, answered: Any, page: _Page) -> None:
         if len(one.answers) > 1 and not item.repeats:
             raise Fault("one answer only")
         if len(one.answers) > 1 and (alone := _alone(item).intersection(map(shown, one.answers))):
-            raise Fault(f"{min(alone)}, or the others?")
+            raise Fault(say("{0}, or the others?", min(alone)))
     except Fault as fault:
-        one.fault, one.answers = str(fault), ()
+        one.fault, one.answers = sentence_of(fault), ()
 
 
 def _alone(item: Item) -> frozenset[str]:
@@ -475,7 +478,7 @@ class _Calculation:
     def _told(self, error: ConfigError) -> str:
         """Why one calculation failed. Raises ``ConfigError`` if the form has used up its steps."""
         if self._budget.left < 0:
-            raise ConfigError(f"not calculated: {error}")
+            raise ConfigError(say("not calculated: {0}", error))
         return str(error)
 
     def _value(self, asked: Asked, expression: Expression) -> list[Found]:
@@ -531,7 +534,7 @@ class _Calculation:
             "ucum": "http://unitsofmeasure.org",
         }
         if name not in known:
-            raise ConfigError(f"%{name[:64]} is not known")
+            raise ConfigError(say("%{0} is not known", name[:64]))
         return [Found(known[name])] if known[name] else []
 
     def _work_out(self, asked: Asked, expression: Expression) -> None:
@@ -548,8 +551,8 @@ class _Calculation:
                 read_answer(item, text, asked.offer.options, self._clock) for text in texts
             )
         except Fault as fault:
-            said = f"calculated as {texts[0][:40]}: {fault}"
-            asked.unknown, asked.fault = (str(fault), "") if asked.is_hidden else ("", said)
+            said = say("calculated as {0}: {1}", texts[0][:40], fault)
+            asked.unknown, asked.fault = (sentence_of(fault), "") if asked.is_hidden else ("", said)
         except ConfigError as error:
             asked.unknown = self._told(error)
 

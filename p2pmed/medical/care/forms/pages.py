@@ -18,6 +18,7 @@ from multidict import MultiDict, MultiMapping
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.forms.filling import Asked, Filled
 from p2pmed.medical.care.forms.reading import shown
+from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import sent
 
@@ -100,7 +101,7 @@ def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
         here = answers
         for group, number in zip(groups[::2], groups[1::2], strict=False):
             if not isinstance(number, int) or not 0 <= number < TIMES_MAX:
-                raise ConfigError(f"at most {TIMES_MAX} of these")
+                raise ConfigError(say("at most {0} of these", TIMES_MAX))
             times = here.setdefault(group, [])
             times += [{} for _ in range(number + 1 - len(times))]
             here = times[number]

@@ -19,6 +19,7 @@ from p2pmed.functions.calendars import Calendar, typed_date
 from p2pmed.medical.care.forms.questionnaire import Answer, Item, Quantity, Scored
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import Number
+from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 TEXT_MAX: Final = 20_000
@@ -197,12 +198,12 @@ def _check_limits(item: Item, number: Decimal) -> None:
     places = item.says("maxDecimalPlaces")
     exponent = number.as_tuple().exponent
     if places is not None and isinstance(exponent, int) and -exponent > places:
-        raise Fault(f"at most {places} decimals")
+        raise Fault(say("at most {0} decimals", places))
     low, high = item.says("minValue"), item.says("maxValue")
     if isinstance(low, int | Decimal) and number < low:
-        raise Fault(f"at least {low}")
+        raise Fault(say("at least {0}", low))
     if isinstance(high, int | Decimal) and number > high:
-        raise Fault(f"at most {high}")
+        raise Fault(say("at most {0}", high))
 
 
 def _quantity(item: Item, text: str) -> dict[str, Any]:
@@ -217,7 +218,9 @@ def _quantity(item: Item, text: str) -> dict[str, Any]:
     if not fitting and not typed and len(units) == 1:
         fitting = list(units)
     if units and not fitting:
-        raise Fault(f"in which unit? {', '.join(each.display or each.code for each in units)}")
+        raise Fault(
+            say("in which unit? {0}", ", ".join(each.display or each.code for each in units))
+        )
     unit = fitting[0] if fitting else Coding(display=typed)
     made = Quantity(
         value=number, unit=unit.display or unit.code, system=unit.system, code=unit.code
@@ -229,14 +232,14 @@ def _date(item: Item, text: str, clock: Clock) -> str:
     try:
         found = typed_date(text, clock.calendar, clock.day)
     except ConfigError as error:
-        raise Fault(f"{error}. {error.hint}".strip(". ")) from None
+        raise Fault(error.with_hint if error.hint else error.sentence) from None
     if not found:
         raise Fault("a date is needed, such as 2027-03-31")
     low, high = item.says("minValue"), item.says("maxValue")
     if isinstance(low, str) and found < low[: len(found)]:
-        raise Fault(f"not before {low}")
+        raise Fault(say("not before {0}", low))
     if isinstance(high, str) and found > high[: len(found)]:
-        raise Fault(f"not after {high}")
+        raise Fault(say("not after {0}", high))
     return found
 
 
@@ -261,9 +264,9 @@ def _time(text: str) -> str:
 def _text(item: Item, text: str) -> str:
     most = min(item.max_length or TEXT_MAX, TEXT_MAX)
     if len(text) > most:
-        raise Fault(f"at most {most} characters")
+        raise Fault(say("at most {0} characters", most))
     if len(text) < (item.says("minLength") or 0):
-        raise Fault(f"at least {item.says('minLength')} characters")
+        raise Fault(say("at least {0} characters", item.says("minLength")))
     if item.type == "url" and (":" not in text or any(char.isspace() for char in text)):
         raise Fault("an address is needed, such as https://clinic.example")
     if any(unicodedata.category(char) == "Cc" and char not in "\n\r\t" for char in text):

@@ -56,6 +56,7 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import reference
+from p2pmed.sentences import joined, say, sentence_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -108,7 +109,7 @@ class Forms:
         package = open_package(raw, name)
         forms = [each for each in package.resources if each[0] == QUESTIONNAIRE]
         if not forms:
-            raise ConfigError(f"{name}: no Questionnaire is in it")
+            raise ConfigError(say("{0}: no Questionnaire is in it", name))
         made = [_checked(raw, file) for _, file, raw in forms]
         has_codes = any(kind in CODES for kind, _, _ in package.resources)
         loaded = await self._node.codes.put(package) if has_codes else None
@@ -161,7 +162,7 @@ class Forms:
         for form in _own().values():
             if name.casefold() in (form.url, form.title.casefold(), form.name.casefold()):
                 return form
-        raise ConfigError(f"no form is called {name[:200]}", hint="see `p2pmed forms list`")
+        raise ConfigError(say("no form is called {0}", name[:200]), hint="see `p2pmed forms list`")
 
     async def _loaded(self) -> list[Questionnaire]:
         found = await self._node.desk.library.read(
@@ -227,9 +228,9 @@ class Forms:
         them where the form says so.
         """
         filled = await self.filled(await self.form(form), answers, patient)
-        faults = [f"{each.item.link_id}: {each.fault}" for each in filled.faults()]
+        faults = [say("{0}: {1}", each.item.link_id, each.fault) for each in filled.faults()]
         if faults:
-            raise ConfigError("; ".join(faults[:20]), hint="nothing was kept: put these right")
+            raise ConfigError(joined("; ", faults[:20]), hint="nothing was kept: put these right")
         return await self.keep(filled, patient)
 
     async def keep(self, filled: Filled, patient: bytes) -> FilledIn:
@@ -318,7 +319,7 @@ def _checked(raw: bytes, file: str) -> Questionnaire:
         check_form(form)
         form = form if form.url else _with_address(form, file)
     except (InvalidTransaction, ConfigError) as error:
-        text = str(error) if str(error).startswith(file) else f"{file}: {error}"
+        text = sentence_of(error) if str(error).startswith(file) else say("{0}: {1}", file, error)
         raise ConfigError(text, hint=error.hint) from None
     return form
 

@@ -16,6 +16,7 @@ from p2pmed.medical.care.forms.expressions import check_expression, names_in
 from p2pmed.medical.care.forms.extraction import check_extraction, unused_definitions
 from p2pmed.medical.care.forms.filling import ASKED_IF, CALCULATED, INITIAL, Offer
 from p2pmed.medical.care.forms.questionnaire import Expression, Extension, Item, Questionnaire
+from p2pmed.sentences import say
 
 ITEMS_MAX: Final = 2_000
 EXPRESSIONS_MAX: Final = 200_000
@@ -66,29 +67,43 @@ def check_form(form: Questionnaire) -> None:
         raise ConfigError("the form has no url and no items")
     size = sum(len(each.expression) for owner in (form, *every) for each in owner.expressions())
     if size > EXPRESSIONS_MAX:
-        raise ConfigError(f"the form's expressions are longer than {EXPRESSIONS_MAX} characters")
+        raise ConfigError(
+            say("the form's expressions are longer than {0} characters", EXPRESSIONS_MAX)
+        )
     if len(every) > ITEMS_MAX:
-        raise ConfigError(f"the form has {len(every)} items where {ITEMS_MAX} can be")
+        raise ConfigError(say("the form has {0} items where {1} can be", len(every), ITEMS_MAX))
     links = Counter(item.link_id for item in every if item.type != "display" or item.link_id)
     for link, count in links.items():
         if not link or count > 1:
-            raise ConfigError(f"linkId {link!r}: each item needs one of its own")
+            raise ConfigError(say("linkId {0}: each item needs one of its own", repr(link)))
     if form.modifier_extension or any(item.modifier_extension for item in every):
         raise ConfigError("the form has a modifierExtension, which changes what it means")
     for item in every:
         if item.type not in TYPES and item.required:
-            raise ConfigError(f"{item.link_id}: needs an answer of the type {item.type}, not made")
+            raise ConfigError(
+                say("{0}: needs an answer of the type {1}, not made", item.link_id, item.type)
+            )
         if len(item.enable_when) > 1 and item.enable_behavior not in ("all", "any"):
-            raise ConfigError(f"{item.link_id}: enableBehavior must say whether all or any count")
+            raise ConfigError(
+                say("{0}: enableBehavior must say whether all or any count", item.link_id)
+            )
         for each in item.enable_when:
             if each.operator not in OPERATORS:
-                raise ConfigError(f"{item.link_id}: no comparison is called {each.operator!r}")
+                raise ConfigError(
+                    say("{0}: no comparison is called {1}", item.link_id, repr(each.operator))
+                )
             if each.answer is None:
                 raise ConfigError(
-                    f"{item.link_id}: compares {each.question!r} with nothing known here"
+                    say(
+                        "{0}: compares {1} with nothing known here",
+                        item.link_id,
+                        repr(each.question),
+                    )
                 )
             if each.question not in links:
-                raise ConfigError(f"{item.link_id}: depends on {each.question!r}, which is nowhere")
+                raise ConfigError(
+                    say("{0}: depends on {1}, which is nowhere", item.link_id, repr(each.question))
+                )
 
 
 def lacking(form: Questionnaire) -> Iterator[str]:

@@ -17,6 +17,7 @@ import msgspec
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import typed
+from p2pmed.sentences import say
 from p2pmed.values import Value, field, replace
 
 UNITS: Final = {
@@ -184,20 +185,22 @@ def read_plan(raw: bytes, name: str) -> Plan:
     try:
         plan = typed(raw, _Plan, "")
     except InvalidTransaction as error:
-        raise ConfigError(f"{name}: {error}") from None
+        raise ConfigError(say("{0}: {1}", name, error)) from None
     if plan.resource_type != "PlanDefinition" or not plan.url:
-        raise ConfigError(f"{name}: no PlanDefinition with a url")
+        raise ConfigError(say("{0}: no PlanDefinition with a url", name))
     unsupported: dict[str, None] = {}
     leaves = frozenset(_leaves(plan.action, ""))
     if not leaves or len(leaves) > STEPS_MAX:
-        raise ConfigError(f"{name}: action: it needs 1 to {STEPS_MAX} steps")
+        raise ConfigError(say("{0}: action: it needs 1 to {1} steps", name, STEPS_MAX))
     steps = list(_Reader(leaves, unsupported).steps(plan.action, "", "", "", _Time()))
     known = {step.id for step in steps}
     if len(known) < len(steps):
-        raise ConfigError(f"{name}: action.id: two steps have the same")
+        raise ConfigError(say("{0}: action.id: two steps have the same", name))
     for step in steps:
         if step.after and step.after not in known:
-            raise ConfigError(f"{name}: action[{step.id}].relatedAction: there is no {step.after}")
+            raise ConfigError(
+                say("{0}: action[{1}].relatedAction: there is no {2}", name, step.id, step.after)
+            )
         if not step.codes and not step.form:
             unsupported[f"{step.title}: it has no code, so a record of it is not recognized"] = None
     return Plan(
@@ -373,7 +376,7 @@ def _amount(quantity: _Quantity) -> tuple[float, int]:
     if size is None or quantity.value is None or not 0 <= quantity.value <= 10_000:
         raise ConfigError(f"a time is not understood: {quantity.value} {unit}"[:200])
     if quantity.value * (size if size >= 0 else -31 * size) > DAYS_MAX:
-        raise ConfigError(f"a time is longer than a life: {quantity.value:g} {unit}")
+        raise ConfigError(say("a time is longer than a life: {0} {1}", f"{quantity.value:g}", unit))
     return quantity.value, size
 
 

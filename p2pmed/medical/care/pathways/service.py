@@ -45,6 +45,7 @@ from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.typed_fields import reference
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -75,7 +76,7 @@ class Pathways:
         package = open_package(await self._node.desk.file(file, FILE_BYTES_MAX), name)
         found = [(inner, raw) for kind, inner, raw in package.resources if kind == PLAN]
         if not found:
-            raise ConfigError(f"{name}: no PlanDefinition is in it")
+            raise ConfigError(say("{0}: no PlanDefinition is in it", name))
         plans = [(read_plan(raw, inner), raw) for inner, raw in found]
         now = self._node.desk.now_ms()
 
@@ -142,7 +143,7 @@ class Pathways:
         """Say why a step of a pathway is not done."""
         found = _step(await self._plan(pathway), step)
         if not found.codes:
-            raise ConfigError(f"{found.title}: it has no code, so nothing can be said of it")
+            raise ConfigError(say("{0}: it has no code, so nothing can be said of it", found.title))
         if not reason.strip():
             raise ConfigError("reason: why is it not done?")
         codings = [{"system": each.system, "code": each.code} for each in found.codes]
@@ -256,7 +257,9 @@ def _step(plan: Plan, name: str) -> Step:
     found = [each for each in plan.steps if wanted in (each.id.casefold(), each.title.casefold())]
     if len(found) != 1:
         titles = ", ".join(each.title for each in plan.steps[:12])
-        raise ConfigError(f"no step is called {name[:200]}", hint=f"there are: {titles}")
+        raise ConfigError(
+            say("no step is called {0}", name[:200]), hint=say("there are: {0}", titles)
+        )
     return found[0]
 
 

@@ -16,6 +16,7 @@ import msgspec
 from p2pmed.engine import Entropy
 from p2pmed.errors import DecodeError
 from p2pmed.identity.sealing import derive
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, field
 
 ROUNDS: Final = 600_000
@@ -165,7 +166,7 @@ def read_visit(raw: bytes) -> CarriedVisit:
     try:
         visit = msgspec.json.decode(raw, type=CarriedVisit)
     except msgspec.DecodeError as error:
-        raise DecodeError(f"a visit that says nothing sensible: {error}") from None
+        raise DecodeError(say("a visit that says nothing sensible: {0}", error)) from None
     if (visit.who is None) == (visit.new is None):
         raise DecodeError("a visit that does not say whose it is")
     return visit

@@ -38,7 +38,7 @@ def add_phones(site: Site) -> None:
             by, pin = ("".join(texts_of(typed, name)) for name in ("by", "pin"))
             made = await phones.lend(chosen, pin=pin, by=by)
         except ConfigError as error:
-            return await _page(site, request, typed, fault=f"{error}. {error.hint}".strip())
+            return await _page(site, request, typed, fault=error.with_hint)
         return site.show(request, "phone-slip.html", made=made, **_way(pages.show(), made))
 
     async def came(request: web.Request) -> web.StreamResponse:

@@ -59,7 +59,7 @@ class PhoneVisits:
                 at=Moment(carried.came_ms),
                 by=by,
                 text=f"{len(carried.sealed)} bytes",
-                question=str(error),
+                question=error.sentence,
             )
         patient = self._patient(visit, secrets)
         people = await self._node.visits.people([patient])
@@ -98,7 +98,7 @@ class PhoneVisits:
         except Locked:
             raise
         except P2pmedError as error:
-            self._refused[carried.visit] = f"{error}. {error.hint}".strip()
+            self._refused[carried.visit] = error.with_hint
             return None
 
     async def drop(self, carried: Carried) -> None:

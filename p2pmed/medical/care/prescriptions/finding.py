@@ -18,6 +18,7 @@ from p2pmed.medical.care.prescriptions.rows import PRESCRIPTIONS, Facts, Terms, 
 from p2pmed.medical.care.prescriptions.sheet import PREFIX, parse_sheet, typed_number
 from p2pmed.medical.record.sealed import Place
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
 PRESCRIBERS: Final = roles(Role.CLINIC, Role.HOSPITAL)
@@ -68,7 +69,8 @@ def _scanned(desk: Desk, text: str) -> Found:
         scanned = parse_sheet(text, network=desk.network)
     except DecodeError as error:
         raise ConfigError(
-            f"prescription: {error}", hint="scan it again, or type the number beside the code"
+            say("prescription: {0}", error),
+            hint="scan it again, or type the number beside the code",
         ) from None
     sheet, signer = scanned.sheet, member(desk.state(), scanned.signer)
     facts = facts_of(desk.state(), sheet.prescription)
@@ -77,7 +79,9 @@ def _scanned(desk: Desk, text: str) -> Found:
     if signer is None or not (may and right):
         raise ConfigError(
             "prescription: nobody known here who may prescribe has signed this code",
-            hint=f"do not give anything for it; ask {sheet.prescribed.clinic or 'the clinic'}",
+            hint=say(
+                "do not give anything for it; ask {0}", sheet.prescribed.clinic or "the clinic"
+            ),
         )
     if facts.row is not None and desk.find(sheet.prescription) is not None:
         return opened(desk, sheet.prescription, sheet.key)

@@ -20,6 +20,7 @@ from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack,
 from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, UNITS, Pack, UnitState, unit_key
 from p2pmed.medical.supply.medicines.quantities import strength_of
 from p2pmed.medical.supply.products import product_of
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger, Records
@@ -52,7 +53,7 @@ async def hand_out(
             scan, None, found.name, prescription=found.id, quantity=share
         )
         if not given.receipt.verdict.applied:
-            raise ConfigError(f"a pack cannot be handed out: {given.receipt.meaning}")
+            raise ConfigError(say("a pack cannot be handed out: {0}", given.receipt.meaning))
     return tuple(f"pack {code.serial}" for code in codes)
 
 
@@ -64,7 +65,7 @@ def _check(node: Ledger, found: Found, code: PackCode) -> None:
     here = row is not None and row.holder in shelf_of(state, node.key)
     if row is None or not here or status is not UnitStatus.HELD:
         raise ConfigError(
-            f"pack {code.serial}: {status.value.replace('_', ' ')}, so it is not given",
+            say("pack {0}: {1}, so it is not given", code.serial, status.value.replace("_", " ")),
             hint="see `p2pmed trace`",
         )
     ask_which_lot(state, code, row, compared=False)
@@ -74,7 +75,9 @@ def _check(node: Ledger, found: Found, code: PackCode) -> None:
     one, other = strength_of(said.medicine), strength_of(product.name)
     differs = one and other and one.in_one(said.unit) != other.in_one(said.unit)
     if differs or is_same(node.desk, said.medicine, product.name) is False:
-        raise ConfigError(f"Prescribed is {said.medicine}; pack {code.serial} is {product.name}.")
+        raise ConfigError(
+            say("Prescribed is {0}; pack {1} is {2}.", said.medicine, code.serial, product.name)
+        )
 
 
 def _handed(
@@ -119,7 +122,7 @@ def _shares(
             yield None
             continue
         if quantity and left and rest <= 0:
-            raise ConfigError(f"pack {code.serial} is not needed: the others are enough")
+            raise ConfigError(say("pack {0} is not needed: the others are enough", code.serial))
         is_part = bool(quantity) and rest < left
         yield rest if is_part else left if opened else 0
         rest -= left

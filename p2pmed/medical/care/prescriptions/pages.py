@@ -24,6 +24,7 @@ from p2pmed.medical.supply.medicines.checks import COMPARE
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
+from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
 
 FIELDS: Final = (
@@ -71,7 +72,7 @@ async def _issue(
     """Write it; its number. ``words`` are the second person's, where one signs too."""
     for name in NUMBERS:
         if typed[name] and not typed[name].isdecimal():
-            raise ConfigError(f"{name}: not a whole number")
+            raise ConfigError(say("{0}: not a whole number", name))
     async with AsyncExitStack() as stack:
         second: tuple[Signer, ...] = ()
         if typed["second"]:

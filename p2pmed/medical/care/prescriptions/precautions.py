@@ -32,6 +32,7 @@ from p2pmed.medical.supply.medicines.checks import (
 from p2pmed.medical.supply.medicines.known import Known, known_of
 from p2pmed.medical.supply.medicines.tables import Level, substances
 from p2pmed.mesh.qualifications import qualified
+from p2pmed.sentences import say
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
 
@@ -149,10 +150,10 @@ def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[
     grave = any(each.level is Level.STOP for each in found)
     if found and not because.strip():
         hint = "prescribe something else, or say why it is right (--because)"
-        raise Against(f"CHECK FIRST: {told}", hint=hint, grave=grave)
+        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=grave)
     if grave and not second:
         raise Against(
-            f"DO NOT PRESCRIBE IT ALONE: {told}",
+            say("DO NOT PRESCRIBE IT ALONE: {0}", told),
             grave=True,
             hint="prescribe something else, or let a second person who may prescribe sign too "
             "(--person, in a terminal of this computer)",
@@ -173,5 +174,5 @@ def agreed(
             raise ConfigError("a second person is needed, and these are your own keys")
         unfit = qualified(node.state(), person.person, "prescribe", node.desk.now_ms())
         if unfit is not None:
-            raise ConfigError(f"the second person may not prescribe: {unfit.meaning}")
+            raise ConfigError(say("the second person may not prescribe: {0}", unfit.meaning))
     return tuple(person.countersign(node.network, PURPOSE, message) for person in second)

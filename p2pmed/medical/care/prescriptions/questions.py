@@ -17,6 +17,7 @@ from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.supply.medicines.checks import ASK, Finding, named_in
 from p2pmed.medical.supply.medicines.tables import Level, substances
+from p2pmed.sentences import say
 
 ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""
@@ -58,21 +59,27 @@ def ask_about(desk: Desk, found: Found, medicine: str, reason: str) -> tuple[str
         )
     if medicine and found.prescribed.fixed:
         raise ConfigError(
-            f"Prescribed is {found.prescribed.medicine}, and no other may be given for it.",
-            hint=f"call {found.prescribed.prescriber or 'the prescriber'}",
+            say("Prescribed is {0}, and no other may be given for it.", found.prescribed.medicine),
+            hint=say("call {0}", found.prescribed.prescriber or "the prescriber"),
         )
     if medicine and not reason:
         raise ConfigError(
-            f"reason: prescribed is {found.prescribed.medicine}. Why is it {medicine}?",
+            say("reason: prescribed is {0}. Why is it {1}?", found.prescribed.medicine, medicine),
             hint="the same medicine of another maker or in another strength; another medicine "
             "needs a new prescription",
         )
     same = is_same(desk, found.prescribed.medicine, medicine) if medicine else True
     if same is False:
         raise ConfigError(
-            f"Prescribed is {found.prescribed.medicine}, and {medicine} is another substance.",
-            hint=f"only {found.prescribed.prescriber or 'the prescriber'} can change that, with a "
-            "new prescription",
+            say(
+                "Prescribed is {0}, and {1} is another substance.",
+                found.prescribed.medicine,
+                medicine,
+            ),
+            hint=say(
+                "only {0} can change that, with a new prescription",
+                found.prescribed.prescriber or "the prescriber",
+            ),
         )
     # The clinic has compared allergies with what it prescribed, and the record is closed here.
     return () if same else (f"allergies, and what {medicine} does not go with. {ASK}",)
@@ -94,10 +101,10 @@ def ask_about_allergies(said: Prescribed, found: Sequence[Finding], because: str
     told = " ".join(each.text for each in new)
     if any(each.level is Level.STOP for each in new):
         hint = "the prescriber has not answered for this: ask for a new prescription"
-        raise Against(f"DO NOT GIVE IT: {told}", hint=hint, grave=True)
+        raise Against(say("DO NOT GIVE IT: {0}", told), hint=hint, grave=True)
     if new and not because.strip():
         hint = "give another medicine, or say why it is right (--because)"
-        raise Against(f"CHECK FIRST: {told}", hint=hint, grave=False)
+        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=False)
     return bool(new)
 
 
@@ -136,7 +143,7 @@ def refuse_alone(
             "This was written in another village's mesh, and cannot be given here.", hint=GO_THERE
         )
     if terms.controlled and who:
-        raise ConfigError(f"Only {who} may give this while there is no connection.")
+        raise ConfigError(say("Only {0} may give this while there is no connection.", who))
     if terms.controlled:
         raise ConfigError("This is given only with a connection.", hint=NAME_IT)
     most = -(-terms.quantity * ALONE_DAYS // terms.days) if terms.days else 0
@@ -159,15 +166,23 @@ def refuse_alone(
         allowed = other.prescribed.unit.many(int(most / other.worth))
         if abroad:
             raise ConfigError(
-                "This was written in another village's mesh: "
-                f"{allowed} may be given now, "
-                f"{ALONE_DAYS} days' supply{before}.",
+                say(
+                    "This was written in another village's mesh: {0} may be given now, {1} "
+                    "days' supply{2}.",
+                    allowed,
+                    ALONE_DAYS,
+                    before,
+                ),
                 hint=GO_THERE,
             )
         raise ConfigError(
-            f"There is no connection: {allowed} may be given now, "
-            f"{ALONE_DAYS} days' supply{before}.",
-            hint=f"all of it may be given by {who}, or here once there is a connection"
+            say(
+                "There is no connection: {0} may be given now, {1} days' supply{2}.",
+                allowed,
+                ALONE_DAYS,
+                before,
+            ),
+            hint=say("all of it may be given by {0}, or here once there is a connection", who)
             if who
             else NAME_IT,
         )

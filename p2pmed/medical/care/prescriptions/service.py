@@ -91,6 +91,7 @@ from p2pmed.medical.supply.medicines.quantities import Unit, spelled, strength_o
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.codec import Wire
 
@@ -413,7 +414,10 @@ class Prescriptions:
         """
         if wanted.pharmacy and not self._desk.readers_at(wanted.pharmacy):
             raise ConfigError(
-                f"pharmacy: nobody who hands out medicines is known at {wanted.pharmacy!r}",
+                say(
+                    "pharmacy: nobody who hands out medicines is known at {0}",
+                    repr(wanted.pharmacy),
+                ),
                 hint="leave it out, and any pharmacy may fill it",
             )
         prescribed = await self._prescribed(patient, wanted, spelled(dose) if dose else "")

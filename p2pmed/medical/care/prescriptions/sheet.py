@@ -16,6 +16,7 @@ import msgspec
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, counted
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.rows import Terms
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
@@ -73,7 +74,7 @@ def fitted(sheet: Sheet) -> Sheet:
         if over <= 0:
             return shorter
     raise InvalidTransaction(
-        f"directions: {over} bytes too long for the code on the sheet",
+        say("directions: {0} bytes too long for the code on the sheet", over),
         hint="shorten them; a letter outside of Latin script takes two or three bytes",
     )
 
@@ -94,7 +95,7 @@ def parse_sheet(text: str, *, network: bytes) -> Scanned:
     """A scanned code. Raises ``DecodeError`` if it is none, or altered, or another network's."""
     spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
     if len(spelled) > CHARS_MAX or not spelled.startswith(PREFIX):
-        raise DecodeError(f"not the code of a prescription, which begins with {PREFIX}")
+        raise DecodeError(say("not the code of a prescription, which begins with {0}", PREFIX))
     raw = base45.decode(spelled.removeprefix(PREFIX))
     signed = cose.open_signed(raw, external=cose.external_data(CODE_DOMAIN, network))
     sheet = codec.decode(signed.payload, Sheet)
@@ -127,6 +128,6 @@ def typed_number(text: str) -> str:
     if not re.fullmatch(f"[0-9a-f]{{{DIGITS}}}", digits) or _letter(digits) != found[2].upper():
         raise ConfigError(
             "prescription: one of these signs is wrong",
-            hint=f"{DIGITS} digits and a letter stand on the sheet: compare them one by one",
+            hint=say("{0} digits and a letter stand on the sheet: compare them one by one", DIGITS),
         )
     return digits

@@ -24,6 +24,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     strength_of,
     unit_in,
 )
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 _FIGURES: Final = re.compile(rf"({NUMBER}) ?(%|(?:mg|mcg|[µμu]g|g|ml|iu|ui)\b)?", re.IGNORECASE)
@@ -62,9 +63,13 @@ class Substitute(Discreet, kw_only=True):
             return left
         if count > self.count(left):
             verb = "is" if self.count(left) == 1 else "are"
-            raise ConfigError(f"Only {self.counted(left)} {verb} left on this prescription.")
+            raise ConfigError(
+                say("Only {0} {1} left on this prescription.", self.counted(left), verb)
+            )
         if count % self.worth.denominator:
-            raise ConfigError(f"quantity: give a multiple of {self.worth.denominator}, or all")
+            raise ConfigError(
+                say("quantity: give a multiple of {0}, or all", self.worth.denominator)
+            )
         return int(count * self.worth)
 
 
@@ -77,7 +82,7 @@ def substitute(said: Prescribed, medicine: str) -> Substitute:
     if not medicine:
         return Substitute(prescribed=said)
     cannot = ConfigError(
-        f"The dose of {said.medicine} cannot be worked out for {medicine}.",
+        say("The dose of {0} cannot be worked out for {1}.", said.medicine, medicine),
         hint="write the name with its strength, or ask for a new prescription",
     )
     if bool(_SLOW.search(medicine)) != bool(_SLOW.search(said.medicine)):

@@ -14,6 +14,7 @@ from p2pmed.medical.supply.medicines.quantities import (
     spelled,
     strength_of,
 )
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 VALID_DAYS: Final = 90
@@ -61,8 +62,14 @@ def terms_of(wanted: Wanted, dose: Fraction | None, today: int) -> Terms:
         course = Course(dose=dose, times=wanted.times, days=days, every=wanted.every)
         if quantity and quantity != course.units:
             raise ConfigError(
-                f"quantity: {spelled(dose)}, {wanted.times} times a day for {days} days, come to "
-                f"{wanted.unit.many(course.units)}, and not to {quantity}",
+                say(
+                    "quantity: {0}, {1} times a day for {2} days, come to {3}, and not to {4}",
+                    spelled(dose),
+                    wanted.times,
+                    days,
+                    wanted.unit.many(course.units),
+                    quantity,
+                ),
                 hint="leave the quantity out, or correct the dose or the days",
             )
         quantity = course.units
@@ -71,7 +78,10 @@ def terms_of(wanted: Wanted, dose: Fraction | None, today: int) -> Terms:
         raise ConfigError("quantity: how much is it?", hint=hint)
     if wanted.controlled and not 0 < days <= CONTROLLED_DAYS_MAX:
         raise ConfigError(
-            f"days: of a controlled medicine, 1 to {CONTROLLED_DAYS_MAX} days can be prescribed"
+            say(
+                "days: of a controlled medicine, 1 to {0} days can be prescribed",
+                CONTROLLED_DAYS_MAX,
+            )
         )
     if wanted.controlled and wanted.repeats:
         raise ConfigError("repeats: this medicine needs a new prescription each time")

@@ -310,7 +310,7 @@ async def _answer(site: Site, request: web.Request) -> web.StreamResponse:
                     service="OTH",
                 )
             except InvalidTransaction as error:
-                return await _one(site, request, [str(error)], words, 400)
+                return await _one(site, request, [error.sentence], words, 400)
             receipt = await node.referrals.return_result(found.id, report)
         case _:
             receipt = await node.referrals.close(found.id)

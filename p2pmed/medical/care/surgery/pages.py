@@ -126,7 +126,7 @@ async def _write(site: Site, surgery: bytes, form: Mapping[str, str]) -> list[st
 def _answer(form: Mapping[str, str], item: str) -> str:
     answer = form.get(item, "")
     if answer not in ("yes", "no", "skip"):
-        raise ConfigError(f"{QUESTIONS[item]}: not answered", hint="answer every line")
+        raise ConfigError(say("{0}: not answered", QUESTIONS[item]), hint="answer every line")
     return answer
 
 
@@ -147,12 +147,12 @@ async def _signer(
     name, words = form.get(f"name{role.value}", ""), form.get(f"words{role.value}", "")
     if not name or not words:
         raise ConfigError(
-            f"the {role.name.lower()} has not signed", hint="choose a name, and type the PIN"
+            say("the {0} has not signed", role.name.lower()), hint="choose a name, and type the PIN"
         )
     try:
         return await stack.enter_async_context(site.node.sessions.signing(words, name))
     except Locked as error:
-        raise ConfigError(f"{name}: wrong PIN or passphrase") from error
+        raise ConfigError(say("{0}: wrong PIN or passphrase", name)) from error
 
 
 async def _one(

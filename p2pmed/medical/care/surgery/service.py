@@ -78,6 +78,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, commitment, open_body, seal_body
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.codec import Wire
 
@@ -317,7 +318,8 @@ class Surgery:
         kind = read_resource(raw).type
         if kind not in PLANS:
             raise InvalidTransaction(
-                f"resourceType: {kind} is no plan of an operation", hint=f"use {' or '.join(PLANS)}"
+                say("resourceType: {0} is no plan of an operation", kind),
+                hint=say("use {0}", " or ".join(PLANS)),
             )
         people, at = tuple(team), self._at(planned_ms)
         return await self._write_sealed(
@@ -363,8 +365,11 @@ class Surgery:
         """
         if len(answers) != len(ITEMS[phase]):
             raise InvalidTransaction(
-                f"{counted(len(answers), 'answer')} where the phase asks "
-                f"{counted(len(ITEMS[phase]), 'question')}"
+                say(
+                    "{0} where the phase asks {1}",
+                    counted(len(answers), "answer"),
+                    counted(len(ITEMS[phase]), "question"),
+                )
             )
         signed = tuple(signers)
         return await self._write(
@@ -399,7 +404,8 @@ class Surgery:
         unknown = sorted({*no, *skip} - set(ITEMS[phase]))
         if unknown:
             raise ConfigError(
-                f"{unknown[0][:64]!r} is no item of that phase", hint=", ".join(ITEMS[phase])
+                say("{0} is no item of that phase", repr(unknown[0][:64])),
+                hint=", ".join(ITEMS[phase]),
             )
         answers = [
             Answer.NO if item in no else Answer.NOT_APPLICABLE if item in skip else Answer.YES
@@ -427,7 +433,7 @@ class Surgery:
         """
         if step not in STEPS:
             raise InvalidTransaction(
-                "not a step of an operation", hint=f"one of {', '.join(STEPS)}"
+                "not a step of an operation", hint=say("one of {0}", ", ".join(STEPS))
             )
         at = self._at(occurred_ms)
         return await self._write(
@@ -581,8 +587,8 @@ def refuse_slips(people: Sequence[tuple[Signer, TeamRole]], needed: Iterable[Tea
     missing = [role.name.lower() for role in needed if role not in present]
     if missing:
         raise ConfigError(
-            f"signers: {' and '.join(missing)} must sign this too",
-            hint=f"--sign {missing[0]}=FILE; `p2pmed card person` makes the file",
+            say("signers: {0} must sign this too", " and ".join(missing)),
+            hint=say("--sign {0}=FILE; `p2pmed card person` makes the file", missing[0]),
         )
     if len({person.person for person, _ in people}) < len(people):
         raise ConfigError("signers: one person signs for one role only")

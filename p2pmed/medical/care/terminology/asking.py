@@ -29,6 +29,7 @@ from p2pmed.medical.care.terminology.resources import CodeSystem, Coding, Concep
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import Query, find_work, members, system_of
 from p2pmed.medical.care.terminology.spelling import searchable
+from p2pmed.sentences import say
 
 PAGE_MAX: Final = 1_000
 """Codes in one answer."""
@@ -98,10 +99,12 @@ def _concept(rows: Rows, code: str, system: str) -> tuple[Work, int, str, Code]:
             found.append((work, row[5], row[6], _code(row[:5])))
     if len(found) > 1:
         where = ", ".join(work.called for work, *_ in found)
-        raise ConfigError(f"{code[:64]} is a code of {where}", hint="name the code system")
+        raise ConfigError(
+            say("{0} is a code of {1}", code[:64], where), hint="name the code system"
+        )
     if not found:
         where = held[0].called if held else "any code system that is loaded"
-        raise UnknownCode(f"{code[:64]!r} is no code of {where}")
+        raise UnknownCode(say("{0} is no code of {1}", repr(code[:64]), where))
     return found[0]
 
 
@@ -153,7 +156,12 @@ def expand(
     total = rows.execute(f"SELECT count(*) {text}", query.values).fetchone()[0]
     if count is None and total > PAGE_MAX:
         raise TooCostly(
-            f"{work.called} has {total:,} codes, and one answer has at most {PAGE_MAX:,}",
+            say(
+                "{0} has {1} codes, and one answer has at most {2}",
+                work.called,
+                f"{total:,}",
+                f"{PAGE_MAX:,}",
+            ),
             hint="ask for a page (count, offset), or find codes by words",
         )
     found = rows.execute(

@@ -24,6 +24,7 @@ from p2pmed.medical.care.terminology.resources import (
 )
 from p2pmed.medical.care.terminology.rows import WORK, Work, name_id
 from p2pmed.medical.care.terminology.spelling import keys, searchable
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 Outcome: TypeAlias = Literal["loaded", "replaced", "there already"]
@@ -119,7 +120,11 @@ def _walk(system: CodeSystem, again: list[tuple[int, int]]) -> Iterator[tuple[Co
             yield concept, parent
         elif concept.display and searchable(display) != searchable(concept.display):
             raise ConfigError(
-                f"{system.url}: the code {concept.code[:64]} stands twice, with different names"
+                say(
+                    "{0}: the code {1} stands twice, with different names",
+                    system.url,
+                    concept.code[:64],
+                )
             )
         elif parent not in (0, place):
             again.append((parent, place))

@@ -18,6 +18,7 @@ import msgspec
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.care.terminology.resources import kind_of
 from p2pmed.medical.fhir.json import typed
+from p2pmed.sentences import say, sentence_of
 from p2pmed.values import Value, replace
 
 FILE_BYTES_MAX: Final = 512 * 1024 * 1024
@@ -62,7 +63,7 @@ def open_package(raw: bytes, file: str) -> Package:
             "", [(f"{file}: entry[{at}]", each) for at, each in enumerate(entries) if each]
         )
     except InvalidTransaction as error:
-        raise ConfigError(str(error), hint=error.hint) from None
+        raise ConfigError(sentence_of(error), hint=error.hint) from None
 
 
 def _package(name: str, files: Iterable[tuple[str, bytes]]) -> Package:
@@ -84,7 +85,9 @@ def _archive(raw: bytes, file: str) -> Package:
         for path, content in _members(raw, file):
             room -= len(content)
             if room < 0:
-                raise ConfigError(f"{file}: more than {UNPACKED_BYTES_MAX} bytes when unpacked")
+                raise ConfigError(
+                    say("{0}: more than {1} bytes when unpacked", file, UNPACKED_BYTES_MAX)
+                )
             if path == "package/package.json":
                 manifests.append(typed(content, _Manifest, f"{file}: {path}"))
             elif path.count("/") == 1 and not path.startswith("package/."):
@@ -92,7 +95,7 @@ def _archive(raw: bytes, file: str) -> Package:
 
     found = _package("", resources())
     if not manifests:
-        raise ConfigError(f"{file}: no package/package.json: not a FHIR package")
+        raise ConfigError(say("{0}: no package/package.json: not a FHIR package", file))
     return replace(found, name=f"{manifests[0].name}#{manifests[0].version}")
 
 
@@ -107,5 +110,5 @@ def _members(raw: bytes, file: str) -> Iterator[tuple[str, bytes]]:
                     yield path, content.read() if content else b""
     except (tarfile.TarError, EOFError, OSError, zlib.error) as error:
         raise ConfigError(
-            f"{file}: damaged, or cut short", hint="copy or fetch it again"
+            say("{0}: damaged, or cut short", file), hint="copy or fetch it again"
         ) from error

@@ -14,6 +14,7 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import typed
+from p2pmed.sentences import say
 from p2pmed.values import Value, field
 
 T = TypeVar("T")
@@ -249,11 +250,11 @@ def read(raw: bytes, path: str, *, needs_url: bool = True) -> Resource:
     found = KINDS.get(kind_of(raw, path))
     if found is None:
         raise InvalidTransaction(
-            f"{path}: a {kind_of(raw, path)} where one of {', '.join(KINDS)} is needed"
+            say("{0}: a {1} where one of {2} is needed", path, kind_of(raw, path), ", ".join(KINDS))
         )
     resource = typed(raw, found, path)
     if needs_url and not resource.url:
-        raise InvalidTransaction(f"{path}: no url, by which others could name it")
+        raise InvalidTransaction(say("{0}: no url, by which others could name it", path))
     return resource
 
 

@@ -42,6 +42,7 @@ from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work, given_set, system_of
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.sentences import sentence_of
 from p2pmed.values import Moment
 
 CODES: Final = "type NOT IN ('Questionnaire', 'PlanDefinition')"
@@ -219,7 +220,7 @@ def _put(rows: Rows, package: str, now_ms: int, file: str, raw: bytes) -> Loaded
     try:
         resource: Resource = read(raw, file)
     except InvalidTransaction as error:
-        raise ConfigError(str(error), hint=error.hint) from None
+        raise ConfigError(sentence_of(error), hint=error.hint) from None
     outcome = put(rows, resource, raw, package=package, now_ms=now_ms)
     name = (resource.resource_type, resource.url, resource.version)
     (work,) = works(rows, "type = ? AND url = ? AND version = ?", name)

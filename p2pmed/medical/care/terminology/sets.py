@@ -18,6 +18,7 @@ from p2pmed.functions.desk import Rows
 from p2pmed.medical.care.terminology.loading import works
 from p2pmed.medical.care.terminology.resources import Compose, Filter, Include, Resource, ValueSet
 from p2pmed.medical.care.terminology.rows import Work
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 DEPTH_MAX: Final = 16
@@ -74,7 +75,13 @@ def find_work(rows: Rows, type_: str, name: str) -> Work:
     if len(found) != 1:
         what = {"CodeSystem": "code system", "ValueSet": "value set"}.get(type_, type_)
         raise ConfigError(
-            f"{len(found) or 'no'} {what}{'s are' if found else ' is'} called {name[:200]}",
+            say(
+                "{0} {1}{2} called {3}",
+                len(found) or "no",
+                what,
+                "s are" if found else " is",
+                name[:200],
+            ),
             hint="`p2pmed codes list` shows what is loaded, with its address",
         )
     return found[0]
@@ -138,7 +145,7 @@ class _Definition:
     def _table(self, query: Query) -> str:
         """The name by which later parts read a query."""
         if len(self._tables) >= PARTS_MAX:
-            raise ConfigError(f"the value set has more than {PARTS_MAX} parts")
+            raise ConfigError(say("the value set has more than {0} parts", PARTS_MAX))
         self._tables.append(query)
         return f"part{len(self._tables) - 1}"
 
@@ -158,7 +165,7 @@ class _Definition:
 
     def of(self, work: Work, within: tuple[str, ...]) -> Query:
         if work.url in within or len(within) > DEPTH_MAX:
-            raise ConfigError(f"the value set {work.called} is defined by itself")
+            raise ConfigError(say("the value set {0} is defined by itself", work.called))
         found = msgspec.json.decode(work.body, type=ValueSet)
         if found.compose is None:
             return self._listed(found)
@@ -214,7 +221,11 @@ class _Definition:
         if work is None:
             version = f" in version {part.version}" if part.version else ""
             raise ConfigError(
-                f"the value set needs the code system {part.system}{version}, which is not loaded",
+                say(
+                    "the value set needs the code system {0}{1}, which is not loaded",
+                    part.system,
+                    version,
+                ),
                 hint="load its package: `p2pmed codes load`",
             )
         return _system(self._rows, work, part.filter, self._codes)
@@ -272,6 +283,12 @@ def _passes(work: Work, each: Filter) -> Query:
         among = " AND value IN (SELECT value FROM json_each(?))"
         return Query(having.format(no, among), (work.id, each.property, given))
     raise ConfigError(
-        f"the value set asks for concepts of {work.called} with {each.property} {each.op}"
-        f" {each.value[:80]}, which this program cannot work out"
+        say(
+            "the value set asks for concepts of {0} with {1} {2} {3}, which this program "
+            "cannot work out",
+            work.called,
+            each.property,
+            each.op,
+            each.value[:80],
+        )
     )

@@ -23,6 +23,7 @@ from p2pmed.medical.care.vaccines.engine import (
 from p2pmed.medical.care.vaccines.products import TD, Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.patient.chart import Pregnancy, age_of
+from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import replace
 
 TOO_EARLY: Final = (Verdict.TOO_YOUNG, Verdict.ZERO, Verdict.TOO_SOON, Verdict.LIVE)
@@ -35,7 +36,7 @@ class CheckFirst(ConfigError):
 
     def __init__(self, doubts: Sequence[str]) -> None:
         hint = "if it was given all the same, say why (--because)"
-        super().__init__(f"CHECK FIRST: {' '.join(doubts)}", hint=hint)
+        super().__init__(say("CHECK FIRST: {0}", joined(" ", map(error_text, doubts))), hint=hint)
         self.doubts = tuple(doubts)
 
 

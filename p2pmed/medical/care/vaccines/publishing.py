@@ -17,6 +17,7 @@ from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, who_schedule
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 
 KIND = "vaccine.schedule"
 
@@ -43,8 +44,10 @@ class VaccineStore:
         line = next(exact, None) or line_for(schedule, (wanted,))
         if line is None:
             known = ", ".join(each.code for each in schedule)
-            hint = f"one of {known}" if known else "an authority publishes a schedule first"
-            raise ConfigError(f"vaccine: {text[:40]!r} is none of the schedule", hint=hint)
+            hint = say("one of {0}", known) if known else "an authority publishes a schedule first"
+            raise ConfigError(
+                say("vaccine: {0} is none of the schedule", repr(text[:40])), hint=hint
+            )
         return named(line, wanted)
 
     @act(

@@ -56,6 +56,7 @@ from p2pmed.medical.patient.chart import Pregnancy, age_of, could_bear
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.stockbook import own_place
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -564,7 +565,7 @@ class Vaccines:
             fitting = [each for each in fitting if each.vial.startswith(wanted)]
             if len(fitting) != 1:
                 raise ConfigError(
-                    f"vial: no open vial of {vaccine.name} has that number",
+                    say("vial: no open vial of {0} has that number", vaccine.name),
                     hint="`p2pmed vaccines vials`, or say the lot",
                 )
         elif lot:
@@ -573,7 +574,7 @@ class Vaccines:
         mine = [each for each in usable if each.mine] or usable
         if len({each.lot for each in mine}) > 1:
             told = ", ".join(f"{each.vial} (lot {each.lot})" for each in mine)
-            raise ConfigError(f"vial: which one? Open are {told}")
+            raise ConfigError(say("vial: which one? Open are {0}", told))
         return mine[0] if mine else None
 
     def _made(

@@ -14,6 +14,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.json_tables import Fields
 from p2pmed.functions.sheet_tables import Lines, Sheet, add_once, moved, read_sheet
 from p2pmed.medical.care.vaccines.schedule import Course, DoseRule, Span, Vaccine, VaccineSchedule
+from p2pmed.sentences import say
 
 PART: Final = re.compile(r"(\d{1,4})([hdwmy])")
 AGES: Final = (
@@ -64,7 +65,9 @@ def span_of(text: Any, where: str) -> Span:
     for part in str(text).split():
         match = PART.fullmatch(part)
         if match is None or match[2] not in units:
-            raise ConfigError(f"{where}: {part!r} is no age", hint="write 6w, 9m, 4y or 1y 4w")
+            raise ConfigError(
+                say("{0}: {1} is no age", where, repr(part)), hint="write 6w, 9m, 4y or 1y 4w"
+            )
         months += int(match[1]) * units[match[2]][0]
         days += int(match[1]) * units[match[2]][1]
     return Span(months, days)
@@ -109,7 +112,9 @@ def _dose(row: Fields) -> DoseRule:
 def _hours(text: Any, where: str) -> int:
     match = PART.fullmatch(str(text))
     if match is None or match[2] not in "hd":
-        raise ConfigError(f"{where}: open: how long is an open vial kept?", hint="write 6h or 28d")
+        raise ConfigError(
+            say("{0}: open: how long is an open vial kept?", where), hint="write 6h or 28d"
+        )
     return int(match[1]) * (24 if match[2] == "d" else 1)
 
 
@@ -125,7 +130,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
         elif not number and not row:  # a vaccine that is recorded, and never due
             continue
         if not courses or number != len(courses[-1]["doses"]) + 1:
-            raise ConfigError(f"{where}: the doses of a course are numbered 1, 2, 3")
+            raise ConfigError(say("{0}: the doses of a course are numbered 1, 2, 3", where))
         course = moved(row, ("from_age", "course_products"))
         add_once(courses[-1], {k.removeprefix("course_"): v for k, v in course.items()}, where)
         courses[-1]["doses"].append(row)

@@ -10,6 +10,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day
 from p2pmed.functions.function import Says
+from p2pmed.sentences import sentence_of
 from p2pmed.values import replace
 
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)
@@ -73,7 +74,7 @@ def _later(desk: Desk, text: str) -> int:
     try:
         return calendar_day(desk.days, text, "date")
     except ConfigError as error:
-        raise ConfigError(str(error), hint="write 4w, 28, or 2027-03-31") from None
+        raise ConfigError(sentence_of(error), hint="write 4w, 28, or 2027-03-31") from None
 
 
 def _after(desk: Desk, text: str) -> int:

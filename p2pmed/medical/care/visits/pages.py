@@ -47,7 +47,7 @@ def add_visit(site: Site) -> None:
         try:  # what was typed comes back with the reason
             visit = await visits.record(patient, **_said(typed))
         except (ConfigError, Denied, InvalidTransaction) as error:
-            return await _form(site, request, typed, 400, f"{error}. {error.hint}".strip())
+            return await _form(site, request, typed, 400, error.with_hint)
         await visits.unfinished.drop(patient)
         compared = tuple(f"{name} was given." for name in texts_of(typed, "compared"))
         seen = {each for each in visit.allergies if each.startswith(compared) and COMPARE in each}

@@ -92,6 +92,7 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, asdict, replace
 from p2pmed.world import Space
 
@@ -599,7 +600,7 @@ class Visits:
                 if not handed.receipt.verdict.applied:
                     refused.append(f"{drug or code}: {handed.receipt.meaning}")
             except P2pmedError as error:
-                refused.append(f"{drug or code}: {error}")
+                refused.append(say("{0}: {1}", drug or code, error))
         return (() if packs and named else gives), tuple(refused)
 
     def _planned(
@@ -633,7 +634,7 @@ class Visits:
         if not fhir.PRESSURES.isdisjoint(held):
             held = ["upper", "lower"]  # both stand in one record
         if strange := [each.name for each in changed if each.name not in held]:
-            raise ConfigError(f"{strange[0]}: that record is of {', '.join(held)}")
+            raise ConfigError(say("{0}: that record is of {1}", strange[0], ", ".join(held)))
         fresh = {each.name: each for each in changed}
         readings = [*({each.name: each for each in before} | fresh).values()]
         about = fhir.about_of(members, patient)

@@ -18,6 +18,7 @@ from p2pmed.medical.exchange.epcis.identifiers import pattern
 from p2pmed.medical.exchange.epcis.members import CONTEXT, is_uri
 from p2pmed.medical.exchange.epcis.terms import extension, number_of, spelled
 from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 VALUES_MAX: Final = 1_000
@@ -115,7 +116,7 @@ def _count(name: str, told: Mapping[str, Any]) -> int | None:
     try:
         return max(0, int(str(told[name])))
     except ValueError:
-        raise QueryFault(f"{name}: not a whole number") from None
+        raise QueryFault(say("{0}: not a whole number", name)) from None
 
 
 def _whole(name: str, known: Mapping[str, str]) -> str:
@@ -186,7 +187,7 @@ def _texts(name: str, value: Any) -> list[str]:
         value = value.split("|")
     found = value if isinstance(value, list) else [value]
     if not found or len(found) > VALUES_MAX or any(isinstance(each, dict | list) for each in found):
-        raise QueryFault(f"{name}: not a list of 1 to {VALUES_MAX} values")
+        raise QueryFault(say("{0}: not a list of 1 to {1} values", name, VALUES_MAX))
     return [str(each).lower() if isinstance(each, bool) else str(each) for each in found]
 
 
@@ -195,8 +196,12 @@ def _checked(name: str, texts: list[str], words: frozenset[str] | None) -> list[
     for text in texts:
         if words is not None and cbv.word(text) not in words and not is_uri(text):
             near = get_close_matches(text, words, 1)
-            hint = f"is it {near[0]}?" if near else f"one of {', '.join(sorted(words)[:12])}"
-            raise QueryFault(f"{name}: none of GS1's words", hint=hint)
+            hint = (
+                say("is it {0}?", near[0])
+                if near
+                else say("one of {0}", ", ".join(sorted(words)[:12]))
+            )
+            raise QueryFault(say("{0}: none of GS1's words", name), hint=hint)
     return texts
 
 
@@ -233,13 +238,13 @@ def _described(operator: str, name: str, field: str, texts: Sequence[str]) -> Co
         return Condition(f"{sql}name IN ({marks})", (field, *texts))
     field, _, attribute = field.partition("_")
     if not attribute:
-        raise QueryFault(f"{name[:64]}: which attribute?")
+        raise QueryFault(say("{0}: which attribute?", name[:64]))
     return Condition(f"{sql}name = ? AND value IN ({marks})", (field, attribute, *texts))
 
 
 def _existing(name: str, field: str, value: Any, known: Mapping[str, str]) -> Condition:
     if str(value).lower() not in ("true", "false", "", "none", "1", "0"):
-        raise QueryFault(f"{name}: neither true nor false")
+        raise QueryFault(say("{0}: neither true nor false", name))
     if field not in ("errorDeclaration", "sensorElementList") and not {":", "#"} & set(field):
         raise _unknown(name)
     if str(value).lower() in ("false", "0"):  # as the standard has it: asks nothing
@@ -251,7 +256,7 @@ def _existing(name: str, field: str, value: Any, known: Mapping[str, str]) -> Co
 def _timed(name: str, operator: str, field: str, value: Any) -> Condition:
     moment = moment_ms(str(value).replace(" ", "+"))  # a plus sign that was not encoded
     if moment is None:
-        raise QueryFault(f"{name}: not a moment such as 2026-07-22T06:45:00+02:00")
+        raise QueryFault(say("{0}: not a moment such as 2026-07-22T06:45:00+02:00", name))
     if field in ("eventTime", "recordTime"):
         column = {"eventTime": "event_ms", "recordTime": "record_ms"}[field]
         return Condition(f"SELECT n FROM event WHERE {column} {OPERATORS[operator]} ?", (moment,))
@@ -262,7 +267,7 @@ def _timed(name: str, operator: str, field: str, value: Any) -> Condition:
 def _measured(name: str, operator: str, field: str, value: Any) -> Condition:
     numbers = [number_of(each) for each in _texts(name, value)]
     if None in numbers or (operator != "EQ" and len(numbers) > 1):
-        raise QueryFault(f"{name}: not a number")
+        raise QueryFault(say("{0}: not a number", name))
     sign = OPERATORS[operator]
     either = " OR ".join([f"number {sign} ?"] * len(numbers))
     return Condition(f"SELECT n FROM term WHERE name = ? AND ({either})", (field, *numbers))

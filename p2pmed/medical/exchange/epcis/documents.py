@@ -19,6 +19,7 @@ from p2pmed.medical.exchange.epcis.identifiers import canonical
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault, uri
 from p2pmed.medical.exchange.epcis.schema import check_document, check_event, check_master_data
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
+from p2pmed.sentences import say
 from p2pmed.values import Value, field
 
 MASTER_DATA: Final = "EPCISMasterData"
@@ -60,7 +61,7 @@ def from_json(raw: bytes) -> Any:
         return _DECODER.decode(raw)
     except (msgspec.DecodeError, ValueError, RecursionError, ArithmeticError) as error:
         said = str(error).partition(" (")[0].removeprefix("JSON is ")
-        raise Fault(f"JSON: {said}", hint="a document in XML begins with <") from None
+        raise Fault(say("JSON: {0}", said), hint="a document in XML begins with <") from None
 
 
 def read_document(raw: bytes, *, xml: bool = False) -> Document:
@@ -68,7 +69,7 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
     events of a document that are not as they should be are told beside the others.
     """
     if not xml and sum(map(raw.count, (b",", b"{", b"["))) > VALUES_MAX:
-        raise TooLarge(f"more than {VALUES_MAX} values", hint="send it in parts")
+        raise TooLarge(say("more than {0} values", VALUES_MAX), hint="send it in parts")
     document = document_from_xml(raw) if xml else from_json(raw)
     if isinstance(document, dict | list):
         _check_depth(document)
@@ -85,9 +86,9 @@ def read_document(raw: bytes, *, xml: bool = False) -> Document:
         )
         vocabularies = body
     if len(body["eventList"]) > EVENTS_MAX:
-        raise TooLarge(f"more than {EVENTS_MAX} events", hint="send them in parts")
+        raise TooLarge(say("more than {0} events", EVENTS_MAX), hint="send them in parts")
     if len(as_json(document.get(CONTEXT))) > CONTEXT_BYTES_MAX:
-        raise TooLarge(f"more than {CONTEXT_BYTES_MAX} bytes", hint=CONTEXT)
+        raise TooLarge(say("more than {0} bytes", CONTEXT_BYTES_MAX), hint=CONTEXT)
     events, faults = [], []
     for number, event in enumerate(body["eventList"]):
         try:

@@ -15,6 +15,7 @@ from xml.parsers import expat
 from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT, PREFIXES
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, word
+from p2pmed.sentences import say
 
 DOCUMENTS: Final = ("EPCISDocument", "EPCISQueryDocument", "EPCISMasterDataDocument")
 WRAPPERS: Final = frozenset({"extension", "baseExtension"})
@@ -87,7 +88,7 @@ def document_from_xml(raw: bytes) -> dict[str, Any]:
     except (expat.ExpatError, ElementTree.ParseError, LookupError, ValueError) as error:
         if isinstance(error, Fault):
             raise
-        raise Fault(f"XML: not well formed at line {getattr(error, 'lineno', 1)}") from None
+        raise Fault(say("XML: not well formed at line {0}", getattr(error, "lineno", 1))) from None
     if _local(root) not in DOCUMENTS:
         raise Fault("XML: neither EPCISDocument nor EPCISQueryDocument")
     try:
@@ -112,7 +113,9 @@ def _check_bounds(raw: bytes) -> None:
             raise _too_many()
         for key, value in attributes.items():
             if key.startswith("xmlns") and max(len(key), len(value)) > NAMESPACE_CHARS_MAX:
-                raise Fault(f"XML: a namespace of more than {NAMESPACE_CHARS_MAX} characters")
+                raise Fault(
+                    say("XML: a namespace of more than {0} characters", NAMESPACE_CHARS_MAX)
+                )
 
     parser = expat.ParserCreate()
     parser.EntityDeclHandler = parser.AttlistDeclHandler = declared
@@ -164,8 +167,8 @@ class _Reader:
     def _event(self, element: ElementTree.Element) -> dict[str, Any]:
         kind = _local(element)
         if kind not in EVENT_TYPES:
-            hint = f"one of {', '.join(EVENT_TYPES)}"
-            raise Fault(f"EventList: {kind[:64]}: no type of events in XML", hint=hint)
+            hint = say("one of {0}", ", ".join(EVENT_TYPES))
+            raise Fault(say("EventList: {0}: no type of events in XML", kind[:64]), hint=hint)
         return {"type": kind, **self._members(element)}
 
     def _members(self, element: ElementTree.Element) -> dict[str, Any]:

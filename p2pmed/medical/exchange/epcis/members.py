@@ -13,6 +13,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.exchange.epcis.times import moment_ms
 from p2pmed.medical.exchange.epcis.vocabulary import word
+from p2pmed.sentences import say
 
 CONTEXT: Final = "@context"
 WORDS_TOLD: Final = 12
@@ -46,31 +47,31 @@ def is_uri(value: Any) -> bool:
 def uri(value: Any, at: str) -> None:
     """An absolute address."""
     if not is_uri(value):
-        raise Fault(f"{at}: not an address such as urn:... or https://...")
+        raise Fault(say("{0}: not an address such as urn:... or https://...", at))
 
 
 def time(value: Any, at: str) -> None:
     """A moment with its zone."""
     if not isinstance(value, str) or moment_ms(value) is None:
-        raise Fault(f"{at}: not a moment such as 2026-07-22T06:45:00+02:00")
+        raise Fault(say("{0}: not a moment such as 2026-07-22T06:45:00+02:00", at))
 
 
 def text(value: Any, at: str) -> None:
     """Any text."""
     if not isinstance(value, str):
-        raise Fault(f"{at}: not a text")
+        raise Fault(say("{0}: not a text", at))
 
 
 def number(value: Any, at: str) -> None:
     """A number."""
     if isinstance(value, bool | str) or not hasattr(value, "__abs__"):
-        raise Fault(f"{at}: not a number")
+        raise Fault(say("{0}: not a number", at))
 
 
 def truth(value: Any, at: str) -> None:
     """True or false."""
     if not isinstance(value, bool):
-        raise Fault(f"{at}: neither true nor false")
+        raise Fault(say("{0}: neither true nor false", at))
 
 
 def matching(expression: str, what: str) -> Rule:
@@ -79,7 +80,7 @@ def matching(expression: str, what: str) -> Rule:
 
     def check(value: Any, at: str) -> None:
         if not isinstance(value, str) or not compiled.match(value):
-            raise Fault(f"{at}: not {what}")
+            raise Fault(say("{0}: not {1}", at, what))
 
     return check
 
@@ -96,7 +97,7 @@ def one_of(words: Collection[str], ours: re.Pattern[str] | None = None) -> Rule:
             return
         told = ", ".join(sorted(words)[:WORDS_TOLD]) + (", ..." if len(words) > WORDS_TOLD else "")
         extra = "; a word of your own has a prefix" if ours else ""
-        raise Fault(f"{at}: none of GS1's words", hint=f"one of {told}{extra}")
+        raise Fault(say("{0}: none of GS1's words", at), hint=say("one of {0}{1}", told, extra))
 
     return check
 
@@ -106,13 +107,13 @@ def listed(item: Rule, *, least: int = 0, unique: bool = False) -> Rule:
 
     def check(value: Any, at: str) -> None:
         if not isinstance(value, list):
-            raise Fault(f"{at}: not a list")
+            raise Fault(say("{0}: not a list", at))
         if len(value) < least:
-            raise Fault(f"{at}: it is empty")
+            raise Fault(say("{0}: it is empty", at))
         for number, each in enumerate(value):
             item(each, f"{at}[{number}]")
         if unique and len(set(map(repr, value))) < len(value):
-            raise Fault(f"{at}: one of them stands there twice")
+            raise Fault(say("{0}: one of them stands there twice", at))
 
     return check
 
@@ -135,16 +136,16 @@ def record(
 
     def check(value: Any, at: str) -> None:
         if not isinstance(value, dict):
-            raise Fault(f"{at or 'document'}: not an object")
+            raise Fault(say("{0}: not an object", at or "document"))
         for name in needed:
             if name not in value:
-                raise Fault(f"{within(at, name)}: it is missing")
+                raise Fault(say("{0}: it is missing", within(at, name)))
         for name, each in value.items():
             if rule := members.get(name):
                 rule(each, within(at, name))
             elif names == "none" or (names == "extended" and not is_uri(name)):
                 hint = "" if names == "none" else "an extension's name has a prefix: example:field"
-                raise Fault(f"{within(at, name[:64])}: no such field", hint=hint)
+                raise Fault(say("{0}: no such field", within(at, name[:64])), hint=hint)
 
     return check
 
@@ -158,4 +159,4 @@ def context(value: Any, at: str) -> None:
     """A context of JSON-LD: addresses, or objects that name prefixes."""
     for each in value if isinstance(value, list) else [value]:
         if not isinstance(each, dict) and not is_uri(each):
-            raise Fault(f"{at}: neither an address nor an object")
+            raise Fault(say("{0}: neither an address nor an object", at))

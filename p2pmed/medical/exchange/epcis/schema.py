@@ -34,6 +34,7 @@ from p2pmed.medical.exchange.epcis.members import (
     uri,
     within,
 )
+from p2pmed.sentences import say
 
 TOLERATED: Final = frozenset({"dropShipment"})
 """Of GS1 US's guideline for medicines; some converters from XML leave its prefix out."""
@@ -65,9 +66,9 @@ _NUMBERS: Final[Mapping[str, Rule]] = dict.fromkeys(
 
 def _measured(value: Any, at: str) -> None:
     if not is_uri(value) and not (isinstance(value, str) and _QUANTITY.match(value)):
-        raise Fault(f"{at}: no quantity such as Temperature, and no address")
+        raise Fault(say("{0}: no quantity such as Temperature, and no address", at))
     if _VOC.match(value):
-        raise Fault(f"{at}: write it without its address", hint="such as Temperature")
+        raise Fault(say("{0}: write it without its address", at), hint="such as Temperature")
 
 
 _REPORT: Final = record(
@@ -93,7 +94,7 @@ _REPORT: Final = record(
 def _report(value: Any, at: str) -> None:
     _REPORT(value, at)
     if "type" not in value and "exception" not in value:
-        raise Fault(f"{at}.type: it is missing")
+        raise Fault(say("{0}.type: it is missing", at))
 
 
 _SENSORS: Final = listed(
@@ -113,7 +114,7 @@ _SENSORS: Final = listed(
 def _persistent(value: Any, at: str) -> None:
     record({"set": _SOME, "unset": _SOME}, names="none")(value, at)
     if not value:
-        raise Fault(f"{at}: neither set nor unset")
+        raise Fault(say("{0}: neither set nor unset", at))
 
 
 # --- events --------------------------------------------------------------------------------
@@ -222,14 +223,14 @@ _OTHER: Final = record(
 def check_event(event: Any, at: str = "") -> None:
     """Raises ``Fault`` unless it is an event of EPCIS 2.0, or of a type with a prefix."""
     if not isinstance(event, dict):
-        raise Fault(f"{at or 'event'}: not an object")
+        raise Fault(say("{0}: not an object", at or "event"))
     kind = event.get("type")
     if not is_uri(kind) and (not isinstance(kind, str) or kind not in EVENTS):
-        hint = f"one of {', '.join(cbv.EVENT_TYPES)}"
-        raise Fault(f"{within(at, 'type')}: no type of events", hint=hint)
+        hint = say("one of {0}", ", ".join(cbv.EVENT_TYPES))
+        raise Fault(say("{0}: no type of events", within(at, "type")), hint=hint)
     EVENTS.get(str(kind), _OTHER)(event, at)
     for fault in _beside(event):
-        raise Fault(f"{within(at, fault)}")
+        raise Fault(say("{0}", within(at, fault)))
 
 
 def _beside(event: Mapping[str, Any]) -> Iterator[str]:

@@ -38,6 +38,7 @@ from p2pmed.medical.exchange.epcis.rules import (
     packed,
 )
 from p2pmed.medical.record.access.following import references
+from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
@@ -202,8 +203,11 @@ class Epcis:
             acts = movements.of(event)
             if len(acts) > ACTS_MAX:
                 raise Fault(
-                    f"eventList: {str(event['eventID'])[:128]} moves packs of more than "
-                    f"{ACTS_MAX} shipments or lots",
+                    say(
+                        "eventList: {0} moves packs of more than {1} shipments or lots",
+                        str(event["eventID"])[:128],
+                        ACTS_MAX,
+                    ),
                     hint="say it in several events",
                 )
             start = len(bodies)

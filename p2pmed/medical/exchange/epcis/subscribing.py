@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from p2pmed.medical.exchange.epcis.asking import QueryFault
 from p2pmed.medical.exchange.epcis.times import moment_ms
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Value
 
 DAYS_AHEAD_MAX: Final = 4 * 366 + 1
@@ -112,9 +113,9 @@ def _numbers(at: str, text: str, first: int, last: int) -> tuple[int, ...]:
     for part in text.split(","):
         numbers = _PART.match(part.strip())
         if numbers is None:
-            raise QueryFault(f"{at}: not numbers such as 5 or [1-5]")
+            raise QueryFault(say("{0}: not numbers such as 5 or [1-5]", at))
         start, end = (numbers[1], numbers[1]) if numbers[1] else (numbers[2], numbers[3])
         found |= set(range(int(start), int(end) + 1))
     if not found or min(found) < first or max(found) > last:
-        raise QueryFault(f"{at}: not from {first} to {last}")
+        raise QueryFault(say("{0}: not from {1} to {2}", at, first, last))
     return tuple(sorted(found))

@@ -16,6 +16,7 @@ from p2pmed.medical.exchange.epcis.contexts import expanded, prefixes
 from p2pmed.medical.exchange.epcis.from_xml import ITEMS
 from p2pmed.medical.exchange.epcis.members import CONTEXT
 from p2pmed.medical.exchange.epcis.vocabulary import EVENT_TYPES, MEASUREMENTS, SENSOR_ALERTS, urn
+from p2pmed.sentences import say
 
 HEAD: Final = ("eventTime", "recordTime", "eventTimeZoneOffset", "eventID", "errorDeclaration")
 TAIL: Final = (
@@ -86,7 +87,9 @@ def xml_document(document: Mapping[str, Any]) -> bytes:
 def _event(event: Mapping[str, Any], context: Any) -> str:
     kind = event["type"]
     if kind not in EVENT_TYPES:
-        raise InvalidTransaction(f"{kind}: XML has no such type of events", hint="ask for JSON")
+        raise InvalidTransaction(
+            say("{0}: XML has no such type of events", kind), hint="ask for JSON"
+        )
     known = prefixes(event.get(CONTEXT, context))
     order = (*HEAD, "certificationInfo", *ORDER[kind], *TAIL)
     inner = "".join(_members(event, order, known, {CONTEXT, "type"}))
@@ -108,7 +111,7 @@ def _members(
 
 def _element(name: str, value: Any, known: Mapping[str, str]) -> Iterator[str]:
     if not _NAME.match(name) or (":" in name and not expanded(name, known)[0]):
-        raise InvalidTransaction(f"{name[:64]}: no name in XML", hint="ask for JSON")
+        raise InvalidTransaction(say("{0}: no name in XML", name[:64]), hint="ask for JSON")
     if isinstance(value, list) and name in ITEMS:
         inner = "".join(text for each in value for text in _element(ITEMS[name], each, known))
         yield f"<{name}>{inner}</{name}>"
@@ -129,7 +132,9 @@ def _element(name: str, value: Any, known: Mapping[str, str]) -> Iterator[str]:
 def _attributes(said: Mapping[str, Any], known: Mapping[str, str]) -> Iterator[str]:
     for name, value in said.items():
         if isinstance(value, list | dict) or not _NAME.match(name):
-            raise InvalidTransaction(f"{name[:64]}: XML cannot say it here", hint="ask for JSON")
+            raise InvalidTransaction(
+                say("{0}: XML cannot say it here", name[:64]), hint="ask for JSON"
+            )
         text = _text(name, value)
         text = f"gs1:{text}" if name in MEASURED and text in KNOWN else text
         yield f" {name}={quoteattr(text)}"

@@ -18,6 +18,7 @@ from p2pmed.medical.exchange.epcis.asking import QueryFault
 from p2pmed.medical.exchange.epcis.contexts import GS1_CONTEXT
 from p2pmed.medical.exchange.epcis.documents import as_json, from_json
 from p2pmed.medical.exchange.epcis.service import EVENTS_MAX, FILE_BYTES_MAX, Doubled
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 __all__ = [
@@ -124,7 +125,7 @@ async def read_body(request: web.Request) -> bytes:
 def json_of(asked: Asked) -> Any:
     """The body, where it is JSON. Raises ``EpcisError`` or ``Fault``."""
     if not asked.body or not asked.request.content_type.endswith("json"):
-        raise EpcisError(415, "this is sent as JSON", hint=f"Content-Type: {JSON}")
+        raise EpcisError(415, "this is sent as JSON", hint=say("Content-Type: {0}", JSON))
     return from_json(asked.body)
 
 
@@ -184,7 +185,7 @@ def problem_of(error: P2pmedError) -> dict[str, Any]:
         case _:
             status, kind = 500, "ImplementationException"
     told = {"type": f"epcisException:{kind}", "title": str(error), "status": status}
-    return {**told, **({"detail": error.hint} if error.hint else {})}
+    return {**told, **({"detail": str(error.hint)} if error.hint else {})}
 
 
 def problem(error: P2pmedError) -> web.Response:

@@ -31,6 +31,7 @@ from p2pmed.medical.exchange.epcis_server.answers import (
     json_of,
 )
 from p2pmed.medical.exchange.epcis_server.pages import Pages
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
@@ -79,7 +80,7 @@ class Asking:
             left_out = ("perPage", "nextPageToken")
             values = {key: each for key, each in asked.values.items() if key not in left_out}
             if strange := values.keys() & (more or {}).keys():
-                raise QueryFault(f"{min(strange)}: the address says it already")
+                raise QueryFault(say("{0}: the address says it already", min(strange)))
             query = read_query({**(more or {}), **values}, self.spaces(asked))
             page = self._pages.first(asked, self.find(query))
         return _told(asked, self.document(page.items, name, links=asked.links), page.headers)

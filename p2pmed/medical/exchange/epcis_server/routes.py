@@ -27,6 +27,7 @@ from p2pmed.medical.exchange.epcis_server.pages import Pages
 from p2pmed.medical.exchange.epcis_server.subscriptions import Subscriptions
 from p2pmed.node.staff_roles import require
 from p2pmed.node.tokens import EPCIS_READ, EPCIS_WRITE
+from p2pmed.sentences import say
 from p2pmed.web.guard import bearer
 from p2pmed.web.idempotency import Idempotent
 
@@ -88,7 +89,7 @@ class _Server:
     async def _answer(self, asked: Asked) -> web.StreamResponse:
         methods = _methods(asked.path)
         if not methods:
-            raise EpcisError(404, "there is no such address", hint=f"GET {asked.base}")
+            raise EpcisError(404, "there is no such address", hint=say("GET {0}", asked.base))
         if asked.method == "OPTIONS":
             return discovery([*methods, "OPTIONS"], asked.path)
         method = "GET" if asked.method == "HEAD" else asked.method

@@ -22,6 +22,7 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.fhir.lines import is_lines
 from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.medical.fhir.splitting import BUNDLE_BYTES_MAX, ENTRIES_MAX
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Value, replace
 
 ENDINGS: Final = (".json", ".json.gz", ".ndjson", ".ndjson.gz", ".jsonl", ".jsonl.gz")
@@ -107,23 +108,24 @@ def find_files(paths: list[Path]) -> Found:
             if not below:
                 endings = " or ".join((*ENDINGS, ZIP))
                 raise ConfigError(
-                    f"no file ending in {endings} in {path}", hint="is this the right folder?"
+                    say("no file ending in {0} in {1}", endings, path),
+                    hint="is this the right folder?",
                 )
             found += below
         elif not path.exists():
-            raise ConfigError(f"no such file or folder: {path}")
+            raise ConfigError(say("no such file or folder: {0}", path))
         elif path.is_file():
             found += _files(path, _text(path.name), passed_over)
         else:
-            raise ConfigError(f"{path} is neither a file nor a folder")
+            raise ConfigError(say("{0} is neither a file nor a folder", path))
         if len(found) > FILES_MAX:
-            raise ConfigError(f"more than {FILES_MAX} files", hint="import folder by folder")
+            raise ConfigError(say("more than {0} files", FILES_MAX), hint="import folder by folder")
     return Found(found, sorted(passed_over))
 
 
 def _walk(folder: Path, passed_over: list[str]) -> Iterator[FoundFile]:
     def refuse(error: OSError) -> None:
-        raise ConfigError(f"{error.filename} cannot be read: {error.strerror}") from error
+        raise ConfigError(say("{0} cannot be read: {1}", error.filename, error.strerror)) from error
 
     named = []
     for at, _, names in os.walk(folder, onerror=refuse):
@@ -214,7 +216,7 @@ def _pieces(file: FoundFile) -> Generator[tuple[bytes, bool], None, None]:
                 end = _end(left)
                 if end < len(left) and not is_lines(left):
                     unpacked = "a gzip file that unpacks to more" if file.packed else "longer"
-                    than = f"{unpacked} than {BUNDLE_BYTES_MAX} bytes"
+                    than = say("{0} than {1} bytes", unpacked, BUNDLE_BYTES_MAX)
                     if len(left) <= BUNDLE_BYTES_MAX:
                         yield left, False  # one bundle over many lines
                         return
@@ -231,7 +233,7 @@ def _pieces(file: FoundFile) -> Generator[tuple[bytes, bool], None, None]:
             "a ZIP file that is damaged or has a password", hint="unpack it first"
         ) from None
     except OSError as error:
-        raise ConfigError(f"it cannot be read: {error.strerror}") from None
+        raise ConfigError(say("it cannot be read: {0}", error.strerror)) from None
 
 
 def _end(raw: bytes) -> int:

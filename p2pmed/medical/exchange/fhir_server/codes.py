@@ -13,6 +13,7 @@ from p2pmed.medical.care.terminology.answers import Code, TooCostly, UnknownCode
 from p2pmed.medical.exchange.fhir_server.calls import Called
 from p2pmed.medical.fhir.json import typed
 from p2pmed.medical.fhir.rest.outcomes import RestError
+from p2pmed.sentences import say
 from p2pmed.values import Value
 
 if TYPE_CHECKING:
@@ -106,7 +107,7 @@ class CodeOperations:
 
 def _needed(called: Called, name: str) -> str:
     if not called.values.get(name):
-        raise ConfigError(f"{name}: needed")
+        raise ConfigError(say("{0}: needed", name))
     return called.values[name]
 
 
@@ -138,7 +139,7 @@ def _number(called: Called, name: str) -> int | None:
     if text is None:
         return None
     if not text.isdecimal() or not text.isascii() or len(text) > 9:
-        raise ConfigError(f"{name}: not a whole number")
+        raise ConfigError(say("{0}: not a whole number", name))
     return int(text)
 
 

@@ -21,6 +21,7 @@ from p2pmed.medical.fhir.rest.given import Version, given
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import RESULT
 from p2pmed.medical.fhir.rest.terms import folded
+from p2pmed.sentences import say
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ def _found(asked: Asked, every: list[Given]) -> bytes:
             conditions.append((head, modifier, value))
         elif not asked.lenient:
             known = " ".join(DEFINITIONS[kind])
-            raise RestError(400, f"{name[:64]}: not known here", hint=f"there are: {known}")
+            raise RestError(400, f"{name[:64]}: not known here", hint=say("there are: {0}", known))
     fits = [each for each in every if all(_has(each, *condition) for condition in conditions)]
     count = shape.get("_count", str(COUNT))
     if not count.isdecimal():

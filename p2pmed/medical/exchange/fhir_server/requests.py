@@ -17,6 +17,7 @@ from p2pmed.medical.fhir.rest.given import instant
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import RESULT
 from p2pmed.node.tokens import FHIR_WRITE, Token
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 ROOT: Final = "/fhir"
@@ -94,7 +95,7 @@ async def read_asked(request: web.Request, token: Token) -> Asked:
     accepts = request.headers.get("Accept", "")
     wants = request.query.get("_format", accepts)
     if wants and not any(each in wants for each in TAKEN):
-        raise RestError(406, "only JSON is spoken here", hint=f"Accept: {JSON}")
+        raise RestError(406, "only JSON is spoken here", hint=say("Accept: {0}", JSON))
     path, query = path_of(request), request.rel_url.raw_query_string
     is_form = request.content_type == "application/x-www-form-urlencoded" and only_reads(path)
     limit = BODY_BYTES_MAX if not path and token.allows(FHIR_WRITE) else SINGLE_BYTES_MAX

@@ -58,6 +58,7 @@ from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, require, require_role
 from p2pmed.node.tokens import FHIR_READ, FHIR_WRITE
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.guard import bearer
 from p2pmed.web.idempotency import Idempotent
@@ -191,7 +192,7 @@ class _Server:
         if not path and asked.method == "POST":
             return await self._bundle(asked)
         if not path:
-            raise RestError(404, "nothing is asked for", hint=f"GET {asked.base}metadata")
+            raise RestError(404, "nothing is asked for", hint=say("GET {0}metadata", asked.base))
         if path[0] == EXPORT or path[1:2] == (EXPORT,):
             require(self._node.sessions, "export.fhir")
             return await self._exports.answer(asked)

@@ -33,6 +33,7 @@ from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft, seal_record
 from p2pmed.medical.record.retracting import amendment
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Mutable, field, replace
 
 if TYPE_CHECKING:
@@ -209,8 +210,11 @@ class Transactions:
             if step.row:
                 if beside and beside.subject in plan.rings:
                     raise InvalidTransaction(
-                        f"{step.change.path}.resource.{named[0].path}: it is in another patient's "
-                        "record",
+                        say(
+                            "{0}.resource.{1}: it is in another patient's record",
+                            step.change.path,
+                            named[0].path,
+                        ),
                         hint="write it as a new resource",
                     )
                 continue
@@ -349,7 +353,9 @@ def _refuse_twice(steps: Mapping[int, Step]) -> None:
         if step.row and step.change.method != "POST":
             change, other = step.change, seen.setdefault(step.row.id, step.change)
             if other is not change:
-                raise InvalidTransaction(f"{change.path}: it writes what {other.path} writes")
+                raise InvalidTransaction(
+                    say("{0}: it writes what {1} writes", change.path, other.path)
+                )
 
 
 def _links(steps: Mapping[int, Step]) -> Links:

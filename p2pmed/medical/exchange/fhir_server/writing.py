@@ -36,6 +36,7 @@ from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
 from p2pmed.medical.record.retracting import amendment
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -97,7 +98,9 @@ class Writing:
         check_size(raw)
         resource = read_resource(raw, path)
         if resource.type != kind:
-            raise InvalidTransaction(f"resourceType: it is a {resource.type}, sent as a {kind}")
+            raise InvalidTransaction(
+                say("resourceType: it is a {0}, sent as a {1}", resource.type, kind)
+            )
         if kind not in types():
             raise RestError(405, f"{kind}: this type is not kept here")
         if is_partial(raw):
@@ -210,7 +213,7 @@ class Writing:
             raw = await self.patched(row, raw)
         resource = self.checked(kind, raw, base)
         if resource.id != name:
-            raise InvalidTransaction(f"{kind}.id: not the id that it is sent to")
+            raise InvalidTransaction(say("{0}.id: not the id that it is sent to", kind))
         if (said := _changed(before, resource)) is None:
             return None
         said = await self.named(said)
@@ -306,7 +309,7 @@ class Writing:
         """The row of a resource that may be changed from here. Raises ``RestError``."""
         if self._store.owner(kind, name) is None:
             raise RestError(
-                405, f"{kind}.id: ids are given here", hint=f"POST {kind} writes a new one"
+                405, f"{kind}.id: ids are given here", hint=say("POST {0} writes a new one", kind)
             )
         row = await self._store.row(kind, name)
         if row.how is How.DELETED:

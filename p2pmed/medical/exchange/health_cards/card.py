@@ -14,6 +14,7 @@ from typing import Final
 
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.medical.exchange.health_cards.issuers import IssuerKey, Issuers
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.keyboards import retyped
 
@@ -55,7 +56,7 @@ def read_card(
     """
     texts = [one for chunk in chunks for one in card_texts(chunk)]
     if not texts or sum(map(len, texts)) > CARD_CHARS_MAX:
-        raise DecodeError(f"no card, or one of more than {CARD_CHARS_MAX} characters")
+        raise DecodeError(say("no card, or one of more than {0} characters", CARD_CHARS_MAX))
     fault: DecodeError | CredentialError | None = None
     for meant in _as_typed(texts):
         try:
@@ -85,7 +86,7 @@ def _read(texts: list[str], issuers: Issuers, *, at_ms: int, revoked: Sequence[s
             raise DecodeError("an EU certificate is one QR code")
         return read_covid_certificate(texts[0], issuers, at_ms=at_ms)
     if len(texts) > 1 and texts[0].count(".") == 2:
-        raise DecodeError(f"{len(texts)} cards at once", hint="give one of them at a time")
+        raise DecodeError(say("{0} cards at once", len(texts)), hint="give one of them at a time")
     if texts[0].startswith("shc:/") or texts[0].count(".") == 2:
         return read_health_card(texts, issuers, at_ms=at_ms, revoked=revoked)
     raise DecodeError("not a card that is known here: it begins neither with shc:/ nor with HC1:")
@@ -127,7 +128,7 @@ def inflated(data: bytes, *, raw: bool) -> bytes:
     except zlib.error:
         raise DecodeError("a card that does not inflate") from None
     if stream.unconsumed_tail:
-        raise DecodeError(f"a card that inflates beyond {CARD_BYTES_MAX} bytes")
+        raise DecodeError(say("a card that inflates beyond {0} bytes", CARD_BYTES_MAX))
     if not stream.eof or stream.unused_data:
         raise DecodeError("a card that is not one whole stream")
     return result

@@ -15,6 +15,7 @@ from typing import Any, Final
 from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.medical.exchange.health_cards.card import ForeignCard, inflated, signed_by
 from p2pmed.medical.exchange.health_cards.issuers import Issuers, unpadded
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 CHUNKS_MAX: Final = 32
@@ -47,7 +48,7 @@ def read_health_card(
     named = [line for owner, _, line in own if owner in ("", header["kid"])]
     card = _card(inflated(deflated, raw=True), key.name, at_ms, named)
     if key.issuer and key.issuer.rstrip("/") != card.issuer.rstrip("/"):
-        raise CredentialError(f"signed with a key of {key.issuer}, and not by whom it names")
+        raise CredentialError(say("signed with a key of {0}, and not by whom it names", key.issuer))
     return replace(card, issuer_known=bool(key.issuer))
 
 
@@ -55,14 +56,14 @@ def _joined(chunks: Sequence[str]) -> str:
     parts: dict[int, str] = {}
     total = len(chunks)
     if total > CHUNKS_MAX:
-        raise DecodeError(f"a card in {total} chunks where {CHUNKS_MAX} are allowed")
+        raise DecodeError(say("a card in {0} chunks where {1} are allowed", total, CHUNKS_MAX))
     for chunk in chunks:
         match = _QR.match(chunk)
         if match is None:
             raise DecodeError("not the numerals of a SMART Health Card's QR code")
         index, count = int(match[1] or 1), int(match[2] or 1)
         if count != total or not 1 <= index <= total or index in parts:
-            raise DecodeError(f"chunk {index} of {count}, where {total} were given")
+            raise DecodeError(say("chunk {0} of {1}, where {2} were given", index, count, total))
         digits = match[3]
         parts[index] = "".join(
             chr(int(digits[at : at + 2]) + 45) for at in range(0, len(digits), 2)

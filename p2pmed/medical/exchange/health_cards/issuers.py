@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.saved_text import saved_text
 
@@ -59,7 +60,7 @@ class Issuers:
         self._keys: dict[bytes, list[IssuerKey]] = {}
         for count, key in enumerate(keys, 1):
             if count > KEYS_MAX:
-                raise ConfigError(f"more than {KEYS_MAX} issuers' keys")
+                raise ConfigError(say("more than {0} issuers' keys", KEYS_MAX))
             self._keys.setdefault(key.kid, []).append(key)
 
     def of(self, kid: bytes) -> list[IssuerKey]:
@@ -82,7 +83,9 @@ def read_jwks(raw: bytes, *, name: str = "", issuer: str = "") -> list[IssuerKey
     ``ConfigError`` naming the key by its place.
     """
     if len(raw) > ISSUER_BYTES_MAX:
-        raise ConfigError(f"a key file of {len(raw)} bytes where {ISSUER_BYTES_MAX} are allowed")
+        raise ConfigError(
+            say("a key file of {0} bytes where {1} are allowed", len(raw), ISSUER_BYTES_MAX)
+        )
     try:
         keys = json.loads(saved_text(raw, "the key set"))["keys"]
         if not isinstance(keys, list):
@@ -114,11 +117,11 @@ def _jwk(key: Any, place: int, name: str, issuer: str) -> IssuerKey:
             json.dumps(spelled, separators=(",", ":"), sort_keys=True).encode()
         ).digest()
         if unpadded(key["kid"]) != thumbprint:
-            raise ConfigError(f"keys[{place}].kid: not the thumbprint of the key")
+            raise ConfigError(say("keys[{0}].kid: not the thumbprint of the key", place))
         x, y = (int.from_bytes(unpadded(key[part]), "big") for part in "xy")
         public = EllipticCurvePublicNumbers(x, y, SECP256R1()).public_key()
     except (KeyError, TypeError, ValueError, AttributeError, binascii.Error):
-        raise ConfigError(f"keys[{place}]: not a usable public key") from None
+        raise ConfigError(say("keys[{0}]: not a usable public key", place)) from None
     return IssuerKey(name=name, kid=thumbprint, public=public, issuer=issuer)
 
 
@@ -136,7 +139,9 @@ def read_certificates(raw: bytes) -> list[IssuerKey]:
     from cryptography import x509
 
     if len(raw) > ISSUER_BYTES_MAX:
-        raise ConfigError(f"a certificate of {len(raw)} bytes where {ISSUER_BYTES_MAX} are allowed")
+        raise ConfigError(
+            say("a certificate of {0} bytes where {1} are allowed", len(raw), ISSUER_BYTES_MAX)
+        )
     try:
         if raw.startswith(DER_SEQUENCE):
             return [_certified(x509.load_der_x509_certificate(raw))]

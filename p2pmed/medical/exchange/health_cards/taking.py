@@ -30,6 +30,7 @@ from p2pmed.medical.fhir.display.stored import describe_person, describe_resourc
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.subject import differences, subject_of
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -69,7 +70,7 @@ def check_card(
     try:
         return read_card(chunks, Issuers(keys), at_ms=desk.now_ms(), revoked=list(revoked))
     except (CredentialError, DecodeError) as error:
-        raise ConfigError(f"card refused: {error}", hint=error.hint) from None
+        raise ConfigError(say("card refused: {0}", error), hint=error.hint) from None
 
 
 async def keep_card(
@@ -119,7 +120,7 @@ def _issuer_keys(text: str, name: str) -> Sequence[IssuerKey]:
     except (ValueError, binascii.Error):
         raise ConfigError("issuers: key files in base64 are needed") from None
     if len(raw) > ISSUER_BYTES_MAX:
-        raise ConfigError(f"issuers: a key file of more than {ISSUER_BYTES_MAX} bytes")
+        raise ConfigError(say("issuers: a key file of more than {0} bytes", ISSUER_BYTES_MAX))
     issuer, _, file = name.rpartition("=")
     is_set = b"-----BEGIN" not in raw and not raw.startswith(DER_SEQUENCE)
     return read_jwks(raw, name=file, issuer=issuer) if is_set else read_certificates(raw)
@@ -135,7 +136,7 @@ async def _check_holder(node: Records, pseudonym: bytes, card: ForeignCard) -> N
     if found or (None in born and any(born)):
         what = "name" if found == ("card.name",) else "birth date"
         raise ConfigError(
-            f"the card's {what} is not that of the patient's record",
+            say("the card's {0} is not that of the patient's record", what),
             hint="compare the card with its holder; if it is the same, say so (--same-person)",
         )
 

@@ -15,6 +15,7 @@ from urllib.parse import parse_qsl
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.rest.parameters import RESULT, Parameter, by_element, parameters, types
 from p2pmed.medical.fhir.schema import is_resource_type
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Value, replace
 
 COUNT: Final = 50
@@ -99,7 +100,7 @@ class Search(Discreet, kw_only=True):
 def pairs_of(query: str) -> list[tuple[str, str]]:
     """The names and values of a query. Raises ``InvalidTransaction`` if it is too long."""
     if len(query) > QUERY_CHARS_MAX:
-        raise InvalidTransaction(f"more than {QUERY_CHARS_MAX} bytes", hint="ask in parts")
+        raise InvalidTransaction(say("more than {0} bytes", QUERY_CHARS_MAX), hint="ask in parts")
     return parse_qsl(query, keep_blank_values=True)
 
 
@@ -114,7 +115,7 @@ def read_condition(kind: str, asked: str, *, withdrawn: bool) -> Search:
         if not value and name not in RESULT and name not in HARMLESS:
             if name.partition(":")[0] not in parameters(kind):
                 raise _unknown(kind, name)
-            raise InvalidTransaction(f"{name.partition(':')[0]}: it has no value")
+            raise InvalidTransaction(say("{0}: it has no value", name.partition(":")[0]))
     return replace(search, withdrawn=withdrawn)
 
 
@@ -131,7 +132,9 @@ def read_search_asked(
     used: list[tuple[str, str]] = []
     ignored: list[str] = []
     if sum(value.count(",") + 1 for _, value in pairs) > VALUES_MAX:
-        raise InvalidTransaction(f"search: more than {VALUES_MAX} values", hint="ask in parts")
+        raise InvalidTransaction(
+            say("search: more than {0} values", VALUES_MAX), hint="ask in parts"
+        )
     for name, value in pairs:
         head, _, modifier = name.partition(":")
         if head in includes:
@@ -168,22 +171,24 @@ def read_search_asked(
 def _unknown(kind: str, name: str) -> InvalidTransaction:
     said = name if re.fullmatch(r"[\w:.-]{1,64}", name) else "one of them"
     return InvalidTransaction(
-        f"{said}: no parameter by which {kind} is searched here",
-        hint=f"there are: {' '.join(parameters(kind))}; "
-        "with the header `Prefer: handling=lenient` it is left out",
+        say("{0}: no parameter by which {1} is searched here", said, kind),
+        hint=say(
+            "there are: {0}; with the header `Prefer: handling=lenient` it is left out",
+            " ".join(parameters(kind)),
+        ),
     )
 
 
 def _condition(kind: str, name: str, value: str, depth: int = 0) -> Condition | None:
     """What one parameter says; ``None`` if ``kind`` has no such parameter."""
     if depth > CHAIN_MAX:
-        raise InvalidTransaction(f"{name[:64]}: a chain of more than {CHAIN_MAX}")
+        raise InvalidTransaction(say("{0}: a chain of more than {1}", name[:64], CHAIN_MAX))
     if found := _HAS.fullmatch(name):
         source, reference = parameters(found[1]), found[2]
         then = _condition(found[1], found[3], value, depth + 1)
         if reference not in source or source[reference].kind != "reference" or then is None:
             raise InvalidTransaction(
-                f"{name[:64]}: no such reference, or nothing it is searched by"
+                say("{0}: no such reference, or nothing it is searched by", name[:64])
             )
         return Condition(parameter=source[reference], of=found[1], then=then)
     head, dot, rest = name.partition(".")
@@ -196,14 +201,14 @@ def _condition(kind: str, name: str, value: str, depth: int = 0) -> Condition | 
     is_type = parameter.kind == "reference" and is_resource_type(modifier)
     if modifier and not is_type and modifier not in MODIFIERS[parameter.kind]:
         raise InvalidTransaction(
-            f"{head}: no such modifier of a {parameter.kind}",
-            hint=f"there are: {' '.join(MODIFIERS[parameter.kind])}",
+            say("{0}: no such modifier of a {1}", head, parameter.kind),
+            hint=say("there are: {0}", " ".join(MODIFIERS[parameter.kind])),
         )
     values = tuple(part for part in _split(value, ",") if part.strip(" |"))
     if not values or "\0" in value:
-        raise InvalidTransaction(f"{head}: it has no value")
+        raise InvalidTransaction(say("{0}: it has no value", head))
     if modifier == "missing" and value not in ("true", "false"):
-        raise InvalidTransaction(f"{head}:missing: neither true nor false")
+        raise InvalidTransaction(say("{0}:missing: neither true nor false", head))
     if is_type:
         values = tuple(each if "/" in each else f"{modifier}/{each}" for each in values)
         modifier = ""
@@ -215,14 +220,14 @@ def _chain(
 ) -> Condition | None:
     """``subject:Patient.name``, or ``patient.name``."""
     if parameter.kind != "reference":
-        raise InvalidTransaction(f"{parameter.name}: it is no reference, and leads nowhere")
+        raise InvalidTransaction(say("{0}: it is no reference, and leads nowhere", parameter.name))
     head = re.split(r"[:.]", rest, maxsplit=1)[0]
     targets = (through,) if through else parameter.targets or types()
     fitting = [each for each in targets if head in parameters(each)] or targets
     if len(fitting) > 1 and ("." in rest or head == "_has"):  # the ways would multiply
         raise InvalidTransaction(
-            f"{parameter.name}: it leads to several types",
-            hint=f"say to which: {parameter.name}:{fitting[0]}.{rest[:32]}",
+            say("{0}: it leads to several types", parameter.name),
+            hint=say("say to which: {0}:{1}.{2}", parameter.name, fitting[0], rest[:32]),
         )
     ways = []
     for kind in fitting:
@@ -242,7 +247,7 @@ def _include(name: str, value: str, *, again: bool) -> Include:
     found = by_element(source, reference)
     if reference != "*" and (found is None or found.kind != "reference"):
         raise InvalidTransaction(
-            f"{name}: no reference of that name", hint="such as Observation:encounter"
+            say("{0}: no reference of that name", name), hint="such as Observation:encounter"
         )
     called = found.name if found else "*"
     return Include(source=source, parameter=called, target=target, again=again)

@@ -15,6 +15,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import typed
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.schema import check_resource
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, field
 
 ENTRIES_MAX: Final = 2_000
@@ -90,10 +91,10 @@ def read_changes(raw: bytes, base: str) -> tuple[str, list[Change]]:
     if bundle.resourceType != "Bundle" or bundle.type not in BUNDLES:
         raise InvalidTransaction("Bundle.type: only a batch or a transaction is carried out")
     if len(bundle.entry) > ENTRIES_MAX:
-        raise InvalidTransaction(f"entry: more than {ENTRIES_MAX}", hint="send it in parts")
+        raise InvalidTransaction(say("entry: more than {0}", ENTRIES_MAX), hint="send it in parts")
     if len(raw) - sum(len(entry.resource) for entry in bundle.entry) > FRAME_BYTES_MAX:
         raise InvalidTransaction(
-            f"document: more than {FRAME_BYTES_MAX} bytes beside the resources",
+            say("document: more than {0} bytes beside the resources", FRAME_BYTES_MAX),
             hint="send it in parts",
         )
     for number, entry in enumerate(bundle.entry):
@@ -107,11 +108,16 @@ def read_changes(raw: bytes, base: str) -> tuple[str, list[Change]]:
         request = entry.request
         if request.method not in ORDER or not request.url:
             raise InvalidTransaction(
-                f"entry[{number}].request: missing, or without a method or an address"
+                say("entry[{0}].request: missing, or without a method or an address", number)
             )
         if name := _unheeded(request):
             raise InvalidTransaction(
-                f"entry[{number}].request.{name}: this condition is not known for {request.method}"
+                say(
+                    "entry[{0}].request.{1}: this condition is not known for {2}",
+                    number,
+                    name,
+                    request.method,
+                )
             )
         changes.append(
             Change(
@@ -153,7 +159,7 @@ def refuse_doubles(changes: Sequence[Change]) -> None:
             continue
         target = f"{change.url}?{change.unless}" if change.unless else change.url
         if other := seen.get(target):
-            raise InvalidTransaction(f"{change.path}: it writes what {other.path} writes")
+            raise InvalidTransaction(say("{0}: it writes what {1} writes", change.path, other.path))
         seen[target] = change
 
 

@@ -12,6 +12,7 @@ from copy import deepcopy
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
+from p2pmed.sentences import say
 
 STEPS_MAX: Final = 1_000
 COPIED_MAX: Final = 256 * 1024
@@ -45,12 +46,16 @@ def patched(before: Any, patch: Any) -> Any:
         try:
             copied += len(str(_at(now, step["from"]))) if step["op"] == "copy" else 0
             if copied > COPIED_MAX:
-                raise InvalidTransaction(f"patch[{number}]: it copies more than {COPIED_MAX} bytes")
+                raise InvalidTransaction(
+                    say("patch[{0}]: it copies more than {1} bytes", number, COPIED_MAX)
+                )
             _take(now, step)
         except InvalidTransaction:
             raise
         except (KeyError, IndexError, ValueError, TypeError, AttributeError, RecursionError):
-            raise InvalidTransaction(f"patch[{number}]: it does not fit the resource") from None
+            raise InvalidTransaction(
+                say("patch[{0}]: it does not fit the resource", number)
+            ) from None
     return now[""]
 
 

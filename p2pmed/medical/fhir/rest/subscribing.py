@@ -16,6 +16,7 @@ from p2pmed.medical.fhir.json import typed
 from p2pmed.medical.fhir.rest.asking import Search, read_search_asked
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import check_resource
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, field
 
 HOOK: Final = "rest-hook"
@@ -62,7 +63,7 @@ def read_subscription(raw: bytes, hosts: frozenset[str]) -> Wanted:
     if channel.type != HOOK:
         raise InvalidTransaction(
             "channel.type: not known here",
-            hint=f"use {HOOK}; without an endpoint it is read at Subscription/ID/$events",
+            hint=say("use {0}; without an endpoint it is read at Subscription/ID/$events", HOOK),
         )
     if channel.payload:
         raise InvalidTransaction(
@@ -82,11 +83,11 @@ def check_endpoint(address: str, hosts: frozenset[str], at: str) -> None:
     except ValueError:
         host, port = "", 0
     if not host or not port or url.scheme not in PORTS:
-        raise InvalidTransaction(f"{at}: not an address that can be called")
+        raise InvalidTransaction(say("{0}: not an address that can be called", at))
     if host not in LOOPBACK and f"{host}:{port}" not in hosts:
         raise InvalidTransaction(
-            f"{at}: another machine, which the settings do not name",
-            hint=f'hooks = "{host}:{port}" in p2pmed.toml',
+            say("{0}: another machine, which the settings do not name", at),
+            hint=say('hooks = "{0}:{1}" in p2pmed.toml', host, port),
         )
 
 

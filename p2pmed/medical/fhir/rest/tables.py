@@ -25,6 +25,7 @@ from p2pmed.medical.fhir.rest.ranges import (
     split_prefix,
 )
 from p2pmed.medical.fhir.rest.terms import folded
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 Part: TypeAlias = tuple[str, list[Any]]
@@ -264,11 +265,11 @@ class Asked:
     def _compared(self, name: str, ways: dict[str, str], prefix: str, span: Range | None) -> str:
         if prefix not in ways:
             raise InvalidTransaction(
-                f"{name}: the prefix ap is not known here", hint="use ge and le"
+                say("{0}: the prefix ap is not known here", name), hint="use ge and le"
             )
         if span is None:
             raise InvalidTransaction(
-                f"{name}: not a FHIR value",
+                say("{0}: not a FHIR value", name),
                 hint="write 2026-12-23, ge2026-12, or 5.4|http://unitsofmeasure.org|mg",
             )
         ends = {":low": span[0], ":high": span[1]}

@@ -47,6 +47,7 @@ from p2pmed.medical.record.keyring import Category, KeyRing, Wrapped
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.wire import cbor
 from p2pmed.wire.codec import Bytes32, Wire
 
@@ -152,9 +153,9 @@ def nameless_claim(
     for encounter in encounters:
         record, number = record_row(state, encounter), encounter.hex()[:12]
         if record is None or record.subject != patient:
-            raise ConfigError(f"visit {number} is another patient's", hint=SEE)
+            raise ConfigError(say("visit {0} is another patient's", number), hint=SEE)
         if record.retracted:
-            raise ConfigError(f"visit {number} was retracted", hint=SEE)
+            raise ConfigError(say("visit {0} was retracted", number), hint=SEE)
     held = [key for key in desk.ring(patient) if key.category is Category.INSURANCE]
     oldest = min(held, key=lambda key: (key.epoch, key.key_id))  # it made ``name`` too
     firsts = [first_version(state, encounter) for encounter in encounters]

@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
 from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.supply.prices.table_file import minor_units
+from p2pmed.sentences import say
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import moment_of
@@ -85,7 +86,9 @@ def _line(form: Mapping[str, str], number: int, policy: InsurancePolicy) -> Clai
         return None
     minor = minor_units(price, policy.currency)
     if not item or not (count or "1").isdecimal():
-        raise ConfigError(f"line {number + 1} is not whole", hint="what, how many, and the sum")
+        raise ConfigError(
+            say("line {0} is not whole", number + 1), hint="what, how many, and the sum"
+        )
     code = "-".join(item.split())
     return ClaimLine(item=code, quantity=int(count or 1), amount=minor)
 

@@ -73,6 +73,7 @@ from p2pmed.medical.insurance.claims.nameless import (
 )
 from p2pmed.medical.insurance.claims.table_file import SHEET
 from p2pmed.medical.record.records import RECORDS
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
@@ -111,7 +112,7 @@ def claim_line(text: str) -> ClaimLine:
     item, _, quantity = item.rpartition(":")
     if not item or not quantity.isdecimal() or not rest.isdecimal():
         raise ConfigError(
-            f"{text[:80]!r} is no line of a claim",
+            say("{0} is no line of a claim", repr(text[:80])),
             hint="write ITEM:QUANTITY:AMOUNT, the amount in minor units",
         )
     return ClaimLine(item=item, quantity=int(quantity), amount=int(rest))
@@ -130,11 +131,13 @@ def _terms(desk: Desk, terms: Mapping[str, Any]) -> ProductPublish:
     """A product as its insurer writes it down; this device is the insurer."""
     unknown = sorted(set(terms) - set(PRODUCT_FIELDS))
     if unknown:
-        raise ConfigError(f"no field {unknown[0]!r}; there are {', '.join(PRODUCT_FIELDS)}")
+        raise ConfigError(
+            say("no field {0}; there are {1}", repr(unknown[0]), ", ".join(PRODUCT_FIELDS))
+        )
     given = Arguments(terms)
     conditions = terms.get("conditions", [])
     if not isinstance(conditions, list) or len(conditions) > CONDITIONS_MAX:
-        raise ConfigError(f"conditions: a list of at most {CONDITIONS_MAX} is needed")
+        raise ConfigError(say("conditions: a list of at most {0} is needed", CONDITIONS_MAX))
     checked = tuple(map(_condition, conditions))
     check_rule(terms.get("allowed"), RULE_INPUTS)
     hospital = desk.device(given.text("hospital"))
@@ -263,8 +266,8 @@ class Claims:
         today = self._desk.days.this_day()
         if date is not None and date > today:
             raise ConfigError(
-                f"date: {day_text(date)} is still to come",
-                hint=f"by the clock today is {day_text(today)}: set it if that is wrong",
+                say("date: {0} is still to come", day_text(date)),
+                hint=say("by the clock today is {0}: set it if that is wrong", day_text(today)),
             )
         day = today if date is None else date
         name, readers = insured_as(self._desk, patient, policy)

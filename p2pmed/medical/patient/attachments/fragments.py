@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction, LocalProtocolError
 from p2pmed.medical.record.attachments import sealed_size
+from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.placement import rank
 from p2pmed.values import Value
@@ -36,8 +37,10 @@ class Spread(Value):
         needed, count = spread
         if not 2 <= needed < count <= FRAGMENTS_MAX:
             raise InvalidTransaction(
-                f"spread: any {needed} of {count} fragments cannot be",
-                hint=f"at least 2 are needed, more are made, and at most {FRAGMENTS_MAX}: 4/6",
+                say("spread: any {0} of {1} fragments cannot be", needed, count),
+                hint=say(
+                    "at least 2 are needed, more are made, and at most {0}: 4/6", FRAGMENTS_MAX
+                ),
             )
         if copies:
             raise InvalidTransaction(
@@ -97,8 +100,12 @@ async def fetch_layout(
     if sum(1 for file in layout.files if file in held or sources(file)) >= layout.needed:
         check_coder()
     raise LocalProtocolError(
-        f"of this attachment's {len(layout.files)} fragments {layout.needed} are needed, and "
-        f"{here} are in reach",
+        say(
+            "of this attachment's {0} fragments {1} are needed, and {2} are in reach",
+            len(layout.files),
+            layout.needed,
+            here,
+        ),
         hint="connect more of the nodes that hold them",
     )
 

@@ -68,6 +68,7 @@ from p2pmed.medical.record.attachments import (
 )
 from p2pmed.medical.record.typed_fields import Code
 from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
 from p2pmed.storage.fragments import FragmentWriter, read_chunk, remake
 from p2pmed.storage.new_file import NewFile
@@ -102,7 +103,8 @@ def _spread(desk: Desk, text: str) -> tuple[int, int] | None:
     match = re.fullmatch(r"(\d{1,3})/(\d{1,3})", text, re.ASCII)
     if match is None:
         raise ConfigError(
-            f"spread: {text!r} is not of the form K/M", hint="4/6: any 4 of 6 fragments are enough"
+            say("spread: {0} is not of the form K/M", repr(text)),
+            hint="4/6: any 4 of 6 fragments are enough",
         )
     return int(match[1]), int(match[2])
 
@@ -191,7 +193,9 @@ class PatientFiles:
         async for block in source:
             writer.take(block)
             if writer.size > ATTACHMENT_BYTES_MAX:
-                raise InvalidTransaction(f"an attachment longer than {ATTACHMENT_BYTES_MAX} bytes")
+                raise InvalidTransaction(
+                    say("an attachment longer than {0} bytes", ATTACHMENT_BYTES_MAX)
+                )
             if writer.size > room:
                 room = max(total, writer.size + (0 if total else ROOM_STEP_BYTES))
                 await self._make_room(parts.count * parts.size(min(room, ATTACHMENT_BYTES_MAX)))
@@ -512,7 +516,7 @@ class PatientFiles:
         else:
             raw = await in_thread(read_file, resource)
             if raw is None or len(raw) > RECORD_BYTES_MAX:
-                raise ConfigError(f"no FHIR resource at {resource}")
+                raise ConfigError(say("no FHIR resource at {0}", resource))
             attached = _named(attached_in(raw), attachment)
         here, chunks = self.here(attached.link)
         if here != chunks and self.is_dropped(attached.link):

@@ -25,6 +25,7 @@ from p2pmed.medical.record.attachments import (
     Link,
     plain_count,
 )
+from p2pmed.sentences import say
 from p2pmed.storage.fragments import FragmentWriter
 from p2pmed.storage.shelf import Incoming
 
@@ -163,13 +164,18 @@ def size_of(path: Path) -> int:
     """Blocking: the length of a file that can be attached. Raises what ``add`` raises."""
     try:
         if not path.is_file():
-            raise ConfigError(f"no file at {path}")
+            raise ConfigError(say("no file at {0}", path))
         size = path.stat().st_size
     except OSError as error:
-        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
     if not 0 < size <= ATTACHMENT_BYTES_MAX:
         raise InvalidTransaction(
-            f"{path.name} has {size} bytes, and an attachment has 1 to {ATTACHMENT_BYTES_MAX}"
+            say(
+                "{0} has {1} bytes, and an attachment has 1 to {2}",
+                path.name,
+                size,
+                ATTACHMENT_BYTES_MAX,
+            )
         )
     return size
 
@@ -194,4 +200,4 @@ async def blocks_of(path: Path) -> AsyncIterator[bytes]:
         finally:
             await in_thread(file.close)
     except OSError as error:
-        raise ConfigError(f"{path} cannot be read: {error.strerror}") from None
+        raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None

@@ -36,11 +36,12 @@ from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, later_versions, record_row
 from p2pmed.medical.record.retracting import amendment
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.timelines.timeline import TimelineItem
-    from p2pmed.medical.ports import Clinic
+    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.ports import Records
 
 TEXTS_MAX: Final = 200
 
@@ -56,7 +57,7 @@ Medicines: TypeAlias = Annotated[
 class Closing:
     """``node.closing``: who will read an entry; close or open one."""
 
-    def __init__(self, node: Clinic) -> None:
+    def __init__(self, node: Records) -> None:
         self._node = node
 
     @act(example="3f2a 'HIV test: negative' Cough", reads=True, words=words.audience)
@@ -105,7 +106,7 @@ class Closing:
         """Close an entry to all who may not read secrets."""
         if category is not None and category not in SENSITIVE:
             raise ConfigError(
-                "category: no such choice", hint=f"one of {', '.join(sorted(SENSITIVE))}"
+                "category: no such choice", hint=say("one of {0}", ", ".join(sorted(SENSITIVE)))
             )
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)

@@ -35,6 +35,7 @@ from p2pmed.medical.record.standing import MANAGING
 from p2pmed.medical.record.vault.face import ephemeral_of
 from p2pmed.medical.record.vault.messages import OwnShare
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
 
@@ -223,7 +224,7 @@ class EmergencyAsks:
     async def _written(self, *drafts: Draft) -> Receipt:
         receipt = (await self._node.submit_drafts(drafts))[-1]
         if not receipt.verdict.applied:
-            raise Denied(f"refused: {receipt.verdict.code}", hint="it stays on record")
+            raise Denied(say("refused: {0}", receipt.verdict.code), hint="it stays on record")
         return receipt
 
     def _given(self, patient: bytes, lent: tuple[bytes, ...]) -> Iterator[Given]:

@@ -77,6 +77,7 @@ from p2pmed.medical.record.standing import MANAGING
 from p2pmed.medical.record.vault.face import KeptTogether
 from p2pmed.medical.record.vault.messages import OwnShare
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Moment
 
 if TYPE_CHECKING:
@@ -290,7 +291,9 @@ class Emergencies:
         verdict = receipt.verdict
         row = emergency_row(self._node.state(), patient, receipt.id)
         if not verdict.applied or row is None:
-            raise Denied(f"the emergency is refused: {verdict.code}", hint="it stays on record")
+            raise Denied(
+                say("the emergency is refused: {0}", verdict.code), hint="it stays on record"
+            )
         self._node.opener.glass.smash(patient, receipt.id, keys, lent)
         try:
             self._node.opener.ring(patient)
@@ -312,7 +315,7 @@ class Emergencies:
         home = member(state, registered.author) if registered else None
         where = f"{home.name} ({home.place})" if home else "the place that registered the patient"
         raise Denied(
-            f"the staff here hold no key of this patient; those of {where} do",
+            say("the staff here hold no key of this patient; those of {0} do", where),
             hint="ask them: `p2pmed emergency ask` shows it there at once, and opens when one of "
             "them agrees; or use the patient's card",
         )

@@ -43,6 +43,7 @@ from p2pmed.medical.record.shredding import (
     shreds,
 )
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 if TYPE_CHECKING:
@@ -236,7 +237,7 @@ class Erasure:
             [draft], local=lambda ids: [(key + ids[-1], value) for key, value in rows]
         )
         if not receipt.verdict.applied:
-            raise Denied(f"refused: {receipt.verdict.code}", hint="nothing was erased")
+            raise Denied(say("refused: {0}", receipt.verdict.code), hint="nothing was erased")
         for record, attached in files:
             if not named or record in named:
                 with contextlib.suppress(LocalProtocolError):  # another's: closed, if not deleted

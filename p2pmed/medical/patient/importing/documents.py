@@ -43,6 +43,7 @@ from p2pmed.medical.fhir.subject import Named, numbers_of, subjects_of
 from p2pmed.medical.fhir.types import ACTOR_FIELDS, CATEGORY_OF
 from p2pmed.medical.patient.importing.mentions import Outside, Person, persons_of
 from p2pmed.medical.record.keyring import Category
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 _NOBODY: Final = -2
@@ -263,8 +264,12 @@ class _Places:
         known = [one for one in person.numbers if one.rpartition("|")[0] == system]
         if named.number and known and named.number not in known:
             raise InvalidTransaction(
-                f"{self._entries[index].path}.{named.path}: its reference leads to one patient of "
-                "the file, and its identifier is not that patient's",
+                say(
+                    "{0}.{1}: its reference leads to one patient of the file, and its "
+                    "identifier is not that patient's",
+                    self._entries[index].path,
+                    named.path,
+                ),
                 hint="ask the file's sender whom it is about",
             )
 

@@ -13,6 +13,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import typed
 from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.record.keyring import Category
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 FILE_TYPE: Final = "p2pmed/file"
@@ -63,7 +64,7 @@ def read_file_record(raw: bytes) -> FileName:
     """Inverse of ``file_record``. Raises ``InvalidTransaction``."""
     read = typed(raw, _FileJson, "file record")
     if read.p2pmed != FILE_VERSION:
-        raise InvalidTransaction(f"file record.p2pmed: only version {FILE_VERSION} is known")
+        raise InvalidTransaction(say("file record.p2pmed: only version {0} is known", FILE_VERSION))
     try:
         skeleton = bytes.fromhex(read.skeleton)
     except ValueError:

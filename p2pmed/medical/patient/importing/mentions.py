@@ -20,6 +20,7 @@ from p2pmed.medical.fhir.references import Links, is_everywhere, names_of, read_
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry
 from p2pmed.medical.fhir.subject import numbers_of
 from p2pmed.medical.fhir.versions import order
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 REPLACED: Final = "replaced-by"
@@ -159,7 +160,7 @@ def _distinct(persons: Sequence[Person], bundle: Bundle) -> list[Person]:
             versions = versions or bool(order(first.resource.raw, again.resource.raw))
             if not versions and first.resource.raw != again.resource.raw:
                 raise InvalidTransaction(
-                    f"{again.path}.id: two patients of the file have the same id",
+                    say("{0}.id: two patients of the file have the same id", again.path),
                     hint="split it into one file per patient",
                 )
         named.update(dict.fromkeys(names, same))

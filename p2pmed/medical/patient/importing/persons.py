@@ -31,6 +31,7 @@ from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.world import Space
 
@@ -172,9 +173,11 @@ class Persons:
         name = maybe[0].hex()[:8]
         path = document.bundle.entries[person.index].path or "Patient"
         raise Question(
-            f"{path}: {why} {name}, who is known here, and other details",
-            hint=f"if it is the same person, import the file with --patient {name}; if not, "
-            "with --new",
+            say("{0}: {1} {2}, who is known here, and other details", path, why, name),
+            hint=say(
+                "if it is the same person, import the file with --patient {0}; if not, with --new",
+                name,
+            ),
         )
 
     def _is_elsewhere(self, patient: bytes, person: Person, folder: str) -> bool:

@@ -20,6 +20,7 @@ from p2pmed.medical.patient.importing.persons import Answers, Persons
 from p2pmed.medical.record.lived import check_lived
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.medical.record.subject import Subject, differences, subject_of
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -87,7 +88,7 @@ async def _check(node: Records, patient: bytes, subjects: Iterable[Subject], sur
     for subject in subjects:
         if subject.type != "Patient":
             raise InvalidTransaction(
-                f"{subject.path}: it is about a {subject.type}, not about a patient",
+                say("{0}: it is about a {1}, not about a patient", subject.path, subject.type),
                 hint="`p2pmed import fhir` keeps it outside the patients' records",
             )
         if sure.get("same_person"):
@@ -98,8 +99,11 @@ async def _check(node: Records, patient: bytes, subjects: Iterable[Subject], sur
             known = known or await node.people.known(patient)
             if known and (found := differences(subject, known)):
                 raise InvalidTransaction(
-                    f"{', '.join(found)}: not as this patient's record has it, so it may be about "
-                    "somebody else",
+                    say(
+                        "{0}: not as this patient's record has it, so it may be about "
+                        "somebody else",
+                        ", ".join(found),
+                    ),
                     hint=HINT,
                 )
             if other := await _numbered(node, patient, subject, known or b"{}"):
@@ -108,7 +112,7 @@ async def _check(node: Records, patient: bytes, subjects: Iterable[Subject], sur
 
 def _somebody_else(path: str, other: bytes) -> InvalidTransaction:
     return InvalidTransaction(
-        f"{path}: it is about another patient who is registered here, {other.hex()[:12]}",
+        say("{0}: it is about another patient who is registered here, {1}", path, other.hex()[:12]),
         hint=HINT,
     )
 

@@ -48,7 +48,7 @@ def add_identity(site: Site) -> None:
             await site.node.patients.correct(person.patient, raw, reason=reason)
         except (ConfigError, InvalidTransaction) as error:
             field = next((name for what, name in ABOUT.items() if what in str(error)), "")
-            faults = {field: f"{error}. {error.hint}".strip()}
+            faults = {field: error.with_hint}
             fields = typed | {"renamed": "yes" if "renamed" in form else ""}
             return site.show(request, "who.html", 400, person=person, fields=fields, faults=faults)
         raise web.HTTPSeeOther(f"/p/{person.handle}")

@@ -76,7 +76,7 @@ def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
     try:
         aged = age_date(fields["years"], day) if fields["years"] else ""
     except ConfigError as error:
-        return "", {"years": f"{error}. {error.hint}".strip()}
+        return "", {"years": error.with_hint}
     if not told:
         return aged, {}
     try:
@@ -84,7 +84,7 @@ def _born(site: Site, fields: Fields) -> tuple[str, dict[str, str]]:
     except ConfigError as error:
         if str(error).endswith("not a date"):  # its hint is about one field, and here are three
             return "", {"year": "no-day"}
-        return "", {"year": f"{error}. {error.hint}".strip()}
+        return "", {"year": error.with_hint}
     if aged and abs(int(aged[:4]) - int(born[:4])) > 1:
         return "", {"years": "unfit"}
     return born, {}

@@ -72,6 +72,7 @@ from p2pmed.medical.record.scopes import seal_told
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed import Demographics
 from p2pmed.medical.record.typed_fields import check_patient
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
@@ -120,7 +121,9 @@ class Reception:
         resource = _resource(demographics)
         check_days(self._node, resource, sure)
         if resource.type != "Patient":
-            raise InvalidTransaction(f"a patient is registered by a Patient, not a {resource.type}")
+            raise InvalidTransaction(
+                say("a patient is registered by a Patient, not a {0}", resource.type)
+            )
         pseudonym = getattr(demographics, "patient", None) or self.new_pseudonym()
         drafts = self.registration(resource, pseudonym, catchment=catchment, readers=readers)
         receipts = await self._node.submit_drafts(drafts)
@@ -669,6 +672,9 @@ def _resource(record: Any) -> Resource:
         return read_resource(record)
     if not hasattr(record, "to_fhir"):
         raise InvalidTransaction(
-            f"expected FHIR JSON as bytes, or a typed Encounter, say: not a {type(record).__name__}"
+            say(
+                "expected FHIR JSON as bytes, or a typed Encounter, say: not a {0}",
+                type(record).__name__,
+            )
         )
     return read_resource(record.to_fhir())

@@ -32,6 +32,7 @@ from p2pmed.medical.record.keyring import KeyRing, Wrapped
 from p2pmed.medical.record.patients import WRAPS_MAX
 from p2pmed.medical.record.vault.face import KeptBox
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -153,10 +154,16 @@ class IndexKeys:
             both = common_place(place, theirs)
             above = f"at {both}, such as the county hospital's," if both else "above both places"
             raise LocalProtocolError(
-                f"this index is for duplicates within {place}, and that device is of "
-                f"{theirs or 'no place'}",
-                hint=f"a device {above} begins one for both: `p2pmed find begin --linkage` there, "
-                "then `find admit` for each village",
+                say(
+                    "this index is for duplicates within {0}, and that device is of {1}",
+                    place,
+                    theirs or "no place",
+                ),
+                hint=say(
+                    "a device {0} begins one for both: `p2pmed find begin --linkage` there, "
+                    "then `find admit` for each village",
+                    above,
+                ),
             )
 
     def _made(self, use: IndexUse, place: str, epoch: int) -> KeyRing:

@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire.text import composed
 from p2pmed.wire.typed_codes import read_digits, read_hex
@@ -94,19 +95,28 @@ async def named_patient(node: Records, text: str) -> bytes:
         several = [patient.hex()[:12] for patient in found]
         more = ", ..." if len(several) > SHOWN_MAX else ""
         raise ConfigError(
-            f"that {'names' if is_whole else 'is part of the name of'} "
-            f"{counted(len(found), 'patient')}: {', '.join(several[:SHOWN_MAX])}{more}",
-            hint=f"give the first digits of the one you mean; {HINT}",
+            say(
+                "that {0} {1}: {2}{3}",
+                "names" if is_whole else "is part of the name of",
+                counted(len(found), "patient"),
+                ", ".join(several[:SHOWN_MAX]),
+                more,
+            ),
+            hint=say("give the first digits of the one you mean; {0}", HINT),
             patients=found[:LISTED_MAX],
         )
     if len(digits) < DIGITS_MIN and set(digits) <= HEX:
         raise ConfigError(
-            f"patient: at least {DIGITS_MIN} digits of its number are needed", hint=HINT
+            say("patient: at least {0} digits of its number are needed", DIGITS_MIN), hint=HINT
         )
     raise ConfigError(
-        f"{'no number of a patient begins so, and ' * (is_number and set(digits) <= HEX)}"
-        "nobody whom this device may read is called so",
-        hint=f"give the first digits of the patient, the card's number, or the whole name; {HINT}",
+        say(
+            "{0}nobody whom this device may read is called so",
+            "no number of a patient begins so, and " * (is_number and set(digits) <= HEX),
+        ),
+        hint=say(
+            "give the first digits of the patient, the card's number, or the whole name; {0}", HINT
+        ),
     )
 
 

@@ -41,6 +41,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.names import NAME_CHARS_MAX, resident_id_fault
 from p2pmed.medical.record.terms import Term, code_term, record_terms
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:
@@ -138,7 +139,7 @@ class Finding:
         """
         asked = PersonQuery.of(name=name, birth=birth, number=identifier, phone=phone)
         if not 1 <= limit <= FOUND_MAX:
-            raise ConfigError(f"limit {limit} where 1 to {FOUND_MAX} can be")
+            raise ConfigError(say("limit {0} where 1 to {1} can be", limit, FOUND_MAX))
         await self._prepare()
         votes = await self._votes(asked)
         ranked = sorted(votes, key=lambda patient: (-votes[patient], patient))

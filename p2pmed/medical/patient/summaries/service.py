@@ -29,6 +29,7 @@ from p2pmed.medical.patient.timelines.wording import ALONE, came_with
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import sentence_of
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -94,7 +95,7 @@ class Summaries:
         try:
             found = parse_code(code)
         except DecodeError as error:
-            raise ConfigError(str(error), hint="scan the code again") from None
+            raise ConfigError(sentence_of(error), hint="scan the code again") from None
         signer = member(self._node.state(), found.signer)
         ours = found.code.network == self._node.network
         return CodeSaid(

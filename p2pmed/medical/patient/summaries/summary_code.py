@@ -18,6 +18,7 @@ from p2pmed.errors import DecodeError
 from p2pmed.medical.fhir.instants import day_of
 from p2pmed.medical.patient.summaries.narrative import plain_line
 from p2pmed.medical.patient.summaries.summary import Summary
+from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.wire import base45, codec, cose
 from p2pmed.wire.codec import Bytes32, Wire
@@ -120,7 +121,11 @@ def parse_code(text: str) -> CheckedCode:
     spelled = "".join(text.strip(" \r\n\t").splitlines()).upper()
     if len(spelled) > CODE_CHARS_MAX or not spelled.startswith(CODE_PREFIX):
         raise DecodeError(
-            f"not a code that begins with {CODE_PREFIX} and has up to {CODE_CHARS_MAX} characters"
+            say(
+                "not a code that begins with {0} and has up to {1} characters",
+                CODE_PREFIX,
+                CODE_CHARS_MAX,
+            )
         )
     raw = base45.decode(spelled.removeprefix(CODE_PREFIX))
     # The network stands in what is signed: it is read first, and believed after the check.

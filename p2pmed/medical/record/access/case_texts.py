@@ -26,6 +26,7 @@ from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.reads import READS_MAX, make_read
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, SealedDraft, open_body, seal_body
 from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
@@ -103,7 +104,7 @@ class Islands:
         me = member(self._node.state(), self._node.key)
         if me is not None and CARERS.isdisjoint(me.roles):
             raise Denied(
-                f"this device is enrolled as {' and '.join(me.roles)}, and treats nobody",
+                say("this device is enrolled as {0}, and treats nobody", " and ".join(me.roles)),
                 hint="do it at a device of the hospital; if this is one, enrol it again as such: "
                 "`p2pmed network answer --role hospital`",
             )

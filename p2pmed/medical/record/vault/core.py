@@ -118,7 +118,7 @@ class VaultCore:
             return self._does[type(ask)](ask)
         except tuple(ERRORS.values()) as error:
             name = next(kind.__name__ for kind in type(error).__mro__ if kind.__name__ in ERRORS)
-            return m.Failed(error=name, text=str(error), hint=error.hint)
+            return m.Failed(error=name, text=str(error), hint=str(error.hint))
 
     # --- the session ------------------------------------------------------------------------
 

@@ -20,6 +20,7 @@ from p2pmed.functions.json_tables import Fields
 from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
 from p2pmed.kinds.fields import Code
 from p2pmed.medical.supply.products import Degrees, hundredths, keeping_of
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
@@ -110,7 +111,7 @@ def read_limits(table: Mapping[str, Any]) -> Table:
     if not isinstance(source, str) or not source.strip():
         raise ConfigError("source: who made this table, and from what?")
     if not isinstance(rows, list) or not 0 < len(rows) <= LIMITS_MAX:
-        raise ConfigError(f"limits: a list of 1 to {LIMITS_MAX}")
+        raise ConfigError(say("limits: a list of 1 to {0}", LIMITS_MAX))
     found = tuple(_limit(row, number) for number, row in enumerate(rows, 1))
     if len({each.code for each in found}) < len(found):
         raise ConfigError("limits: a code stands twice")
@@ -122,12 +123,12 @@ def _limit(row: Any, number: int) -> Limit:
     where = code[:40] if isinstance(code, str) and code else f"limit {number}"
     if not isinstance(row, Mapping) or NEEDED - set(row) or set(row) - FIELDS:
         raise ConfigError(
-            f"{where}: it needs {', '.join(sorted(NEEDED))}",
-            hint=f"it may also have {', '.join(sorted(FIELDS - NEEDED))}",
+            say("{0}: it needs {1}", where, ", ".join(sorted(NEEDED))),
+            hint=say("it may also have {0}", ", ".join(sorted(FIELDS - NEEDED))),
         )
     effect = {each.name.lower(): each for each in Effect}.get(str(row["effect"]))
     if effect is None:
-        raise ConfigError(f"{where}: its effect is warn, hold or discard")
+        raise ConfigError(say("{0}: its effect is warn, hold or discard", where))
     usual: dict[str, Any] = {
         "phase": Phase.ANY,
         "in_all": False,
@@ -145,7 +146,7 @@ def _limit(row: Any, number: int) -> Limit:
     try:
         return msgspec.convert([given[each.name] for each in msgspec.structs.fields(Limit)], Limit)
     except msgspec.ValidationError as error:
-        raise ConfigError(f"{where}: {error}") from None
+        raise ConfigError(say("{0}: {1}", where, error)) from None
 
 
 def _of_lines(lines: Lines) -> dict[str, Any]:

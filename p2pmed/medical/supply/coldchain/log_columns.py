@@ -13,6 +13,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import CHARS_MAX, number_meanings
+from p2pmed.sentences import say
 
 
 class Unit(Enum):
@@ -131,5 +132,5 @@ def chosen_columns(
         raise ConfigError("the lines with a time have no temperature")
     offered = ", ".join(f"{at + 1} ({head[at][:40]})" if head[at] else str(at + 1) for at in filled)
     raise ConfigError(
-        f"which column has the temperature: {offered}?", hint="give its number: --column"
+        say("which column has the temperature: {0}?", offered), hint="give its number: --column"
     )

@@ -34,6 +34,7 @@ from p2pmed.medical.supply.coldchain.log_columns import (
     unit_question,
     units_in,
 )
+from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 FILE_CHARS_MAX: Final = 4_000_000
@@ -102,7 +103,7 @@ def read_logger(
     """
     text = _MONTH_AND_DAY.sub(r"\1 \2", re.sub(r"\r\n?", "\n", normalize("NFKC", text)))
     if text.count("\n") > READINGS_MAX:
-        raise ConfigError(f"more than {READINGS_MAX} readings: export a shorter time")
+        raise ConfigError(say("more than {0} readings: export a shorter time", READINGS_MAX))
     tables = [each for sheet in text.split(NEXT_SHEET) if (each := _table(sheet))]
     if len(tables) > 1:
         raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
@@ -172,7 +173,7 @@ def _layout(text: str) -> tuple[str, range] | None:
 
 def _not_understood(number: int) -> ConfigError:
     return ConfigError(
-        f"line {number} of the logger's file is not understood",
+        say("line {0} of the logger's file is not understood", number),
         hint="correct it in a copy of the file; write a time as 2026-03-31 14:00",
     )
 
@@ -260,7 +261,7 @@ def _fitted(head: list[str], rows: Sequence[Line], times: range, separator: str)
     for number, cells in rows:
         if any(map(temperature, cells[len(head) :])):
             raise ConfigError(
-                f"table: line {number}: more columns than the table's head",
+                say("table: line {0}: more columns than the table's head", number),
                 hint="write it as -0.6, or leave it empty if there was none",
             )
     return head
@@ -347,7 +348,7 @@ def _degrees(number: int, cells: Sequence[str], units: dict[int, Unit]) -> Itera
             yield value
         elif re.search(r"\d", cells[at]) and cells[at][0] != "#":
             raise ConfigError(
-                f"table: line {number}: {cells[at][:20]!r} is no temperature",
+                say("table: line {0}: {1} is no temperature", number, repr(cells[at][:20])),
                 hint="write it as -0.6, or leave it empty if there was none",
             )
 
@@ -372,6 +373,6 @@ def _days(table: _Table, given: DateOrder | None) -> dict[str, int]:
     if all(each == likely[0] for each in likely):
         return likely[0]
     raise ConfigError(
-        f"is {table.stamps[0].date} written with the day first, or the month?",
+        say("is {0} written with the day first, or the month?", table.stamps[0].date),
         hint="say which: --dates day-first, month-first or year-first",
     )

@@ -43,6 +43,7 @@ from p2pmed.medical.supply.coldchain.rules import (
 from p2pmed.medical.supply.coldchain.typed import KEPT_MAX, Typed, spans_typed, with_typed
 from p2pmed.medical.supply.products import KEPT_COLD, product_of
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.values import Moment, Value
 
 MINUTE_MS: Final = 60_000
@@ -252,7 +253,9 @@ def closing(desk: Desk, sensor: str, why: str) -> Found:
         if row is not None and not row.ended
     )
     if not bodies:
-        raise ConfigError(f"no thermometer {sensor!r} is read here", hint="see `p2pmed cold list`")
+        raise ConfigError(
+            say("no thermometer {0} is read here", repr(sensor)), hint="see `p2pmed cold list`"
+        )
     return Found(bodies=bodies, warned=0, unknown=())
 
 

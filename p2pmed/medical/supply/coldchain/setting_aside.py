@@ -11,6 +11,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain.answers import HeldItem
 from p2pmed.medical.supply.coldchain.rows import Hold, Item, all_holds
 from p2pmed.medical.supply.products import product_of
+from p2pmed.sentences import say
 from p2pmed.values import Moment
 
 SEE_LIST: Final = "see `p2pmed cold list`"
@@ -58,11 +59,11 @@ def chosen(view: Readable, cause: bytes, lots: Iterable[str]) -> tuple[str, tupl
         raise ConfigError("hold: nothing is held by it any more", hint=SEE_LIST)
     if not wanted and len(known) > 1:
         raise ConfigError(
-            f"it holds the lots {', '.join(known)}: which of them were checked?",
+            say("it holds the lots {0}: which of them were checked?", ", ".join(known)),
             hint="each lot is checked by itself: say which (--lot)",
         )
     strange = [lot for lot in wanted if lot not in known]
     if strange:
-        raise ConfigError(f"lot {strange[0]!r} is not held by it", hint=SEE_LIST)
+        raise ConfigError(say("lot {0} is not held by it", repr(strange[0])), hint=SEE_LIST)
     items = tuple(hold.item for hold in holds if not wanted or hold.item.lot in wanted)
     return holds[0].row.place, items

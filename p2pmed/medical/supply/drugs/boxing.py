@@ -155,7 +155,9 @@ class Boxes:
         )
         strange = set(wanted) - {pack.serial for pack in units}
         if strange:
-            raise ConfigError(f"pack {min(strange)!r} is not in it", hint="see `p2pmed drugs box`")
+            raise ConfigError(
+                say("pack {0} is not in it", repr(min(strange))), hint="see `p2pmed drugs box`"
+            )
         body = built(lambda: UnpackBox(box=box, units=units))
         return self._told(box, await self._desk.submit(body))
 

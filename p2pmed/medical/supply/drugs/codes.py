@@ -32,6 +32,7 @@ from p2pmed.medical.supply.drugs.elements import (
     Elements,
     elements_of,
 )
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly, retyped
 
@@ -114,7 +115,7 @@ def typed_expiry(text: str, days: Days) -> int:
     last = expiry_day(own or typed)
     if last > today + FAR_DAYS:
         raise ConfigError(
-            f"expiry: is {typed} a date of another calendar?",
+            say("expiry: is {0} a date of another calendar?", typed),
             hint="write it as one of ours, or set the clinic's calendar in p2pmed.toml",
         )
     if _SIX.match(typed) and typed[4:] != "00":
@@ -123,7 +124,7 @@ def typed_expiry(text: str, days: Days) -> int:
             if other < last:
                 both = [(date(1970, 1, 1) + timedelta(day)).isoformat() for day in (other, last)]
                 raise ConfigError(
-                    f"expiry: is {typed} the day {both[0]}, or {both[1]}?",
+                    say("expiry: is {0} the day {1}, or {2}?", typed, both[0], both[1]),
                     hint="write the one that the pack shows",
                 )
     return last
@@ -139,7 +140,7 @@ def read_pack_code(text: str) -> PackCode:
     found = pack_readings(text)
     if len(found) > 1:
         raise InvalidTransaction(
-            f"scan: a code in it has no end; it could be {alternatives(found)}",
+            say("scan: a code in it has no end; it could be {0}", alternatives(found)),
             hint="let the scanner send FNC1 as character 29, or type the code with its brackets",
         )
     return found[0]
@@ -151,7 +152,7 @@ def pack_readings(text: str) -> tuple[PackCode, ...]:
     """
     scan = text.strip(" \r\n\t")
     if len(scan) > SCAN_CHARS_MAX:
-        raise InvalidTransaction(f"scan: longer than {SCAN_CHARS_MAX} characters")
+        raise InvalidTransaction(say("scan: longer than {0} characters", SCAN_CHARS_MAX))
     faults: list[InvalidTransaction] = []
     for meant in retyped(scan):
         found = dict.fromkeys(code for each in meant for code in _codes(each, faults))
@@ -177,12 +178,12 @@ def _code(elements: Elements) -> PackCode:
     found: dict[str, str] = {}
     for name, value in elements:
         if found.setdefault(name, value) != value:
-            raise InvalidTransaction(f"scan: it says ({name}) twice, and differently")
+            raise InvalidTransaction(say("scan: it says ({0}) twice, and differently", name))
     if GTIN not in found:
         raise InvalidTransaction("scan: no GTIN, which a pack's code begins with (01)")
     for name in (LOT, SERIAL):
         if name in found and not re.match(SET_82, found[name]):
-            raise InvalidTransaction(f"scan: ({name}) is not what GS1 allows there")
+            raise InvalidTransaction(say("scan: ({0}) is not what GS1 allows there", name))
     expiry = found.get(EXPIRY, found.get(EXPIRY_TIME, "")[:6])
     return PackCode(
         gtin=whole_gtin(found[GTIN]),

@@ -25,6 +25,7 @@ from p2pmed.medical.supply.drugs.codes import (
 )
 from p2pmed.medical.supply.drugs.likeness import recalled_like, units_like
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, lot_key, unit_key
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire.keyboards import plainly
 
@@ -66,7 +67,8 @@ def read_code(
         if getattr(code, name) in ("", None):
             scan = f"it is not in the scan: {SEPARATE}" if scanned else SCAN_ALL
             raise ConfigError(
-                f"{name} is needed", hint=f"type it as the pack shows it, {PRINTED[name]}; {scan}"
+                say("{0} is needed", name),
+                hint=say("type it as the pack shows it, {0}; {1}", PRINTED[name], scan),
             )
     return code
 
@@ -80,13 +82,18 @@ def typed_code(text: str) -> str:
     together = "".join(code.split())
     if code != together and re.match(SET_82, together):
         raise ConfigError(
-            f"lots and serials have no spaces: is {code!r} meant as {together!r}?",
+            say(
+                "lots and serials have no spaces: is {0} meant as {1}?", repr(code), repr(together)
+            ),
             hint="type it as one word; several serials are several words",
         )
     if code and not re.match(SET_82, code):
         raise ConfigError(
-            f"no lot and no serial can be {code[:40]!r}: they have at most 20 letters without "
-            "accents, digits and marks",
+            say(
+                "no lot and no serial can be {0}: they have at most 20 letters without "
+                "accents, digits and marks",
+                repr(code[:40]),
+            ),
             hint="is the keyboard set to another language than the scanner?",
         )
     return code
@@ -99,7 +106,7 @@ def _one(state: Readable, found: Sequence[PackCode], typed: dict[str, str]) -> P
         left = [code for code in left if is_known(state, code)] or left
     if len(left) > 1:
         raise ConfigError(
-            f"scan: a code in it has no end; it could be {alternatives(left)}", hint=SEPARATE
+            say("scan: a code in it has no end; it could be {0}", alternatives(left)), hint=SEPARATE
         )
     return left[0]
 
@@ -119,14 +126,14 @@ def packs_apart(serials: Sequence[str]) -> tuple[str, ...]:
         parts = [part for part in re.split(r"[,;\s]+", serial) if part]
         if len(parts) > 1 and all(re.match(SET_82, part) for part in parts):
             raise ConfigError(
-                f"serials: is {serial!r} one pack, or {len(parts)}?",
+                say("serials: is {0} one pack, or {1}?", repr(serial), len(parts)),
                 hint="several are typed with spaces between them; a serial that has a comma is "
                 "taken from its scan",
             )
         series = _SERIES.match(serial)
         if series is not None and len(series[2]) == len(series[3]) and series[2] < series[3]:
             raise ConfigError(
-                f"serials: is {serial!r} one pack, or all from the first to the last?",
+                say("serials: is {0} one pack, or all from the first to the last?", repr(serial)),
                 hint="number packs with --count and --prefix, or type each; a serial like this "
                 "one is taken from its scan",
             )
@@ -141,7 +148,7 @@ def ask_which_pack(state: Readable, code: PackCode, *, compared: bool = False) -
     like = () if row is not None or compared else units_like(state, code.gtin, code.serial)
     if like:
         raise ConfigError(
-            f"no pack {code.serial!r} is known here; is it {_either(like)}?",
+            say("no pack {0} is known here; is it {1}?", repr(code.serial), _either(like)),
             hint="type the serial as the pack shows it; caps lock, or a keyboard set to "
             "another language, changes what a scanner types",
         )
@@ -154,16 +161,30 @@ def ask_which_lot(state: Readable, code: PackCode, row: UnitRow, *, compared: bo
     """
     if code.lot and code.lot != row.lot:
         raise ConfigError(
-            f"pack {code.serial!r} is known here with the lot {row.lot!r}, not {code.lot!r}",
-            hint=f"compare the lot with the print: if it is {row.lot!r}, type it so; "
-            "else do not hand the pack out",
+            say(
+                "pack {0} is known here with the lot {1}, not {2}",
+                repr(code.serial),
+                repr(row.lot),
+                repr(code.lot),
+            ),
+            hint=say(
+                "compare the lot with the print: if it is {0}, type it so; else do not hand "
+                "the pack out",
+                repr(row.lot),
+            ),
         )
     recalled = () if compared else recalled_like(state, code.gtin, row.lot)
     if recalled:
         raise ConfigError(
-            f"lot {_either(recalled)} was recalled, and this pack is known here with the lot "
-            f"{row.lot!r}: which of them does the pack show?",
-            hint=f"if it is {row.lot!r}, type that too (--lot); else do not hand the pack out",
+            say(
+                "lot {0} was recalled, and this pack is known here with the lot {1}: which "
+                "of them does the pack show?",
+                _either(recalled),
+                repr(row.lot),
+            ),
+            hint=say(
+                "if it is {0}, type that too (--lot); else do not hand the pack out", repr(row.lot)
+            ),
         )
 
 

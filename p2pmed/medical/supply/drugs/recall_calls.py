@@ -24,6 +24,7 @@ from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.tracing import patient_of
+from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
 if TYPE_CHECKING:
@@ -138,7 +139,9 @@ class RecallCalls:
             )
         if (people := len(set(which.values()))) > 1:
             raise ConfigError(
-                f"{people} people got some of pack {pack!r}: which of them was called?",
+                say(
+                    "{0} people got some of pack {1}: which of them was called?", people, repr(pack)
+                ),
                 hint="give the patient's first digits (--who), from `p2pmed drugs patients`",
             )
         for by in which:

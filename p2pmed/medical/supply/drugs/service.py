@@ -62,6 +62,7 @@ from p2pmed.medical.supply.drugs.tracing import (
     traced,
 )
 from p2pmed.medical.supply.products import Product, product_of
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -395,7 +396,7 @@ class Drugs:
                 "full: how many does a full pack have?", hint="as the pack says it (--full 100)"
             )
         if full and full != size:
-            raise ConfigError(f"full: this pack is known to have {size}, not {full}")
+            raise ConfigError(say("full: this pack is known to have {0}, not {1}", size, full))
         unit = product.unit if product else ""
         return dispensed.Part(size=size, quantity=quantity, unit=unit)
 
@@ -413,7 +414,7 @@ class Drugs:
         against, unchecked = await speaks_against(self._node, patient, named)
         if against and not answered:
             raise Against(
-                f"CHECK FIRST: {' '.join(against)}",
+                say("CHECK FIRST: {0}", " ".join(against)),
                 hint="give another medicine, or say why it is right (--because)",
                 grave=False,
             )
@@ -461,7 +462,8 @@ def _come(units: tuple[Pack, ...], missing: tuple[str, ...]) -> tuple[Pack, ...]
     strange = set(missing) - {unit.serial for unit in units}
     if strange:
         raise ConfigError(
-            f"missing: {min(strange)!r} is not on its way in this shipment", hint=SEE_STOCK
+            say("missing: {0} is not on its way in this shipment", repr(min(strange))),
+            hint=SEE_STOCK,
         )
     come = tuple(unit for unit in units if unit.serial not in missing)
     if not come:

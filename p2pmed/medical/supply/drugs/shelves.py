@@ -28,6 +28,7 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Picks,
 )
 from p2pmed.medical.supply.drugs.tracing import lots_on
+from p2pmed.sentences import say
 
 PACK: Final = "09506000134352"
 SOON_DAYS: Final = 90
@@ -77,7 +78,7 @@ class Shelves:
         away = tuple(Pack(gtin=code.gtin, serial=serial) for serial in gone)
         if strange := [pack.serial for pack in away if pack not in book]:
             raise ConfigError(
-                f"pack {strange[0]!r} is not on this shelf by the ledger either",
+                say("pack {0} is not on this shelf by the ledger either", repr(strange[0])),
                 hint="see `p2pmed trace`",
             )
         expected = len(book) - len(away) + len(back)
@@ -112,7 +113,9 @@ class Shelves:
         state, book = self._desk.state(), self._on_shelf()
         rows = {pack: UNITS.get(state, unit_key(pack.gtin, pack.serial)) for pack in packs}
         if unknown := [pack.serial for pack, row in rows.items() if row is None]:
-            raise ConfigError(f"pack {unknown[0]!r} was never taken in", hint="take it in first")
+            raise ConfigError(
+                say("pack {0} was never taken in", repr(unknown[0])), hint="take it in first"
+            )
         lots = dict.fromkeys((pack.gtin, row.lot) for pack, row in rows.items() if row is not None)
         expected = [pack for gtin, lot in lots for pack in self._on_shelf(gtin, lot)]
         missing = tuple(pack for pack in expected if pack not in rows)
@@ -122,7 +125,7 @@ class Shelves:
         elsewhere = [pack.serial for pack in rows if pack not in book and pack not in lost]
         if elsewhere:
             raise ConfigError(
-                f"by the ledger pack {elsewhere[0]!r} is not here",
+                say("by the ledger pack {0} is not here", repr(elsewhere[0])),
                 hint="check it (`p2pmed drugs verify`), and leave it out of the count",
             )
         return await self._counted(len(packs), expected, missing, tuple(lost), reason, at)
@@ -140,11 +143,11 @@ class Shelves:
         if (missing or found) and not reason:
             hint = "look again, then say why (--reason)"
             if not back:
-                raise ConfigError(f"missing: {', '.join(gone)}", hint=hint)
+                raise ConfigError(say("missing: {0}", ", ".join(gone)), hint=hint)
             if not gone:
-                raise ConfigError(f"found again: {', '.join(back)}", hint=hint)
+                raise ConfigError(say("found again: {0}", ", ".join(back)), hint=hint)
             raise ConfigError(
-                f"missing: {', '.join(gone)}; found again: {', '.join(back)}", hint=hint
+                say("missing: {0}; found again: {1}", ", ".join(gone), ", ".join(back)), hint=hint
             )
         body = CountShelf(
             at=at or self._desk.now_ms(),

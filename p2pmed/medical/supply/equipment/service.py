@@ -41,6 +41,7 @@ from p2pmed.medical.supply.equipment.rules import (
 )
 from p2pmed.medical.supply.stockbook import norm, own_place, write
 from p2pmed.mesh.membership import member
+from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 
 LETTERS: Final = "ABCDEFGHJKMNPQRSTUVWXYZ23456789"
@@ -64,7 +65,7 @@ def find_device(desk: Desk, text: str) -> Udi:
         names = ", ".join(
             f"{each.name} ({each.udi.gtin} {each.udi.serial})" for each in found[:TOLD_MAX]
         )
-        raise ConfigError(f"device: several are called so: {names}", hint="scan its label")
+        raise ConfigError(say("device: several are called so: {0}", names), hint="scan its label")
     if not found:
         raise ConfigError("device: none of this number is registered", hint=SEE)
     return found[0].udi
@@ -192,7 +193,7 @@ class Equipment:
         if place == own_place(self._desk):
             raise ConfigError("to: it is at that place", hint="`p2pmed equipment take` moves it")
         if not self._desk.readers_at(place):
-            raise ConfigError(f"to: no place {to.strip()[:40]!r} is known here")
+            raise ConfigError(say("to: no place {0} is known here", repr(to.strip()[:40])))
         return await self._note(device, Event.SENT, to=place)
 
     @act(example='HR7K2M "ward 2"', words=words.noted)

@@ -16,6 +16,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import typed_number
+from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.keyboards import plainly
 
@@ -140,7 +141,7 @@ def exact(text: str, field: str) -> Fraction:
     is_plain = plain[:1].isdecimal() and " " not in plain and len(plain) <= 20
     number = typed_number(plain, field) if is_plain else None
     if number is None:
-        raise ConfigError(f"{field}: not a number", hint="write 2, 2.5 or 1/2")
+        raise ConfigError(say("{0}: not a number", field), hint="write 2, 2.5 or 1/2")
     return number
 
 
@@ -201,13 +202,13 @@ def in_units(dose: str, unit: Unit, strength: Strength | None) -> Fraction:
         one = strength.in_one(unit) if strength else None
         if one is None:
             hint = "write how many the patient takes, or the strength in the medicine's name"
-            raise ConfigError(f"dose: how many {unit.value}s are that?", hint=hint)
+            raise ConfigError(say("dose: how many {0}s are that?", unit.value), hint=hint)
         number = number * _MICROGRAMS[mass] / one
     if not number:
         raise ConfigError("dose: nothing is no dose")
     if PARTS[unit is Unit.ML] * number % 1:
         raise ConfigError(
-            f"dose: nobody can take {unit.many(Fraction(round(number * 100), 100))}",
+            say("dose: nobody can take {0}", unit.many(Fraction(round(number * 100), 100))),
             hint="write how many the patient takes",
         )
     return number

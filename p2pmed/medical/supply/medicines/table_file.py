@@ -23,6 +23,7 @@ from p2pmed.medical.supply.medicines.tables import (
     Unborn,
     substances,
 )
+from p2pmed.sentences import say
 
 NEARLY: Final = 0.85
 """How alike two names are if one is a slip for the other."""
@@ -88,8 +89,8 @@ def _check_names(body: MedicineFacts, known: Collection[str]) -> None:
         for near in get_close_matches(name, codes, cutoff=NEARLY):
             if codes[near] not in users:  # tetracycline may be one of the tetracyclines
                 raise ConfigError(
-                    f"{users[0]}: no row has the code {name!r}",
-                    hint=f"write {codes[near]!r} if that is meant, or add a row for it",
+                    say("{0}: no row has the code {1}", users[0], repr(name)),
+                    hint=say("write {0} if that is meant, or add a row for it", repr(codes[near])),
                 )
 
 
@@ -151,7 +152,7 @@ def _code(text: str) -> str:
 def _level(row: Fields) -> Level:
     level = LEVELS.get(_code(row.text("level")))
     if level is None:
-        raise ConfigError(f"{row.where}: a level is one of {', '.join(LEVELS)}")
+        raise ConfigError(say("{0}: a level is one of {1}", row.where, ", ".join(LEVELS)))
     return level
 
 
@@ -166,7 +167,9 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
         kinds = [kind for column, kind in _WARNINGS.items() if column in row]
         row = {"to" if name == "related_to" else name: cell for name, cell in row.items()}
         if row and (len(kinds) != 1 or set(row) - FIELDS[kinds[0]]):
-            raise ConfigError(f"{where}: a warning has exactly one of {', '.join(_WARNINGS)}")
+            raise ConfigError(
+                say("{0}: a warning has exactly one of {1}", where, ", ".join(_WARNINGS))
+            )
         if row:
             whole.setdefault(kinds[0], []).append(row)
     return {"substances": [{"code": code, **whole} for code, whole in found.items()]}

@@ -157,7 +157,7 @@ class Prices:
         places = {"/".join(parts[:end]) for parts in paths for end in range(len(parts) + 1)}
         found = read_prices(table, self._desk.days, places)
         if not 0 < len(found) <= PRICES_MAX:
-            raise ConfigError(f"table: 1 to {PRICES_MAX} prices at a time")
+            raise ConfigError(say("table: 1 to {0} prices at a time", PRICES_MAX))
         body = built(lambda: PriceList(prices=found))
         return ListedPrices(
             receipt=await self._desk.submit(body),

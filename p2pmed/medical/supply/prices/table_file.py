@@ -15,6 +15,7 @@ from p2pmed.functions.table_files import read_table
 from p2pmed.functions.typed_numbers import decimal_mark, typed_number
 from p2pmed.medical.supply.prices.rules import ListPrice
 from p2pmed.medical.supply.products import gtin_in
+from p2pmed.sentences import say
 
 NEEDED: Final = ("gtin", "amount", "currency")
 COLUMNS: Final = (*NEEDED, "place", "from", "until")
@@ -58,7 +59,7 @@ def _price(
         until=calendar_day(days, until, f"{where}: until") + 1 if until else 0,
     )
     if price.fault:
-        raise ConfigError(f"{where}: it ends before it begins")
+        raise ConfigError(say("{0}: it ends before it begins", where))
     return price
 
 
@@ -68,7 +69,7 @@ def minor_units(text: str, currency: str, where: str = "amount", mark: str = "")
     Raises ``ConfigError`` for what could be two amounts.
     """
     if not re.fullmatch(r"[A-Z]{3}", currency):
-        raise ConfigError(f"{where}: a currency has three letters, such as CNY")
+        raise ConfigError(say("{0}: a currency has three letters, such as CNY", where))
     decimals = DECIMALS.get(currency, 2)
     if decimals == len("000"):  # as dinars are always written
         mark = mark or "." * ("." in text)
@@ -76,7 +77,9 @@ def minor_units(text: str, currency: str, where: str = "amount", mark: str = "")
         mark = ""
     number = typed_number(text, where, mark)
     if number is None or not 0 <= (amount := number * 10**decimals) <= AMOUNT_MAX:
-        raise ConfigError(f"{where}: {text[:20]!r} is no amount", hint="write it as 1250.00")
+        raise ConfigError(
+            say("{0}: {1} is no amount", where, repr(text[:20])), hint="write it as 1250.00"
+        )
     if amount.denominator != 1:
-        raise ConfigError(f"{where}: {currency} has {decimals} digits after the point")
+        raise ConfigError(say("{0}: {1} has {2} digits after the point", where, currency, decimals))
     return int(amount)

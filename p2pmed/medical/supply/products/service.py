@@ -115,7 +115,7 @@ class Products:
             raise ConfigError("only an authority or the manufacturer says what a GTIN stands for")
         found = read_products(table, maker=me.place if me is not None and makes else "")
         if not 0 < len(found) <= PRODUCTS_MAX:
-            raise ConfigError(f"table: 1 to {PRODUCTS_MAX} products at a time")
+            raise ConfigError(say("table: 1 to {0} products at a time", PRODUCTS_MAX))
         if me is not None and makes:
             self._are_free(found, me.place)
         body = built(lambda: DescribeProducts(products=found))
@@ -130,7 +130,7 @@ class Products:
             makers = makers_of(self._desk.state(), each.gtin)
             if makers and place not in makers:
                 raise ConfigError(
-                    f"{each.gtin} belongs to {makers[0]}",
+                    say("{0} belongs to {1}", each.gtin, makers[0]),
                     hint="if it is yours, an authority publishes it with you as its maker",
                 )
 

@@ -25,6 +25,7 @@ from p2pmed.medical.supply.products.rows import (
     Product,
 )
 from p2pmed.medical.supply.products.stability import read_bands
+from p2pmed.sentences import say
 from p2pmed.wire.keyboards import plainly
 
 KEEPING: Final = (KEPT_COLD, FREEZE_SENSITIVE, FREEZE_DRIED, ORAL_POLIO, HEAT_MARKED)
@@ -55,20 +56,20 @@ def gtin_in(cell: str, where: str) -> str:
     gtin = re.sub(r"[ '-]", "", plainly(cell))
     if re.fullmatch(r"\d([.,]\d+)?[Ee]\+?\d+", gtin):
         raise ConfigError(
-            f"{where}: gtin: the spreadsheet has shortened it to {gtin[:20]}",
+            say("{0}: gtin: the spreadsheet has shortened it to {1}", where, gtin[:20]),
             hint="give the column the format Text and type it again, or save the table as .xlsx",
         )
     try:
         check_gtin(gtin and gtin.rjust(DIGITS, "0"))
     except InvalidTransaction as error:
-        raise ConfigError(f"{where}: {error}", hint="compare it with the pack") from None
+        raise ConfigError(say("{0}: {1}", where, error), hint="compare it with the pack") from None
     return gtin.rjust(DIGITS, "0")
 
 
 def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
     units = whole_number(cells["units"], where)
     if not units:
-        raise ConfigError(f"{where}: units is a whole number: how many are in a pack?")
+        raise ConfigError(say("{0}: units is a whole number: how many are in a pack?", where))
     try:
         product = Product(
             gtin=gtin_in(cells["gtin"], where),
@@ -81,11 +82,11 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
             outside_days=_outside(cells["outside"], where),
         )
     except InvalidTransaction as error:
-        raise ConfigError(f"{where}: {error}") from None
+        raise ConfigError(say("{0}: {1}", where, error)) from None
     if product.fault:
-        raise ConfigError(f"{where}: {product.fault}", hint="compare it with the pack")
+        raise ConfigError(say("{0}: {1}", where, product.fault), hint="compare it with the pack")
     if len(product.name) < len("ab"):
-        raise ConfigError(f"{where}: name is missing")
+        raise ConfigError(say("{0}: name is missing", where))
     return product
 
 
@@ -101,8 +102,8 @@ def _outside(text: str, where: str) -> int:
     days = whole_number(text, where) or 0
     if text not in ("", "0") and days < OUTSIDE_DAYS_MIN:
         raise ConfigError(
-            f"{where}: outside: for how many days does the label allow up to 40 °C?",
-            hint=f"a whole number from {OUTSIDE_DAYS_MIN}; empty if it does not",
+            say("{0}: outside: for how many days does the label allow up to 40 °C?", where),
+            hint=say("a whole number from {0}; empty if it does not", OUTSIDE_DAYS_MIN),
         )
     return days
 
@@ -111,7 +112,9 @@ def keeping_of(words: list[str], where: str) -> tuple[str, ...]:
     """How a product is kept. Raises ``ConfigError`` for a word that means nothing here."""
     strange = [each for each in words if each not in KEEPING]
     if strange:
-        hint = f"one or several of {', '.join(KEEPING)}"
-        raise ConfigError(f"{where}: keeping: {strange[0]!r} means nothing here", hint=hint)
+        hint = say("one or several of {0}", ", ".join(KEEPING))
+        raise ConfigError(
+            say("{0}: keeping: {1} means nothing here", where, repr(strange[0])), hint=hint
+        )
     kept = dict.fromkeys(words)
     return tuple(dict.fromkeys([KEPT_COLD, *kept])) if kept else ()

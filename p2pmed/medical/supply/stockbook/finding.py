@@ -14,6 +14,7 @@ from p2pmed.medical.supply.drugs import pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
 from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 GTIN_DIGITS: Final = 14
@@ -68,10 +69,10 @@ def _scanned(desk: Desk, text: str) -> Goods:
     known = [each for each, names in codes if gtin in names or typed in names]
     if len(known) > 1:
         names = ", ".join(each.name for each in known[:TOLD_MAX])
-        raise ConfigError(f"item: this code belongs to {names}", hint="type which one it is")
+        raise ConfigError(say("item: this code belongs to {0}", names), hint="type which one it is")
     if not known:
         raise ConfigError(
-            f"item: {gtin} has no name here yet", hint="name it first: `p2pmed stock item`"
+            say("item: {0} has no name here yet", gtin), hint="name it first: `p2pmed stock item`"
         )
     code = readings[0] if readings else None
     return Goods(
@@ -92,11 +93,11 @@ def _named(desk: Desk, text: str) -> Goods:
         like = same or [each for each in every if wanted in each.name.casefold()]
         if len(like) > 1:
             names = ", ".join(f"{each.name} ({each.item})" for each in like[:TOLD_MAX])
-            raise ConfigError(f"item: {text.strip()[:40]!r} could be {names}")
+            raise ConfigError(say("item: {0} could be {1}", repr(text.strip()[:40]), names))
         known = like[0] if like else None
     if known is None:
         raise ConfigError(
-            f"item: nothing is called {text.strip()[:40]!r} here",
+            say("item: nothing is called {0} here", repr(text.strip()[:40])),
             hint="name it first: `p2pmed stock item`",
         )
     return Goods(code=known.item, item=known)
@@ -118,7 +119,7 @@ def find_end(desk: Desk, text: str, place: str) -> End:
     to = desk.facility(typed)
     if not any(row.place == to for _, row in MEMBERS.scan(desk.state())):
         hint = "write store, ward 2, team A, waste, lost, outside, or another place's name"
-        raise ConfigError(f"no such place: {typed[:40]!r}", hint=hint)
+        raise ConfigError(say("no such place: {0}", repr(typed[:40])), hint=hint)
     return End(place=place, kind=Kept.STORE) if to == place else End(place=to, kind=Kept.WAY)
 
 

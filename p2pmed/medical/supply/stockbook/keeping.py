@@ -18,6 +18,7 @@ from p2pmed.medical.supply.stockbook.finding import own_place
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, passed, warm_percent
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.sharing import there
+from p2pmed.sentences import say
 
 Goods: TypeAlias = tuple[str, str]
 """An item's code, and a lot."""
@@ -124,7 +125,9 @@ def which_lot(desk: Desk, goods: Typed, source: End) -> str:
             and not is_held(desk, goods.code, lot, source.place)
         ]
         raise ConfigError(
-            f"lot: which one? There are {', '.join(each or 'none printed' for each in first)}",
-            hint=f"use {usable[0]} first" if usable and usable[0] else "",
+            say(
+                "lot: which one? There are {0}", ", ".join(each or "none printed" for each in first)
+            ),
+            hint=say("use {0} first", usable[0]) if usable and usable[0] else "",
         )
     return lots[0] if lots else ""

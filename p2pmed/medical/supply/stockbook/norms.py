@@ -24,6 +24,7 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
+from p2pmed.sentences import say
 from p2pmed.wire.codec import Count, Wire
 
 NORMS_MAX: Final = 200
@@ -98,7 +99,9 @@ def read_norms(table: Any) -> StockNorms:
     try:
         return msgspec.convert([tuple(map(_norm, rows)), table["source"]], StockNorms)
     except msgspec.ValidationError as error:
-        raise ConfigError(f"norms: {error}", hint="each has a name, a value and a text") from None
+        raise ConfigError(
+            say("norms: {0}", error), hint="each has a name, a value and a text"
+        ) from None
 
 
 def known_names(body: StockNorms) -> StockNorms:
@@ -106,8 +109,10 @@ def known_names(body: StockNorms) -> StockNorms:
     for each in body.norms:
         if each.name not in _start() and not each.name.startswith(OPEN_LISTS):
             near = get_close_matches(each.name, _start(), cutoff=0)
-            hint = f"it may have {', '.join(near)}"
-            raise ConfigError(f"{each.name}: nothing is called {each.name!r}", hint=hint)
+            hint = say("it may have {0}", ", ".join(near))
+            raise ConfigError(
+                say("{0}: nothing is called {1}", each.name, repr(each.name)), hint=hint
+            )
     return body
 
 

@@ -56,7 +56,7 @@ def _plan(desk: Desk, text: str) -> _Plan:
     """What would be written. Raises ``ConfigError`` that names the line."""
     rows = SHEET.find(text).rows
     if not 0 < len(rows) <= LINES_MAX:
-        raise ConfigError(f"table: 1 to {LINES_MAX} lines at a time")
+        raise ConfigError(say("table: 1 to {0} lines at a time", LINES_MAX))
     state, place, today = desk.state(), own_place(desk), desk.days.this_day()
     outside, store = End(place=place, kind=Kept.OUTSIDE), End(place=place, kind=Kept.STORE)
     named = {each.item: each for each in items(state)}
@@ -94,7 +94,7 @@ def _plan(desk: Desk, text: str) -> _Plan:
                 if 0 < expiry < today:
                     plan.expired.append(f"{item.name} {lot} ({day_text(expiry)})")
         except (ConfigError, InvalidTransaction) as error:
-            raise ConfigError(f"{where}: {error}", hint=error.hint) from None
+            raise ConfigError(say("{0}: {1}", where, error), hint=error.hint) from None
     if not plan.items and not plan.moves:
         raise ConfigError("table: the book has all of this already", hint="to change it, count it")
     return plan
@@ -112,7 +112,7 @@ def _item(row: Mapping[str, str], named: Mapping[str, StockItem]) -> StockItem:
     by_code = [each for each in named.values() if each.item.casefold() == code.casefold()]
     by_name = [each for each in named.values() if each.name.casefold() == (name or code).casefold()]
     if name and by_name and by_name != by_code:
-        raise ConfigError(f"name: the item {by_name[0].item} is called so")
+        raise ConfigError(say("name: the item {0} is called so", by_name[0].item))
     packs = tuple(read_unit(each) for each in row["packs"].replace(";", ",").split(",") if each)
     gtins = (gtin_in(row["gtin"], code),) if row["gtin"] else ()
     known = named.get(code) or next(iter(by_code + by_name), None)
@@ -120,13 +120,16 @@ def _item(row: Mapping[str, str], named: Mapping[str, StockItem]) -> StockItem:
         same = name.casefold() in ("", known.name.casefold())
         if not (same and {*packs} <= {*known.units} and {*gtins} <= {*known.gtins}):
             raise ConfigError(
-                f"{known.item} is known as {known.name}, counted as {counted(known, 1)}",
+                say(
+                    "{0} is known as {1}, counted as {2}", known.item, known.name, counted(known, 1)
+                ),
                 hint="leave name, packs and gtin empty if that is meant",
             )
         return known
     if not name or not row["unit"]:
         raise ConfigError(
-            f"item: nothing is called {code[:40]!r} here", hint="give a new item a name and a unit"
+            say("item: nothing is called {0} here", repr(code[:40])),
+            hint="give a new item a name and a unit",
         )
     units = (read_unit(row["unit"]), *packs)
     item = built(lambda: StockItem(item=code, name=name, units=units, gtins=gtins))

@@ -54,7 +54,7 @@ def _read(table: Mapping[str, Any]) -> tuple[NormsBody, LeftOut | None]:
 def _of_lines(lines: Lines) -> dict[str, Any]:
     for where, row in lines:
         if not {"value", "text"} & set(row):  # it would withdraw the norm
-            raise ConfigError(f"{where}: value is no number")
+            raise ConfigError(say("{0}: value is no number", where))
     sources = dict.fromkeys(row.pop("source") for _, row in lines if "source" in row)
     return {"source": "; ".join(sources), "norms": [row for _, row in lines]}
 

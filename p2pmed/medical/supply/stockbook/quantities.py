@@ -13,6 +13,7 @@ from typing import Final
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
+from p2pmed.sentences import say
 
 _QUANTITY: Final = re.compile(r"\A(\d+(?:[.,\s\u066c]\d+)*)\s*(\D.*)?\Z", re.DOTALL)
 _UNIT: Final = re.compile(r"\A([^=/\d]+)(?:/([^=/\d]+))?(?:=(\d{1,10}))?\Z", re.ASCII | re.DOTALL)
@@ -47,7 +48,7 @@ def read_quantity(text: str, item: StockItem | None) -> int:
         units = item.units if item else (Unit(one="piece", many="pieces", size=1),)
         sizes = {name.casefold(): each.size for each in units for name in (each.one, each.many)}
         if word not in sizes:
-            raise ConfigError(f"quantity: this item is counted in {units_text(units)}")
+            raise ConfigError(say("quantity: this item is counted in {0}", units_text(units)))
         size = sizes[word]
     if number * size > QUANTITY_MAX:
         raise ConfigError("quantity: more than can be")
@@ -66,7 +67,7 @@ def read_unit(text: str) -> Unit:
     found = _UNIT.match(re.sub(r"\d", lambda digit: str(int(digit[0])), text.strip()))
     if found is None or found[3] == "0":
         raise ConfigError(
-            f"unit: {text[:40]!r} is none", hint="write dose, vial=10, or foot/feet=3"
+            say("unit: {0} is none", repr(text[:40])), hint="write dose, vial=10, or foot/feet=3"
         )
     one = found[1].strip()
     many = (found[2] or "").strip() or f"{one}{'es' if one.endswith(_HISSING) else 's'}"

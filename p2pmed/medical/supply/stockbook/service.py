@@ -45,6 +45,7 @@ from p2pmed.medical.supply.stockbook.rows import MOVED, days_of, held_in
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.showing import book_of, lying_at
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.sentences import say
 
 STEPS_TOLD: Final = 50
 
@@ -109,11 +110,11 @@ class Stock:
         named = [each.item for each in items(self._desk.state()) if each.name == name]
         if named and named != [code]:
             raise ConfigError(
-                f"name: the item {named[0]} is called so", hint="give it another name"
+                say("name: the item {0} is called so", named[0]), hint="give it another name"
             )
         known = item_of(self._desk.state(), code)
         if known and known.units[0].one != units[0].one:
-            raise ConfigError(StockRefusal.UNIT.meaning, hint=f"it is {counted(known, 1)}")
+            raise ConfigError(StockRefusal.UNIT.meaning, hint=say("it is {0}", counted(known, 1)))
         receipt = await write(self._desk, body)
         return Named(receipt=receipt, item=code, name=name, units=units_text(units))
 
@@ -265,7 +266,9 @@ class Stock:
         found = lying_at(desk, at, code, below=bool(place), gift=gift)
         known = (row.place for _, row in MEMBERS.scan(desk.state()))
         if place and not found.lying and not any(covers(at, each) for each in known):
-            raise ConfigError(f"no place is called {place[:40]!r}", hint="is it an item? --item")
+            raise ConfigError(
+                say("no place is called {0}", repr(place[:40])), hint="is it an item? --item"
+            )
         return found
 
     @act(words=words.booked)

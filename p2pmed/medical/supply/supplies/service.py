@@ -47,6 +47,7 @@ from p2pmed.medical.supply.supplies.bodies import (
 from p2pmed.medical.supply.supplies.rows import GIFTS, REQUESTS, GiftRow, allocated, received
 from p2pmed.medical.supply.supplies.sharing import allotted_to, left_for
 from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here
+from p2pmed.sentences import say
 
 _LINE: Final = re.compile(r"\A(?P<item>[^=]+)=(?P<quantity>[^@]+)(?:@(?P<expiry>.+))?\Z", re.DOTALL)
 SEE: Final = "see `p2pmed supplies gifts`"
@@ -117,7 +118,9 @@ class Supplies:
     def _line(self, text: str) -> Pledged:
         found = _LINE.match(text.strip())
         if found is None:
-            raise ConfigError(f"items: {text[:40]!r} has no quantity", hint="write it as net=200")
+            raise ConfigError(
+                say("items: {0} has no quantity", repr(text[:40])), hint="write it as net=200"
+            )
         goods = find_goods(self._desk, found["item"])
         last = typed_expiry(found["expiry"], self._desk.days) if found["expiry"] else 0
         quantity = read_quantity(found["quantity"], goods.item)
@@ -171,7 +174,7 @@ class Supplies:
         if not row.accepted:
             raise ConfigError(GiftRefusal.NOT_ACCEPTED.meaning, hint="`p2pmed supplies accept`")
         if row.pledge.place != place:
-            raise ConfigError(f"gift: it was given to {row.pledge.place}")
+            raise ConfigError(say("gift: it was given to {0}", row.pledge.place))
         goods = find_goods(self._desk, item, lot, expiry)
         if goods.code not in {line.item for line in row.pledge.lines}:
             raise ConfigError(
@@ -214,7 +217,9 @@ class Supplies:
         goods = find_goods(self._desk, said.item)
         wanted = read_quantity(quantity, goods.item) if quantity else said.quantity
         if wanted > said.quantity:
-            raise ConfigError(f"quantity: only {counted(goods.item, said.quantity)} were asked for")
+            raise ConfigError(
+                say("quantity: only {0} were asked for", counted(goods.item, said.quantity))
+            )
         return await self._allocate(said.pledge, said.item, wanted, said.to, request, second)
 
     @act(example="3f2a91c7 net 50 shan/north", words=words.allocated)
@@ -242,7 +247,7 @@ class Supplies:
         left = received(state, gift, item, place) - spent
         goods = find_goods(self._desk, item)
         if quantity > left:
-            raise ConfigError(f"quantity: {counted(goods.item, left)} are left to allocate")
+            raise ConfigError(say("quantity: {0} are left to allocate", counted(goods.item, left)))
         body = built(
             lambda: GiftAllocate(
                 pledge=gift, item=item, quantity=quantity, to=to, request=request, signed=()
@@ -264,7 +269,7 @@ class Supplies:
         left = left_for(desk.state(), gift, goods.code, place, end)
         if wanted > left:
             raise ConfigError(
-                f"quantity: {counted(goods.item, left)} of this gift may go there",
+                say("quantity: {0} of this gift may go there", counted(goods.item, left)),
                 hint="ask for more: `p2pmed supplies request`; what has gone already is written "
                 "down with `p2pmed stock move`",
             )
@@ -292,4 +297,4 @@ class Supplies:
     def _refuse_ward(self, row: GiftRow, end: End) -> None:
         wards = row.pledge.wards
         if wards and end.kind is Kept.WARD and end.name not in wards:
-            raise ConfigError(f"to: the gift is for {', '.join(wards)}")
+            raise ConfigError(say("to: the gift is for {0}", ", ".join(wards)))

@@ -28,6 +28,7 @@ from p2pmed.medical.supply.waste.showing import bags_at, classes, open_bags
 from p2pmed.medical.supply.waste.ways import HOUR_MS, Missing
 from p2pmed.medical.supply.waste.weighing import kilograms, read_weight
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.sentences import say
 
 DIGITS = 8
 
@@ -74,7 +75,9 @@ class Waste:
         known = {each.name: each for each in classes(desk)[0]}
         waste = known.get(kind.strip().casefold().replace(" ", "-"))
         if waste is None:
-            raise ConfigError(f"kind: no class {kind[:40]!r}", hint=f"one of {', '.join(known)}")
+            raise ConfigError(
+                say("kind: no class {0}", repr(kind[:40])), hint=say("one of {0}", ", ".join(known))
+            )
         here = open_bags(desk, own_place(desk))
         replaced = self._one(instead_of, [each[:2] for each in here]) if instead_of else b""
         sealed_at = self._moment(at)
@@ -242,9 +245,11 @@ class Waste:
         ]
         if len(same) > 1:
             digits = " or ".join(bag.hex()[:DIGITS] for bag in same)
-            raise ConfigError(f"bag: two have the number {text[:40]}", hint=f"type {digits}")
+            raise ConfigError(
+                say("bag: two have the number {0}", text[:40]), hint=say("type {0}", digits)
+            )
         if not same:
-            raise ConfigError(f"bag: none here has the number {text[:40]!r}")
+            raise ConfigError(say("bag: none here has the number {0}", repr(text[:40])))
         return same[0]
 
     def _weight(self, bags: Sequence[bytes]) -> str:

@@ -31,6 +31,7 @@ import p2pmed
 from p2pmed.errors import ConfigError, DiskFull
 from p2pmed.identity.release import version_order
 from p2pmed.node.functions import GROUP
+from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error, flush_folder, replace_file
 from p2pmed.storage.system import room
 from p2pmed.values import Value
@@ -106,7 +107,12 @@ class Installation(Value):
             needed = GROWS * sum(path.stat().st_size for path in packages.iterdir())
             if room(folder.parent) < needed:
                 raise DiskFull(
-                    f"version {version} needs {needed // 2**20} MiB on the disk of {self.base}",
+                    say(
+                        "version {0} needs {1} MiB on the disk of {2}",
+                        version,
+                        needed // 2**20,
+                        self.base,
+                    ),
                     hint="free some space; the program that runs stays as it is",
                 )
             self._fill(folder, packages, version)
@@ -129,7 +135,7 @@ class Installation(Value):
         _run([python, "-m", "pip", *words], PYTHONPATH=str(pip))
         found = self.knows(version).version
         if found != version:
-            raise ConfigError(f"the new program says that it is {found}, not {version}")
+            raise ConfigError(say("the new program says that it is {0}, not {1}", found, version))
 
     def scratch(self) -> Path:
         """A folder, not made yet, on the disk where versions are."""
@@ -149,7 +155,9 @@ class Installation(Value):
                 version=str(told["version"]), home=int(told["home"]), rules=tuple(told["rules"])
             )
         except (ValueError, KeyError, TypeError):
-            raise ConfigError(f"version {version} does not answer as a p2pmed does") from None
+            raise ConfigError(
+                say("version {0} does not answer as a p2pmed does", version)
+            ) from None
 
     def switch(self, version: str) -> None:
         """Let everybody start ``version`` from now on; durable on return."""
@@ -207,7 +215,10 @@ def installation() -> Installation:
     }
     if others:
         raise ConfigError(
-            f"{', '.join(sorted(others))} adds to this node, and the release does not contain it",
+            say(
+                "{0} adds to this node, and the release does not contain it",
+                ", ".join(sorted(others)),
+            ),
             hint="update both in the way in which they were installed",
         )
     return Installation(base)
@@ -220,8 +231,12 @@ def _extras_in_use(packages: Path) -> list[str]:
         package = KEPT_EXTRAS[extra]
         if not any(packages.glob(f"{package}-*.whl")):
             raise ConfigError(
-                f"this node has the extra {extra}, and the release does not contain it",
-                hint=f"make the stick with `--extra {extra}`, or uninstall the package {package}",
+                say("this node has the extra {0}, and the release does not contain it", extra),
+                hint=say(
+                    "make the stick with `--extra {0}`, or uninstall the package {1}",
+                    extra,
+                    package,
+                ),
             )
     return used
 
@@ -252,7 +267,7 @@ def _run(words: list[str], *, s_max: int = INSTALL_S_MAX, **environment: str) ->
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise ConfigError(f"the new program did not answer within {s_max} s") from None
+        raise ConfigError(say("the new program did not answer within {0} s", s_max)) from None
     if done.returncode:
         said = [line for line in done.stderr.splitlines() if line.strip()]
         raise ConfigError(

@@ -26,6 +26,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.identity.release import Release, version_order
+from p2pmed.sentences import say
 from p2pmed.storage.files import disk_error
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -52,7 +53,9 @@ def _wheels(folder: Path) -> list[Path]:
     wheels = (path for path in folder.glob("*.whl") if _WHEEL.fullmatch(path.name))
     found = sorted(wheels, key=lambda path: path.name)
     if not found:
-        raise ConfigError(f"no packages in {folder}", hint="a folder made by `make stick` has some")
+        raise ConfigError(
+            say("no packages in {0}", folder), hint="a folder made by `make stick` has some"
+        )
     return found
 
 
@@ -79,7 +82,7 @@ def packed_release(folder: Path, network: bytes) -> Release:
     versions = [found[1] for path in _wheels(folder) if (found := _OURS.fullmatch(path.name))]
     if len(versions) != 1 or version_order(versions[0]) is None:
         raise ConfigError(
-            f"{folder} does not hold one version of p2pmed", hint="make it with `make stick`"
+            say("{0} does not hold one version of p2pmed", folder), hint="make it with `make stick`"
         )
     seen, size = blake2b(digest_size=HASH_BYTES), 0
     for block in pack(folder):

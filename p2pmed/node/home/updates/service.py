@@ -30,6 +30,7 @@ from p2pmed.mesh.retirements import roots_now
 from p2pmed.node.home.updates import words
 from p2pmed.node.home.updates.packing import pack, packed_release
 from p2pmed.node.home.updates.turns import name_of
+from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
 from p2pmed.values import Value
 from p2pmed.wire import codec
@@ -123,13 +124,15 @@ class Updates:
         raw = await in_thread(read_file, folder / RELEASE)
         if raw is None:
             raise ConfigError(
-                f"{folder} holds no signed release",
-                hint=f"the authority signs it: p2pmed update sign AUTHORITY {folder}",
+                say("{0} holds no signed release", folder),
+                hint=say("the authority signs it: p2pmed update sign AUTHORITY {0}", folder),
             )
         try:
             release = codec.decode(raw, ReleaseSigned)
         except DecodeError:
-            raise ConfigError(f"{folder / RELEASE} is damaged", hint="copy it again") from None
+            raise ConfigError(
+                say("{0} is damaged", folder / RELEASE), hint="copy it again"
+            ) from None
         self.check(release)
         if await in_thread(packed_release, folder / PACKAGES, self._node.network) != release.says:
             raise CredentialError(
@@ -228,7 +231,9 @@ class Updates:
         offers = self.newer(version)
         if not offers:
             raise LocalProtocolError(
-                f"nobody offers version {version}" if version else "nobody offers a newer version",
+                say("nobody offers version {0}", version)
+                if version
+                else "nobody offers a newer version",
                 hint="`p2pmed update offer` offers the one on a stick",
             )
         release, _, link = offers[0]

@@ -17,6 +17,7 @@ from p2pmed.identity.keys import short_id
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.programs import ProgramRuns, ProgramTurn, TurnTaken, turn_of, version_of
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger, Writing
@@ -60,8 +61,8 @@ async def take_turn(
             if code not in AGAIN:
                 raise LocalProtocolError(node.meaning(code) or code, hint=WITHOUT_TURN)
         if clock() >= end:
-            says = f"{name_of(node, holder)} is being updated" if holder else NOTHING_FINAL
-            raise LocalProtocolError(says, hint=f"try again later, or {WITHOUT_TURN}")
+            says = say("{0} is being updated", name_of(node, holder)) if holder else NOTHING_FINAL
+            raise LocalProtocolError(says, hint=say("try again later, or {0}", WITHOUT_TURN))
         if holder:
             report(name_of(node, holder))
         await asyncio.sleep(POLL_S)
