@@ -34,7 +34,7 @@ class Rejection(RefusalReason):
     # who may speak
     UNKNOWN_TYPE = (
         "unknown_type",
-        "This ledger does not know this type of transaction, or its version.",
+        "This ledger does not know this type yet; the transaction waits until its rules do.",
     )
     MALFORMED = "malformed", "The fields do not fit their type."
     CARRIED = (

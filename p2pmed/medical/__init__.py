@@ -220,6 +220,8 @@ __getattr__ = on_demand(globals())
 _KINDS_IN: Final = (
     "p2pmed.mesh.membership",
     "p2pmed.mesh.held_logs",
+    "p2pmed.mesh.late_machine",
+    "p2pmed.mesh.merging",
     "p2pmed.medical.record.records",
     "p2pmed.mesh.files",
     "p2pmed.medical.record.disputes",

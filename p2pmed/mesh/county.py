@@ -20,10 +20,16 @@ import msgspec
 
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.epochs import epoch_of
 from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.membership import is_revoked, revocation_of
+from p2pmed.mesh.outcomes import execute_spend, is_spend, keeps_outcomes
+from p2pmed.quorum.certificate import Epoch, Validator
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Text, Wire
+from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.mesh.machine import MedicalMachine
@@ -34,6 +40,8 @@ BLOCKS_PER_ANCHOR_MAX: Final = 256
 ENTRIES_PER_ANCHOR_MAX: Final = 4_096
 """Executed at one go, while everything else on the node waits: as many as one block orders."""
 _TABLE: Final = b"an"
+_NOBODY: Final = digest("closed ledger", b"")
+"""A public vote key whose secret half nobody has."""
 
 
 class Refused(Wire):
@@ -61,6 +69,14 @@ class _Row(Wire):
     head: Bytes32
 
 
+class _Closed(Wire):
+    into: Bytes32
+
+
+_CLOSED: Final = Table("closed_ledger", _Closed, b"cz")
+"""Key: ledger (32)."""
+
+
 class VillageBlock(Protocol):
     """One certified block of a village, its entries in the decided order."""
 
@@ -77,6 +93,11 @@ class VillageBlock(Protocol):
         """The last seq of each log that the block orders."""
         ...
 
+    @property
+    def verdict_root(self) -> bytes: ...
+    @property
+    def next_epoch(self) -> Epoch | None: ...
+
 
 class Villages(Protocol):
     """Certified village blocks that this node holds with their bodies."""
@@ -84,11 +105,63 @@ class Villages(Protocol):
     def blocks(self, ledger: bytes, start: int, height: int) -> Iterator[VillageBlock]:
         """Blocks ``start < h <= height`` in order; stops early where one is not here."""
 
+    def first_verdict(self, home: bytes, entry_id: bytes) -> str:
+        """Why a decided block of the home ledger refused an entry; empty if none did."""
+
+    def epoch_at(self, ledger: bytes, height: int) -> Epoch:
+        """The seats that certified a block which is here."""
+
+    def ordered_below(self, ledger: bytes, entry_id: bytes, height: int) -> bool:
+        """Whether ``ledger`` ordered an entry in a block below ``height``."""
+
 
 def anchored_height(view: Readable, ledger: bytes) -> int:
     """Height up to which the county has executed ``ledger``."""
     raw = view.get(_TABLE + ledger)
     return codec.decode(raw, _Row).height if raw else 0
+
+
+def closing_epoch(epoch: Epoch, into: bytes) -> Epoch:
+    """The epoch that ends a ledger: its one seat names the ledger that takes it in."""
+    seat = Validator(node=into, vote_key=_NOBODY)
+    return Epoch(ledger=epoch.ledger, number=epoch.number + 1, liars=0, validators=(seat,))
+
+
+def closed_into(epoch: Epoch | None) -> bytes:
+    """The ledger that takes in the one whose next epoch this is; empty if that one goes on."""
+    closes = epoch is not None and [seat.vote_key for seat in epoch.validators] == [_NOBODY]
+    return epoch.validators[0].node if epoch is not None and closes else b""
+
+
+def is_closed(view: Readable, ledger: bytes) -> bool:
+    """Whether ``ledger`` has closed, and was executed here to its end."""
+    return _CLOSED.get(view, ledger) is not None
+
+
+def closed_ledgers(view: Readable) -> list[bytes]:
+    """All ledgers that have closed, and were executed here to their ends."""
+    return [ledger for ledger, _ in _CLOSED.scan(view)]
+
+
+def note_executed(view: View, ledger: bytes, block: VillageBlock) -> None:
+    """Store that another ledger was executed here up to ``block``."""
+    view.put(_TABLE + ledger, codec.encode(_Row(height=block.height, head=block.digest)))
+    if into := closed_into(block.next_epoch):
+        _CLOSED.put(view, _Closed(into), ledger)
+
+
+def is_witnessed(entry: Entry, height: int, state: Readable, villages: Villages) -> bool:
+    """Whether a village ordered a revoked device's spend before it heard of the revocation.
+
+    Its word counts only if the revoked seats could not have certified that block alone.
+    """
+    if not is_revoked(state, entry.author):
+        return False
+    ledger = entry.envelope.ledger
+    epoch = villages.epoch_at(ledger, height)
+    if sum(is_revoked(state, seat.node) for seat in epoch.validators) >= epoch.quorum:
+        return False
+    return not villages.ordered_below(ledger, revocation_of(state, entry.author), height + 1)
 
 
 def _check(act: Act[Anchor], view: View) -> Rejection | None:
@@ -123,6 +196,7 @@ class CountyMachine:
         self._inner = inner
         self._registry = inner.registry
         self._villages = villages
+        self._keeps_outcomes = keeps_outcomes(inner.registry)
 
     @property
     def rules_hash(self) -> bytes:
@@ -199,7 +273,7 @@ class CountyMachine:
             large = len(refused) + len(block.entries) > REFUSED_PER_ANCHOR_MAX
             if done > start and (large or executed > ENTRIES_PER_ANCHOR_MAX):
                 break
-            if not all(_ordered_here(layer, lane, seq) for lane, seq in block.tips):
+            if not all(is_ordered_here(layer, lane, seq) for lane, seq in block.tips):
                 break
             context = BlockContext(
                 network=network,
@@ -209,26 +283,36 @@ class CountyMachine:
                 provisional=False,
             )
             for entry in block.entries:
-                if not self._spends_in(entry, ledger):
-                    continue
-                verdict = self._inner.apply(entry, layer, context)
-                if not verdict.applied:
+                verdict = self._spend(entry, layer, context)
+                if verdict is not None and not verdict.applied:
                     refused.append(Refused(id=entry.id, code=verdict.code, other=verdict.other))
+            if self._keeps_outcomes and closed_into(block.next_epoch):
+                note_executed(layer, ledger, block)
             done, head = block.height, block.digest
         if done == start:
             return None
         kept = tuple(refused[:REFUSED_PER_ANCHOR_MAX])
         return Anchor(ledger=ledger, start=start, height=done, head=head, refused=kept)
 
-    def _spends_in(self, entry: Entry, ledger: bytes) -> bool:
-        """Whether it was written for that ledger and counts only by its order."""
+    def _spend(self, entry: Entry, layer: Layer, context: BlockContext) -> Verdict | None:
+        """Execute an entry that counts only by its village's order; ``None`` for any other.
+
+        One whose type the county did not know when it ordered it is left to ``entry.resume``.
+        """
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
-        if kind is None or not kind.ordered or kind.everywhere or kind.local:
-            return False
-        return entry.envelope.ledger == ledger
+        if not is_spend(kind) or entry.envelope.ledger != context.ledger:
+            return None
+        if not self._keeps_outcomes:
+            return self._inner.apply(entry, layer, context)
+        epoch = epoch_of(layer)
+        home = epoch.ledger if epoch else b""
+        if self._villages.first_verdict(home, entry.id) == Rejection.UNKNOWN_TYPE:
+            return None
+        witnessed = is_witnessed(entry, context.height, layer, self._villages)
+        return execute_spend(self._inner, entry, layer, context, witnessed=witnessed)
 
 
-def _ordered_here(view: Readable, lane: LaneKey, seq: int) -> bool:
+def is_ordered_here(view: Readable, lane: LaneKey, seq: int) -> bool:
     """Whether the county's own ledger has ordered the log up to ``seq`` (ledger/chain.py)."""
     raw = view.get(b"\x00t" + lane.to_bytes())
     return raw is not None and int.from_bytes(raw[:8], "big") > seq

@@ -34,6 +34,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.competence import flag_act, refuse_act
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import MEMBERS, LogOpen
+from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import digest
@@ -88,9 +89,12 @@ class MedicalMachine:
         """The state machine for the edition ``rules``; ``None`` if it is unknown here."""
         return self._editions.get(rules)
 
-    def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+    def apply(
+        self, entry: Entry, view: View, context: BlockContext, *, before_revocation: bool = False
+    ) -> Verdict:
         """Execute ``entry`` and return its verdict.
 
+        With ``before_revocation`` it counts even if its author has been revoked since.
         Raises only ``StorageError``, for a corrupt row.
         """
         envelope = entry.envelope
@@ -106,6 +110,8 @@ class MedicalMachine:
         member = self._author(entry, body, view)
         if member is None:
             return _REFUSED[Rejection.AUTHOR_UNKNOWN]
+        if before_revocation and member.revoked:
+            member = replace(member, revoked=False)
         unheard = _unheard(kind, member, context)
         if unheard is not None:
             return _REFUSED[unheard]

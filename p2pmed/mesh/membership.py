@@ -220,6 +220,17 @@ def is_withdrawn(view: Readable, device: bytes, shown: Member) -> bool:
     return False
 
 
+def is_revoked(view: Readable, device: bytes) -> bool:
+    """Whether this ledger knows the device, and has revoked its credential."""
+    known = member(view, device)
+    return known is not None and known.revoked
+
+
+def revocation_of(view: Readable, device: bytes) -> bytes:
+    """The id of a transaction that revoked the device; empty if none did."""
+    return next((row.id for _, row in _REVOKED.scan(view, device)), b"")
+
+
 def is_cut_off(view: Readable, device: bytes, shown: Member, chain: Sequence[bytes]) -> bool:
     """Whether who issued ``shown`` was revoked before its device wrote here under it.
 

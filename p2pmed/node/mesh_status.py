@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 import p2pmed
 from p2pmed.ledger.checkpoints import mark_of
 from p2pmed.ledger.light import Checkpoint
+from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.elections import elects_by_itself
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.membership import member
@@ -15,6 +16,7 @@ from p2pmed.mesh.programs import version_of
 from p2pmed.mesh.rule_changes import rules_told
 from p2pmed.mesh.seats import keys_ahead, learners
 from p2pmed.mesh.waiting import next_election, waits_of
+from p2pmed.node.merges import describe_merges
 
 if TYPE_CHECKING:
     from p2pmed.node.core.home_ledger import HomeLedger
@@ -41,6 +43,8 @@ def mesh_status(node: Machine) -> dict[str, Any]:
         "muted": node.inner.replica.identity.muted,
         "abstains": 0 if home.engine is None else home.engine.status().get("abstains", 0),
         **describe_seats(node, home),
+        **describe_merges(node.inner.replica, home),
+        "waiting_types": dict(sorted(node.inner.replica.ledgers.resuming.count().items())),
         "programs": programs(node),
     }
 
@@ -62,7 +66,7 @@ def describe_seats(node: Machine, home: HomeLedger) -> dict[str, Any]:
     newer = node.inner.replica.ledgers.updating.newer()
     behind = node.inner.replica.ledgers.updating.behind()
     seats = []
-    for seat, validator in enumerate(home.epoch.validators):
+    for seat, validator in enumerate(() if closed_into(home.epoch) else home.epoch.validators):
         known = member(state, validator.node)
         ready = not newer or newer[0] in rules_told(state, validator.node)
         seats.append(
@@ -100,7 +104,8 @@ def _describe_waits(node: Machine, home: HomeLedger) -> dict[str, Any]:
     rules = registry_under(node.inner.replica.registry, home.chain.rules)
     elects = rules is not None and elects_by_itself(rules)
     waits = []
-    for wait in waits_of(state, epoch, here=(node.key, *node.inner.replica.links), time_ms=time_ms):
+    here = node.key, *node.inner.replica.links
+    for wait in () if closed_into(epoch) else waits_of(state, epoch, here=here, time_ms=time_ms):
         known = member(state, wait.device)
         name = known.name if known else None
         device = wait.device.hex() or None

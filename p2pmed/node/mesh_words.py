@@ -20,6 +20,24 @@ def waits_told(answer: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
                 say("{0} cannot vote: its program does not know the mesh's rules", name),
                 say("update it; until then the mesh has one seat less to spare"),
             )
+    if types := answer.get("waiting_types"):
+        yield (
+            say(
+                "entries wait for newer rules and do not count yet: {0}",
+                ", ".join(f"{name} ({count})" for name, count in types.items()),
+            ),
+            say("update the program of every seat; they are then executed by themselves"),
+        )
+    if target := answer.get("moves_to"):
+        yield (
+            say("this device is moving to the mesh {0}", target["name"]),
+            say("keep it running near that mesh; until then what it writes is not final"),
+        )
+    for mesh in answer.get("expects", ()):
+        yield (
+            say("the mesh {0} is expected to merge into this one", mesh["name"]),
+            say("on its devices: {0}", f"p2pmed mesh merge {answer['ledger'][:8]}"),
+        )
 
 
 def _waits(name: str, count: int) -> Mapping[str, tuple[str, str]]:
@@ -63,10 +81,7 @@ def moved(answer: Mapping[str, Any]) -> list[str]:
                 "all others:",
                 answer["voices_missing"],
             ),
-            say(
-                "  `p2pmed mesh status` shows the command on their devices; a supervisor needs "
-                "nobody"
-            ),
+            say("  give the same command on their devices; a supervisor needs nobody"),
         ]
     return lines
 
@@ -98,6 +113,10 @@ def villages(answer: Mapping[str, Any]) -> list[str]:
                 row["executed"],
             )
         )
+        if row.get("merged_into"):
+            rows.append(say("  merged into {0}", row["merged_into"][:12]))
+        elif row.get("older_rules"):
+            rows.append(say("  goes by older rules: newer entries wait there until it is updated"))
         if row.get("lacks"):
             rows += [
                 say(
@@ -193,6 +212,10 @@ def _odd_lines(answer: Mapping[str, Any]) -> list[str]:
         told += _motion_lines(motion)
     for says, do in waits_told(answer):
         told += [say("  {0}:", says), say("    {0}", do)]
+    told += [
+        say("  the mesh {0} is in sight; the two could merge: `mesh admit --help`", mesh["name"])
+        for mesh in answer.get("could_merge", ())
+    ]
     if answer["next_election_ms"] is not None:
         date = when(answer["next_election_ms"])
         told += [say("  the next election begins with the first record after {0}", date)]

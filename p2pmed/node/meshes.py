@@ -16,11 +16,14 @@ from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
 from p2pmed.mesh.elections import SEATS_DEFAULT, MeshBallot, MeshElect
 from p2pmed.mesh.membership import member
+from p2pmed.mesh.merging import MeshAdmit, MeshClose, agreeing
 from p2pmed.mesh.motions import motions, voices_missing
 from p2pmed.mesh.rule_changes import MeshRules, ready_for
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave
 from p2pmed.mesh.seats import supervises
+from p2pmed.node import merges
 from p2pmed.node import mesh_words as words
+from p2pmed.node.core.events import MoveToLedger
 from p2pmed.node.mesh_answers import (
     Founded,
     HomeLedgerNow,
@@ -74,6 +77,11 @@ Devices: TypeAlias = Annotated[
 ]
 Together: TypeAlias = Annotated[Devices, Says(together=True)]
 LedgerDigits: TypeAlias = Annotated[str, Says(help="first digits of the ledger's id", limit=64)]
+
+
+OtherMesh: TypeAlias = Annotated[
+    str, Says(help="its name, or the first digits of its ledger's id", limit=64)
+]
 
 
 class Meshes:
@@ -242,7 +250,7 @@ class Meshes:
         if not home.ledger.hex().startswith(wanted):
             raise LocalProtocolError(
                 "this node lives in another ledger already",
-                hint=say("in {0}: see `p2pmed mesh status`", home.ledger.hex()[:8]),
+                hint=say("in {0}: see `p2pmed mesh move --help`", home.ledger.hex()[:8]),
             )
         try:
             async with asyncio.timeout(patience_s):
@@ -262,7 +270,8 @@ class Meshes:
         """Whether it executed all that it verified, its own credential among it."""
         verified = self._node.inner.replica.chains.height(home.ledger)
         known = member(home.chain.state, self._node.key) is not None
-        return known and home.chain.height >= verified
+        settled = self._node.inner.replica.ledgers.moving.move is None  # with new vote keys
+        return known and settled and home.chain.height >= verified
 
     @act(example="--wait 10", words=words.moved, refusal=words.moved)
     async def leave(self) -> Receipt:
@@ -346,3 +355,75 @@ class Meshes:
                 hint="`p2pmed mesh status` shows which; update the others and let them meet",
             )
         return await self._node.submit(MeshRules(epoch=home.epoch.number, rules=wanted))
+
+    # --- merging and moving -----------------------------------------------------------------
+
+    @act(example="5512f2 --wait 10", words=words.moved, refusal=words.moved)
+    async def admit(
+        self,
+        mesh: OtherMesh,
+        *,
+        devices_only: Annotated[bool, Says(help="single devices come, not the whole mesh")] = False,
+    ) -> Moved:
+        """Agree to take in another mesh: the first step of a merge or a move.
+
+        The other mesh then runs ``mesh merge``, or one of its devices ``mesh move``.
+        """
+        replica = self._node.inner.replica
+        self._home()
+        ledger = merges.find_mesh(replica, mesh, closed_too=True)
+        return await self._agreed(merges.admission(replica, ledger, closes=not devices_only))
+
+    @act(example="46f6bc --wait 10", words=words.moved, refusal=words.moved)
+    async def merge(self, mesh: OtherMesh) -> Moved:
+        """End this mesh's ledger, and go on in a mesh that has admitted it.
+
+        Every device follows by itself, also one that is off now. This cannot be undone.
+        """
+        replica, home = self._node.inner.replica, self._home()
+        target = merges.find_mesh(replica, mesh)
+        merges.must_be_admitted(replica, home, target, closes=True)
+        return await self._agreed(MeshClose(into=target))
+
+    async def _agreed(self, body: MeshAdmit | MeshClose) -> Moved:
+        """Submit a step of a merge, and say how many more seats must ask for the same."""
+        home = self._home()
+        epoch, state = home.epoch, home.chain.state
+        voices, known = (
+            {*agreeing(state, epoch, body), self._node.key},
+            member(state, self._node.key),
+        )
+        missing = 0 if known is not None and supervises(known) else voices_missing(epoch, voices)
+        return Moved(receipt=await self._node.submit(body), voices_missing=missing)
+
+    @act(example="46f6bc", does="Start")
+    async def move(
+        self,
+        mesh: OtherMesh,
+        *,
+        patience_s: Annotated[Patience, Says(help="wait so long to arrive")] = 120,
+    ) -> HomeLedgerNow:
+        """Give up this device's seat, and move it with its records to a mesh that admitted it."""
+        replica, home = self._node.inner.replica, self._home()
+        target = merges.find_mesh(replica, mesh)
+        merges.must_be_admitted(replica, home, target, closes=False)
+        if home.seat is not None and len(home.epoch.validators) == 1:
+            raise LocalProtocolError(
+                "this device has the only seat of its mesh", hint="use `p2pmed mesh merge`"
+            )
+        try:
+            async with asyncio.timeout(patience_s):
+                if home.seat is not None:
+                    left = (await (await self.leave()).final()).verdict
+                    if not left.applied:
+                        raise LocalProtocolError(self._node.meaning(left.code))
+                await self._node.inner.ask(lambda request: MoveToLedger(request, target))
+                while replica.ledgers.moving.move is not None:  # noqa: ASYNC110 (a core has no events)
+                    await asyncio.sleep(CATCH_UP_POLL_S)
+        except TimeoutError:
+            raise LocalProtocolError(
+                "the move is not finished yet",
+                hint="keep this device near both meshes; if `p2pmed mesh status` does not say "
+                "that it moves, run this again",
+            ) from None
+        return HomeLedgerNow(target)

@@ -128,8 +128,8 @@ class News:
                     hear(entries)
                 for reader in self._readers:
                     reader.came(entries)
-            case node_events.Final(_, height, entries, verdicts):
-                for entry, verdict in zip(entries, verdicts, strict=True):
+            case node_events.Final(_, height, entries):
+                for entry, verdict in notice.judged:
                     self._tell(
                         Happening(
                             what="final",

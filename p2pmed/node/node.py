@@ -591,13 +591,12 @@ class Node(MedicalServices):
         return Receipt(self, entry)
 
     def final_place(self, entry: Entry) -> FinalPlace | None:
-        """Where a transaction became final in the home ledger, or ``None``."""
-        home, height = self.inner.replica.home, self.final_height(entry)
-        if home is None or height is None:
-            return None
-        verdict = home.chain.verdict_of(entry)
-        assert verdict is not None
-        return FinalPlace(home.ledger, height, verdict)
+        """Where a transaction became final, with its verdict there; or ``None``.
+
+        That is the home ledger, or a former one for which the transaction was written.
+        """
+        place = self.inner.replica.ledgers.moving.final_place(entry, self.final_height(entry))
+        return FinalPlace(*place) if place else None
 
     def final_height(self, entry: Entry) -> int | None:
         """The height at which it became final, or ``None``; cheaper than ``final_place``."""

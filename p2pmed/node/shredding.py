@@ -153,7 +153,7 @@ class Shredding(Erasures):
         if not finals:
             return
         for final in finals:
-            for entry, verdict in zip(final.entries, final.verdicts, strict=True):
+            for entry, verdict in final.judged:
                 if entry.kind in SHREDDING and verdict.applied:
                     self._ask_again(turn, entry)
                 elif entry.kind in SHREDDING:

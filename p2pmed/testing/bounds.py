@@ -49,12 +49,14 @@ from p2pmed.limits import (
 from p2pmed.mesh.machine import MEMBERS_CACHED_MAX
 from p2pmed.mesh.membership import CHAINS_CACHED_MAX
 from p2pmed.node.core import urgent
+from p2pmed.node.core.anchoring import UNREADY_MAX
 from p2pmed.node.core.barriers import READERS_MAX
 from p2pmed.node.core.claimed_logs import OWED_MAX
 from p2pmed.node.core.comparing import SLICE_ROWS
 from p2pmed.node.core.ended_logs import ENTRIES_MAX
 from p2pmed.node.core.given_logs import RUNS_MAX
 from p2pmed.node.core.proven_blocks import WAITING_BLOCKS_MAX
+from p2pmed.node.core.resuming import WAITING_MAX
 from p2pmed.node.core.rewriting import EARLY_MAX
 from p2pmed.node.core.scrubbing import AWAITED_MAX
 from p2pmed.node.core.shared_logs import PATIENTS_MAX
@@ -116,6 +118,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         node.core.candidates.Sights _read _roles
         node.core.spreading.Spreading _apart _clocks_ahead _walls
         node.core.seat_upkeep.Tending _accused
+        node.core.resuming.Resuming _links
         node.core.updating.Updating _links
         node.core.urgent.Urgent _given
         node.core.urgent._Wish peers
@@ -236,6 +239,11 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         ledger.state.Layer _sorted _sorted_of added writes
         """,
     ),
+    (WAITING_MAX, "node.core.resuming.Resuming _waiting"),
+    (WAITING_MAX, "node.core.county.AnchorWatch _resumed"),  # what a county once had waiting
+    (LEDGERS_MAX, "node.core.county.VillageBlocks _editions"),
+    (LEDGERS_MAX * CODE_MAX, "node.core.county.AnchorWatch _early"),
+    (UNREADY_MAX, "node.core.anchoring.Anchoring _wanted"),
     # Consensus.
     (RECENT_BLOCKS_MAX, "consensus.bft.news.News _recent"),
     (BFT_READS_MAX, "consensus.bft.reads.Reads _next _tokens"),

@@ -72,6 +72,8 @@ class Oracle(Mutable):
     """Ledger -> the one that it follows, and after which height."""
     homes: dict[str, bytes] = field(default_factory=dict)
     """The ledger in which a node said something final last, or began to live."""
+    admitted: set[tuple[bytes, bytes]] = field(default_factory=set)
+    """Pairs of ledgers: devices may go from the first to the second."""
     commits: int = 0
 
     def stored(self, node: str, ids: Sequence[bytes]) -> None:
@@ -118,7 +120,8 @@ class Oracle(Mutable):
         """Whether ``ledger`` is ``elder`` or comes after it."""
         while ledger != elder and ledger in self.elders:
             ledger = self.elders[ledger][0]
-        return ledger == elder
+        hosts = (host for guest, host in self.admitted if guest == elder)
+        return ledger == elder or any(self.follows(ledger, host) for host in hosts)
 
     def verdict(self, ledger: bytes, entry: bytes) -> tuple[int, Verdict] | None:
         """Height and verdict of an entry in ``ledger``; height 0 if a ledger before ordered it."""

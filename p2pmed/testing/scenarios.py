@@ -72,6 +72,11 @@ SCENARIOS: Final[Mapping[str, Scenario]] = MappingProxyType(
             about="packs of cut-off villages, copies of them and a recall; with --nodes 50, 10,000",
             play="p2pmed.testing.supply:play",
         ),
+        "merge": Scenario(
+            about="three villages that update, lose a device to each other and merge, and a county",
+            play="p2pmed.testing.merges:play",
+            planted="p2pmed.testing.merges:DEFECTS",
+        ),
         "bft": Scenario(
             about="BFT engines alone, with as many liars as they withstand",
             play="p2pmed.testing.core.scenario:play_bft",

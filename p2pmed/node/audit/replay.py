@@ -28,7 +28,7 @@ from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import StateMachine
 from p2pmed.ledger.stored import STATE_SUM, STORED_BYTES_MAX, DurableState, StoredBlock
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.mesh.county import CountyMachine
+from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import CredentialOpener
 from p2pmed.node.audit.findings import Findings, place_name
@@ -146,7 +146,7 @@ class _Replay:
         self._logs = Logs(self.disk, ledger.founding.genesis.network)
         villages = VillageBlocks(self.disk, self._logs, chains)
         machine = MedicalMachine(registry, opener)
-        self._machine: StateMachine = CountyMachine(machine, villages) if county else machine
+        self._machine: StateMachine = LateMachine(machine, villages, county=county)
         self._state = DurableState(self.disk, ledger.id)
 
     def run(self) -> bool:

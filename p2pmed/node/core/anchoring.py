@@ -17,7 +17,7 @@ the own log forked, the ledger halted  nothing is anchored
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from p2pmed.engine import Instant
@@ -28,8 +28,18 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor, CountyMachine, anchored_height
+from p2pmed.mesh.county import (
+    ANCHOR,
+    BLOCKS_PER_ANCHOR_MAX,
+    Anchor,
+    CountyMachine,
+    anchored_height,
+    closed_into,
+)
+from p2pmed.mesh.late_machine import LateMachine
 from p2pmed.mesh.machine import MedicalMachine
+from p2pmed.mesh.merging import IMPORT
+from p2pmed.mesh.outcomes import RESUME, is_spend, outcome_of
 from p2pmed.node.core import events
 from p2pmed.node.core.claimed_logs import Owed
 from p2pmed.node.core.county import COUNTY_ROLES, AnchorWatch, VillageBlocks, is_county
@@ -55,6 +65,7 @@ NO_CURE: Final = frozenset(
 """Verdicts on an anchor that the next one would get as well: each would call for another block."""
 ALARM: Final = b"alarm"
 """Row of ``Space.LOCAL``, before two ids: a contradiction that a county told of."""
+UNREADY_MAX: Final = 64
 ALARMS_MAX: Final = 1_024
 """Of them that are shown."""
 
@@ -101,7 +112,12 @@ class Anchoring:
             holds=holds,
         )
         self.machine = CountyMachine(machine, self.villages)
-        """The rules of a county's own ledger."""
+        """Plans a county's anchors."""
+        self._medical = machine
+        self.home_machine = LateMachine(machine, self.villages, county=False)
+        """Executes the home ledger."""
+        self._wanted: dict[bytes, Entry] = {}
+        """Entries that could not be executed for want of others, until those are asked for."""
         self.watches: dict[bytes, AnchorWatch] = {}
         """By county ledger that is carried here."""
         self.deadline: Instant | None = None
@@ -113,16 +129,12 @@ class Anchoring:
 
     # --- at a county ------------------------------------------------------------------------
 
-    def begin(self, founding: Founding) -> CountyMachine | None:
-        """This node lives in a ledger: in a county's, look for blocks to execute from now on.
-
-        Its rules are then these.
-        """
-        if not self.is_county(founding):
-            return None
-        self._writes = True
-        self.deadline = self._clock.now()
-        return self.machine
+    def begin(self, founding: Founding) -> LateMachine:
+        """Return the state machine of a new home ledger; a county's looks for blocks to anchor."""
+        self._writes = self.is_county(founding)
+        self.deadline = self._clock.now() if self._writes else None
+        self.home_machine = LateMachine(self._medical, self.villages, county=self._writes)
+        return self.home_machine
 
     def soon(self, now: Instant) -> None:
         """A village's block, or what it orders, has come: it may call for an anchor."""
@@ -151,10 +163,15 @@ class Anchoring:
             if verdict.code in NO_CURE:
                 self._written, self.deadline = None, Instant(turn.now + ANCHOR_REFUSED_MS)
                 return
-        for ledger, height in self._chains.heads():
+        machine = self.machine.under(home.chain.rules) or self.machine
+        heads = self._chains.heads()
+        # A mesh that has merged comes before the blocks of the one that took it in.
+        for ledger, height in sorted(
+            heads, key=lambda at: not closed_into(self._chains.epoch(at[0]))
+        ):
             if ledger == home.ledger or ledger in self.watches or self._awaits_elder(ledger, home):
                 continue
-            anchor = self.machine.plan(home.chain.state, self._network, ledger, height)
+            anchor = machine.plan(home.chain.state, self._network, ledger, height)
             if anchor is not None:
                 self._written = self._write(turn, (Draft(body=anchor),))[-1]
                 return
@@ -179,6 +196,11 @@ class Anchoring:
 
     def ready(self, entry: Entry) -> bool:
         """Whether all that executing ``entry`` reads is here: for an anchor, the village."""
+        if entry.kind in (RESUME, IMPORT):
+            lacks = next(self._lacking(entry), None) is not None
+            if lacks and len(self._wanted) < UNREADY_MAX:
+                self._wanted[entry.id] = entry
+            return not lacks
         if entry.kind != ANCHOR:
             return True
         body = self.registry.body(entry)
@@ -194,6 +216,22 @@ class Anchoring:
         for block in self.villages.blocks(body.ledger, body.start, body.height):
             held = block.height
         return held == body.height
+
+    def _lacking(self, entry: Entry) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+        home = self._home()
+        if home is not None:
+            yield from self.home_machine.lacking(entry, home.chain.state, home.ledger)
+
+    def fetch_wanted(self, turn: Turn) -> None:
+        """Ask for deleted entries that an import or ``entry.resume`` needs."""
+        wanted, self._wanted = self._wanted, {}
+        for entry in wanted.values():
+            for where, at in self._lacking(entry):
+                if isinstance(where, LaneKey):
+                    lane = {"author": where.author, "incarnation": where.incarnation}
+                    self.fetch_back(turn, [LaneRange(**lane, start=at, end=at + 1)])
+                else:
+                    self.fetch_back(turn, self.villages.lacking(where, at))
 
     def is_halfway(self, entry: Entry) -> bool:
         """Whether a county is still to be told what comes before ``entry``.
@@ -224,6 +262,7 @@ class Anchoring:
                 disk=self._disk,
                 logs=self._logs,
                 chains=self._chains,
+                villages=self.villages,
                 registry=self.registry,
                 speaks=self._speaks_for_county,
             )
@@ -269,14 +308,39 @@ class Anchoring:
             ordered = home.chain.height_of(entry)
             if ordered is None or ordered > home.durable_height:
                 return False
-            return self._is_executed(
-                entry, home.ledger, anchored_height(home.chain.state, entry.envelope.ledger)
+            state = home.chain.state
+            if outcome_of(state, entry.id) is not None:
+                return True
+            if self.villages.first_verdict(home.ledger, entry.id) == Rejection.UNKNOWN_TYPE:
+                return self._is_local(entry) or self.was_anchored_before_resuming(
+                    home.ledger, entry
+                )
+            height = anchored_height(state, entry.envelope.ledger)
+            return self._is_executed(entry, home.ledger, height)
+        return any(self._is_executed_by(watch, entry) for watch in self.watches.values())
+
+    def _is_executed_by(self, watch: AnchorWatch, entry: Entry) -> bool:
+        if not watch.orders(entry):
+            return False
+        ledger = entry.envelope.ledger
+        if not watch.knew(entry) and not self._is_local(entry):
+            return watch.has_resumed(entry) or self.was_anchored_before_resuming(
+                watch.ledger, entry
             )
-        return any(
-            watch.orders(entry)
-            and self._is_executed(entry, ledger, watch.village_height(entry.envelope.ledger))
-            for ledger, watch in self.watches.items()
-        )
+        if self._is_executed(entry, watch.ledger, watch.village_height(ledger)):
+            return True
+        return bool(closed_into(self._chains.epoch(ledger))) and watch.has_resumed(entry)
+
+    def _is_local(self, entry: Entry) -> bool:
+        """Whether it speaks of its own ledger only, so that a county has nothing to execute."""
+        kind = self.registry.find(entry.kind, entry.envelope.kind_version)
+        return kind is not None and (kind.local or entry.kind == IMPORT)
+
+    def was_anchored_before_resuming(self, county: bytes, entry: Entry) -> bool:
+        """Whether ``county`` executed a waiting spend by an anchor, under an edition before 6."""
+        watch = self.watches.get(county)
+        kind = self.registry.find(entry.kind, entry.envelope.kind_version)
+        return watch is not None and is_spend(kind) and watch.anchored_before_resuming(entry)
 
     def _is_executed(self, entry: Entry, county: bytes, height: int) -> bool:
         """Whether an entry that ``county`` ordered counts there.
@@ -294,7 +358,9 @@ class Anchoring:
             decided = home.chain.height_of(entry)
         else:
             decided = self.villages.height_of(ledger, entry)
-        return decided is not None and decided <= height
+        if decided is None:  # a closed ledger's last words about its own seats count for nothing
+            return self._is_local(entry) and bool(closed_into(self._chains.epoch(ledger)))
+        return decided <= height
 
     def _keep_alarm(self, alarm: events.Alarm) -> None:
         """A contradiction that the county found: kept until people decide."""
@@ -332,7 +398,12 @@ class Anchoring:
             executed = max(
                 (watch.village_height(ledger) for watch in self.watches.values()), default=0
             )
-            row = {"ledger": ledger.hex(), "height": height, "executed": executed}
+            row: dict[str, Any] = {"ledger": ledger.hex(), "height": height, "executed": executed}
+            founding, known = self._chains.founding(ledger), self._medical.rules_known
+            rules = self.villages.editions(ledger)[-1][1]
+            row["name"] = founding.genesis.name if founding else ""
+            row["older_rules"] = rules in known[1:]
+            row["merged_into"] = closed_into(self._chains.epoch(ledger)).hex() or None
             if home is not None and home.ledger in self.watches:
                 state = home.chain.state
                 row["executed"] = executed = anchored_height(state, ledger)

@@ -29,6 +29,10 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
                 replica.meeting.decide(turn, request, Accept(proposer))
             case events.FollowLedger(request, ledger):
                 replica.ledgers.follow(turn, request, ledger)
+            case events.MoveToLedger(request, ledger):
+                replica.ledgers.moving.begin(turn, ledger)
+                reply = events.Reply(request, ledger=ledger)
+                turn.when_durable(lambda later: later.effects.append(reply))
             case events.ImportEntries(request, entries):
                 replica.snapshots.from_file.touch(turn)
                 replica.snapshots.missing.take(turn, entries)

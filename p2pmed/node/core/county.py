@@ -6,6 +6,8 @@ author log is ordered there and how far each village ledger was executed there.
 
 A transaction is *anchored* when a certified county block orders it and, if it was written to be
 spent in a village's ledger, an anchor of the county covers the village block that decided it.
+One whose type the county did not know, or that its village never ordered, is anchored when the
+county has resumed it.
 """
 
 from __future__ import annotations
@@ -14,19 +16,27 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from p2pmed.consensus.interface import header_digest
+from p2pmed.errors import DecodeError
 from p2pmed.gossip.messages import LaneRange
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.gaps import left_of
 from p2pmed.ledger.genesis import Founding
+from p2pmed.ledger.lane import rows_of
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.ordering import bodies_of, first_seq
 from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.mesh.county import ANCHOR, BLOCKS_PER_ANCHOR_MAX, Anchor
+from p2pmed.mesh.machine import registry_under
+from p2pmed.mesh.outcomes import RESUME, keeps_outcomes
+from p2pmed.mesh.rule_changes import MeshRules
+from p2pmed.mesh.seats import nodes_of
+from p2pmed.quorum.certificate import Epoch
 from p2pmed.sync.chains import Chains
 from p2pmed.values import Value
+from p2pmed.wire import cbor, codec
 from p2pmed.world import Disk, Space
 
 _HEIGHT: Final = b"watch height"
@@ -47,6 +57,8 @@ class _Block(Value):
     digest: bytes
     entries: list[Entry]
     tips: list[tuple[LaneKey, int]]
+    verdict_root: bytes
+    next_epoch: Epoch | None
 
 
 def index_tips(disk: Disk, stored: StoredBlock) -> None:
@@ -58,13 +70,26 @@ def index_tips(disk: Disk, stored: StoredBlock) -> None:
         disk.stage(Space.TIP, key, header.height.to_bytes(8, "big"))
 
 
+def _rules_asked(entry: Entry, ledger: bytes, epoch: int) -> bytes:
+    """The rules that ``entry`` asks this ledger to take after that epoch; else empty."""
+    if entry.kind != "mesh.rules" or entry.envelope.ledger != ledger:
+        return b""
+    try:
+        asked = codec.convert(entry.envelope.body, MeshRules)
+    except DecodeError:
+        return b""
+    return asked.rules if asked.epoch == epoch else b""
+
+
 class VillageBlocks:
-    """Blocks of carried ledgers, as far as their bodies are here (``medical.county.Villages``)."""
+    """Blocks of carried ledgers, as far as their bodies are here (``late_machine.History``)."""
 
     def __init__(self, disk: Disk, logs: Logs, chains: Chains) -> None:
         self._disk = disk
         self._logs = logs
         self._chains = chains
+        self._editions: dict[bytes, tuple[int, list[tuple[int, bytes]]]] = {}
+        """By ledger: the answer of ``editions``, and the epoch in which it was found."""
 
     def blocks(self, ledger: bytes, start: int, height: int) -> Iterator[_Block]:
         """Blocks ``start < h <= height`` in order; stops where a body is not here."""
@@ -88,7 +113,81 @@ class VillageBlocks:
             digest=header_digest(stored.block.header),
             entries=entries,
             tips=[(tip.lane, tip.seq) for tip in body.tips],
+            verdict_root=body.summary.verdicts,
+            next_epoch=body.next_epoch,
         )
+
+    def find(self, entry_id: bytes) -> Entry | None:
+        """An entry whose body is here, also in the other branch of a forked log."""
+        entry, place = self._logs.find(entry_id), self._logs.place(entry_id)
+        if entry is not None or place is None:
+            return entry
+        branch = self._logs.branch(place[0], place[1], place[1], entry_id)
+        return branch[0] if branch else None
+
+    def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+        """The log and seq of an entry, also of one whose body is not here."""
+        return self._logs.place(entry_id)
+
+    def height(self, ledger: bytes) -> int:
+        """The height of the last block of ``ledger`` that is here."""
+        return self._chains.height(ledger)
+
+    def first_verdict(self, home: bytes, entry_id: bytes) -> str:
+        """Why a decided block of the home ledger refused an entry; empty if none did."""
+        raw = self._disk.get(Space.VERDICT, home + entry_id)
+        return "" if raw is None else str(cbor.decode(raw)[0])
+
+    def epoch_at(self, ledger: bytes, height: int) -> Epoch:
+        """The seats that certified a block which is here."""
+        epochs = self._chains.epochs(ledger)
+        assert epochs is not None
+        return epochs.at(height)
+
+    def ordered_below(self, ledger: bytes, entry_id: bytes, height: int) -> bool:
+        """Whether ``ledger`` ordered an entry in a block below ``height``."""
+        place = self._logs.place(entry_id)
+        return place is not None and place[1] < self._ordered(ledger, place[0], height - 1)
+
+    def ordered_next(self, ledger: bytes, lane: LaneKey) -> int:
+        """The first seq of a log that ``ledger`` has not ordered, as far as known here."""
+        return self._ordered(ledger, lane, None)
+
+    def editions(self, ledger: bytes) -> list[tuple[int, bytes]]:
+        """The rules that a carried ledger has had, each with the first height that it judged.
+
+        Its verdicts are not known here, so a ``mesh.rules`` in a seal is believed.
+        """
+        founding, epoch = self._chains.founding(ledger), self._chains.epoch(ledger)
+        if founding is None or epoch is None:
+            return []
+        number, known = self._editions.get(ledger, (-1, []))
+        if number == epoch.number:
+            return known
+        found, whole = [(0, founding.genesis.rules)], True
+        for seal in self._chains.seals(ledger, self._chains.height(ledger)):
+            header = seal.block.header
+            for tip in decode_body(seal.block.content, limit=BLOCK_CONTENT_BYTES_MAX).tips:
+                seats = self._chains.epochs(ledger)
+                seated = seats is not None and tip.author in nodes_of(seats.at(header.height))
+                whole &= not seated or self._logs.next_seq(tip.lane) > tip.seq
+                start = first_seq(self._disk, ledger, tip)
+                entries = self._logs.entries(tip.lane, start, tip.seq + 1)
+                asked = (_rules_asked(entry, ledger, header.epoch) for entry in entries)
+                found += [(header.height + 1, rules) for rules in asked if rules]
+        if whole:
+            self._editions[ledger] = epoch.number, found
+        return found
+
+    def written(self, ledger: bytes, lane: LaneKey, kind: str) -> Iterator[tuple[Entry, int]]:
+        """A log's entries of one type that ``ledger`` has ordered, each with its height."""
+        log, name = self._logs.lane(lane), kind.encode("ascii")
+        if log is None:
+            return
+        for seq, raw in enumerate(rows_of(self._disk, log, 0, log.durable_next)):
+            entry = self._logs.entry(lane, seq) if raw is not None and name in raw else None
+            if entry is not None and entry.kind == kind and (at := self.height_of(ledger, entry)):
+                yield entry, at
 
     def lacking(self, ledger: bytes, height: int) -> list[LaneRange]:
         """The entries that a block orders and that are not here, one by one; none if it is not."""
@@ -198,6 +297,7 @@ class AnchorWatch:
         disk: Disk,
         logs: Logs,
         chains: Chains,
+        villages: VillageBlocks,
         registry: Registry,
         speaks: Callable[[LaneKey], bool],
     ) -> None:
@@ -207,6 +307,11 @@ class AnchorWatch:
         self._chains = chains
         self._registry = registry
         self._speaks = speaks
+        self._blocks = villages
+        self._resumed: dict[bytes, None] | None = None
+        """Entries that the county resumed; sought when somebody first asks."""
+        self._early: dict[tuple[bytes, int], int] = {}
+        """By village and county height: up to where the village was anchored below that."""
         self.height = 0
         """County blocks taken in."""
         self._ordered: dict[LaneKey, tuple[int, bytes]] = {}
@@ -247,11 +352,15 @@ class AnchorWatch:
                 entries = left_of(self._disk, self._logs, tip.lane, start, tip.seq, tip.id)
                 if entries is None:
                     return anchors
-                news += [entry for entry in entries if entry.kind == ANCHOR]
+                news += [entry for entry in entries if entry.kind in (ANCHOR, RESUME)]
             for tip in body.tips:
                 self._ordered[tip.lane] = (tip.seq + 1, tip.id)
                 row = (tip.seq + 1).to_bytes(8, "big") + tip.id
                 self._disk.stage(Space.LOCAL, _LANE + self.ledger + tip.lane.to_bytes(), row)
+            if self._resumed is not None:
+                self._resumed |= {
+                    r: None for e in news if e.kind == RESUME for r in e.envelope.refs
+                }
             anchors += [anchor for entry in news if (anchor := self._believed(entry)) is not None]
             self.height += 1
             height = self.height.to_bytes(8, "big")
@@ -284,6 +393,54 @@ class AnchorWatch:
             return True
         branch = self._logs.branch(entry.lane, entry.seq, next_seq - 1, last)
         return branch is not None and branch[0].id == entry.id
+
+    def knew(self, entry: Entry) -> bool:
+        """Whether the county's rules had the entry's type when it ordered it."""
+        editions = self._blocks.editions(self.ledger)
+        if self._has_type(editions[0][1], entry):
+            return True
+        height = self._blocks.height_of(self.ledger, entry) or 0
+        return self._has_type([rules for at, rules in editions if at <= height][-1], entry)
+
+    def _has_type(self, rules: bytes, entry: Entry) -> bool:
+        """Rules that this program does not know are taken to be newer than its own."""
+        known = registry_under(self._registry, rules)
+        return known is None or known.find(entry.kind, entry.envelope.kind_version) is not None
+
+    def has_resumed(self, entry: Entry) -> bool:
+        """Whether the county has executed the entry by ``entry.resume``."""
+        if self._resumed is None:
+            found = (each for each, at in self._written(RESUME) if at <= self.height)
+            self._resumed = {ref: None for each in found for ref in each.envelope.refs}
+        return entry.id in self._resumed
+
+    def anchored_before_resuming(self, entry: Entry) -> bool:
+        """Whether an anchor executed a spend whose type the county had learnt only meanwhile.
+
+        Editions before 6 did that, and kept no note of it.
+        """
+        editions = self._blocks.editions(self.ledger)
+        begin = next((at for at, rules in editions if self._has_type(rules, entry)), None)
+        known = ((at, registry_under(self._registry, rules)) for at, rules in editions)
+        end = next((at for at, rules in known if rules is None or keeps_outcomes(rules)), None)
+        village = entry.envelope.ledger
+        height = self._blocks.height_of(village, entry)
+        if begin is None or begin == end or height is None:
+            return False
+        last = self.village_height(village) if end is None else self._anchored_below(village, end)
+        return self._anchored_below(village, begin) < height <= last
+
+    def _anchored_below(self, village: bytes, height: int) -> int:
+        if (village, height) not in self._early:
+            bodies = (self._registry.body(e) for e, at in self._written(ANCHOR) if at < height)
+            reached = [a.height for a in bodies if isinstance(a, Anchor) and a.ledger == village]
+            self._early[village, height] = max(reached, default=0)
+        return self._early[village, height]
+
+    def _written(self, kind: str) -> Iterator[tuple[Entry, int]]:
+        for log in self._logs:
+            if self._speaks(log.key):
+                yield from self._blocks.written(self.ledger, log.key, kind)
 
     def village_height(self, ledger: bytes) -> int:
         """Height up to which the county has executed a village's ledger."""

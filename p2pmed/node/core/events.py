@@ -119,6 +119,13 @@ class AcceptOffer(Value):
     proposer: bytes
 
 
+class MoveToLedger(Value):
+    """Take this device, which has no seat, into another ledger (``moving.py``)."""
+
+    request: int
+    ledger: bytes
+
+
 class FollowLedger(Value):
     """Take a known ledger as the home ledger, without a seat."""
 
@@ -190,6 +197,7 @@ Command: TypeAlias = (
     | FoundMesh
     | AcceptOffer
     | FollowLedger
+    | MoveToLedger
     | ImportEntries
     | ImportChain
     | ImportState
@@ -285,6 +293,13 @@ class Final(Value):
     height: int
     entries: tuple[Entry, ...]
     verdicts: tuple[Verdict, ...]
+    resumed: tuple[tuple[Entry, Verdict], ...] = ()
+    """Entries of earlier blocks that had waited and are executed now, with their new verdicts."""
+
+    @property
+    def judged(self) -> list[tuple[Entry, Verdict]]:
+        """All entries that got a verdict with this block."""
+        return [*zip(self.entries, self.verdicts, strict=True), *self.resumed]
 
 
 class AnchorsMoved(Value):

@@ -1,8 +1,9 @@
 """The ledgers a node knows, and the one it lives in.
 
 All are carried (``sync/chains.py``); one may be *home*: executed, and voted in with a seat. It
-is a founding that names this node, or another's by policy or word, and for life. The overlay is
-the home's state, if there is one, with what is provisional on top; a decided block begins it again.
+is a founding that names this node, or another's by policy or word, until it merges or the device
+moves (``moving.py``). The overlay is the home's state, if there is one, with what is provisional on
+top; a decided block begins it again.
 
 Failure table:
 
@@ -32,6 +33,7 @@ from p2pmed.ledger.state import StateMachine
 from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.county import ANCHOR
+from p2pmed.mesh.outcomes import RESUME
 from p2pmed.node.core import events
 from p2pmed.node.core.accusing import Accusing
 from p2pmed.node.core.anchoring import Anchoring
@@ -39,7 +41,9 @@ from p2pmed.node.core.contradicted import contradictions_in
 from p2pmed.node.core.empty import EmptyState
 from p2pmed.node.core.home_ledger import FORKED, LEDGER_FORKED, PLACING, HomeLedger
 from p2pmed.node.core.identity import MUTED, Identity
+from p2pmed.node.core.moving import Moving
 from p2pmed.node.core.provisional import make_overlay
+from p2pmed.node.core.resuming import Resuming, resumed_by
 from p2pmed.node.core.rewriting import Again
 from p2pmed.node.core.seating import Seating
 from p2pmed.node.core.step import Turn
@@ -123,6 +127,18 @@ class Ledgers:
         )
         self.updating = Updating(me=self._me, ledgers=self, links=links, write=write)
         self._again = Again(self._me, world.disk, logs, anchoring.registry, write)
+        self.resuming = Resuming(
+            me=self._me,
+            disk=world.disk,
+            logs=logs,
+            anchoring=anchoring,
+            home=lambda: self.home,
+            links=links,
+            write=write,
+        )
+        self.moving = Moving(
+            disk=world.disk, logs=logs, ledgers=self, anchoring=anchoring, write=write
+        )
         self.accusing = Accusing(
             disk=world.disk,
             network=identity.network,
@@ -150,13 +166,16 @@ class Ledgers:
     def deadline(self) -> Instant | None:
         """When an ask for blocks runs out, the home's engine acts, or its seat speaks."""
         home = self.home.deadline if self.home else None
-        return earliest(self.chains.deadline, home, self.seating.deadline)
+        parts = self.seating.deadline, self.resuming.deadline, self.moving.deadline
+        return earliest(self.chains.deadline, home, *parts)
 
     def on_deadline(self, turn: Turn) -> None:
         """Ask others, and let the home's engine act, as far as it is time to."""
         if turn.due(self.chains.deadline):
             self.hear(turn, DeadlineReached())
         self.seating.on_deadline(turn)
+        self.resuming.on_deadline(turn)
+        self.moving.on_deadline(turn)
         if self.home is not None and turn.due(self.home.deadline):
             self.home.on_deadline(turn)
 
@@ -228,6 +247,7 @@ class Ledgers:
         turn.work = True  # an anchor that waits for these blocks holds up the home's
         self._anchoring.soon(turn.now)
         self._anchoring.advance(turn)
+        self.moving.soon(turn)
         if self._anchoring.ended_logs.some:
             self.overlay.reconsider()
 
@@ -263,10 +283,21 @@ class Ledgers:
         reply = events.Reply(request, ledger=ledger)
         turn.when_durable(lambda later: later.effects.append(reply))
 
+    def change_home(self, turn: Turn, founding: Founding) -> None:
+        """Live in a ledger that takes the home in; first in those that it continues, if any."""
+        line = [name for name, _ in self.succession.elders(founding)]
+        first = self.chains.founding(line[-1]) if line else founding
+        if first is None or first.genesis.predecessor:
+            return  # a founding is still to come
+        if line:
+            self._world.disk.stage(Space.LOCAL, CHOSEN, ledger_id(founding.genesis))
+        self._take_home(turn, first)
+
     def _take_home(self, turn: Turn, founding: Founding) -> None:
         ledger = ledger_id(founding.genesis)
         if self.home is not None:
-            inherit(self._world.disk, founding.genesis)
+            if founding.genesis.predecessor:
+                inherit(self._world.disk, founding.genesis)
             self.home.retire()
         self._world.disk.stage(Space.META, HOME, ledger)
         self._world.disk.stage(Space.LOCAL, GENESIS, None)
@@ -280,6 +311,7 @@ class Ledgers:
                 later.effects.append(events.Reply(request, ledger=ledger))
             later.work = True
             self.seating.arrive(later)
+            self.moving.soon(later)
             self.succeed(later)  # a ledger may have been left before its first block
 
         turn.when_durable(then)
@@ -291,7 +323,7 @@ class Ledgers:
             logs=self._logs,
             keys=self.identity.keys,
             founding=founding,
-            machine=self._anchoring.begin(founding) or self.machine,
+            machine=self._anchoring.begin(founding),
             links=self._links,
             holds=self._holds,
             anchoring=self._anchoring,
@@ -355,6 +387,7 @@ class Ledgers:
             decided.header.height,
             tuple(decided.entries),
             tuple(decided.verdicts),
+            resumed_by(decided.entries, self._logs, home),
         )
         registry = self._anchoring.registry
         alarms = contradictions_in(decided, home.chain.state, registry.contradicting)
@@ -363,7 +396,7 @@ class Ledgers:
             home.durable_height = final.height
             home.barriers.reached(later, final.height)
             later.notify(final)
-            if any(entry.kind == ANCHOR for entry in final.entries):
+            if any(entry.kind in (ANCHOR, RESUME) for entry in final.entries):
                 later.notify(events.AnchorsMoved(final.ledger, final.height))
             for alarm in alarms:
                 later.notify(alarm)
@@ -371,6 +404,9 @@ class Ledgers:
             self._carry_out(later, self.chains.settle(final.ledger, later.now))
             self.seating.look_back(later)
             self._again.hear(later, home, final)
+            if home is self.home:
+                self.resuming.hear(later, home, final)
+            self.moving.soon(later)
             self.succeed(later)
 
         turn.when_durable(then)

@@ -318,6 +318,8 @@ class Replica:
             self.ledgers.succeed(turn)
         if self.home is not None:
             self.ledgers.seating.speak(turn)
+            self.ledgers.resuming.soon(turn)
+            self.ledgers.moving.soon(turn)
             self.home.work(turn)
         self.snapshots.start(turn)
         return self._finish(turn)
@@ -363,6 +365,7 @@ class Replica:
         if turn.work and self.home is not None:
             turn.work = False
             self.home.work(turn)
+            self.anchoring.fetch_wanted(turn)
         self.admission.seek_branches(turn)
         self.shredding.review(turn)
         self.flushes.ask(turn)

@@ -32,6 +32,7 @@ ACTS: Final = {
     "/equipment": "equipment.register",
     "/forms": "forms.load",
     "/mesh": "discrepancies.resolve",
+    "/mesh/merge": "mesh.merge",
     "/county": "claim.adjudicate",
 }
 OPEN: Final = frozenset(

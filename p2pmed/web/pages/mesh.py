@@ -16,6 +16,7 @@ from p2pmed.medical.oversight.discrepancies.deciding import sentences
 from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.mesh.programs import version_of
+from p2pmed.node.merges import describe_merges, is_admitted, name_of
 from p2pmed.node.mesh_status import describe_seats
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -24,6 +25,8 @@ from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
 
 PLACES_MAX: Final = 60
+FINAL_S: Final = 5
+MOVE_S: Final = 30
 ROOM_BYTES: Final = 512 * 1024 * 1024
 CLOCK_APART_MS: Final = 5 * 60_000
 REASONS: Final = ("scanned-wrong", "typed-wrong", "two-packs", "looked-into")
@@ -72,13 +75,59 @@ def add_mesh(site: Site) -> None:
         lines = () if done else (say(answer.receipt.meaning),)
         return _page(site, request, done=done, lines=lines)
 
+    async def merging(request: web.Request) -> web.StreamResponse:
+        return _merge_page(site, request)
+
+    async def agreed(request: web.Request) -> web.StreamResponse:
+        form, mesh = await request.post(), site.node.mesh
+        other, step = str(form.get("mesh", "")), form.get("step")
+        if step == "move":
+            await mesh.move(other, patience_s=MOVE_S)
+            return _merge_page(site, request, done=True)
+        if step not in ("admit", "admit-devices", "merge"):
+            raise ConfigError("what shall happen?", hint="choose one")
+        if step == "merge":
+            answer = await mesh.merge(other)
+        else:
+            answer = await mesh.admit(other, devices_only=step == "admit-devices")
+        with contextlib.suppress(TimeoutError):
+            await answer.receipt.final(timeout=FINAL_S)
+        refused = answer.receipt.meaning
+        return _merge_page(
+            site, request, done=not refused, refused=refused, missing=answer.voices_missing
+        )
+
     site.add("/mesh", shown, changes=decided)
+    site.add("/mesh/merge", merging, changes=agreed)
+
+
+def _merge_page(
+    site: Site, request: web.Request, *, done: bool = False, refused: str = "", missing: int = 0
+) -> web.StreamResponse:
+    replica = site.node.inner.replica
+    home = replica.home
+    if home is None:
+        raise web.HTTPSeeOther("/mesh")
+    merges = describe_merges(replica, home)
+    for mesh in merges["could_merge"]:
+        other = bytes.fromhex(mesh["ledger"])
+        mesh["takes_devices"] = is_admitted(replica, home, other, closes=False)
+        mesh["takes_all"] = is_admitted(replica, home, other, closes=True)
+    return site.show(
+        request,
+        "mesh_merge.html",
+        own=name_of(replica, home.ledger),
+        merges=merges,
+        done=done,
+        refused=say(refused) if refused else "",
+        missing=missing,
+    )
 
 
 def _page(
     site: Site, request: web.Request, *, done: bool = False, lines: tuple[str, ...] = ()
 ) -> web.StreamResponse:
-    node = site.node
+    node, replica = site.node, site.node.inner.replica
     status, own = node.status(), member(node.state(), node.key)
     return site.show(
         request,
@@ -91,6 +140,7 @@ def _page(
         decided=node.contradictions.decided().discrepancies,
         may_decide=may_write(node, "discrepancy.resolve"),
         county=_county(node),
+        merges=describe_merges(replica, replica.home) if replica.home else None,
         is_county=own is not None and Role.COUNTY in own.roles,
         handle=site.handles.handle,
         done=done,
@@ -161,5 +211,10 @@ def _troubles(node: Node, status: dict[str, Any]) -> Iterator[Trouble]:
     if home is None:
         yield Trouble(what="ledger")
         return
+    merges = describe_merges(node.inner.replica, home)
+    if merges["moves_to"]:
+        yield Trouble(what="moves", text=merges["moves_to"]["name"])
+    if waiting := node.inner.replica.ledgers.resuming.count().total():
+        yield Trouble(what="rules", count=waiting)
     for row in describe_seats(node, home)["waits"]:
         yield Trouble(what=row["what"], text=row["name"] or "", count=row["count"])

@@ -288,6 +288,7 @@ async def storekeeper(day: Day) -> None:
     await me.press("[href='/acts/visits.before']", "a form of an act")
     await me.send("main .go", "its answer", patient=day.mei.hex())
     await me.go("/mesh", "neighbours")
+    await me.go("/mesh/merge", "merging meshes")
 
 
 async def pharmacist(day: Day) -> None:

@@ -1,0 +1,280 @@
+"""The state machine of a home ledger: the medical one, plus entries that take effect later.
+
+``entry.resume`` executes entries that this ledger ordered and could not execute then:
+
+- their type was unknown, and the rules have learnt it since;
+- they were written for a ledger that closed before it ordered them.
+
+``mesh.import`` executes the spends of another mesh (``merging.py``).
+
+Both read more than the state: entries, first verdicts, other ledgers' blocks. All of that is final
+before it matters, and ``lacking`` says whether it is here, so every node answers alike.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, Protocol
+
+from p2pmed.identity.revocation import Revocation
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Kind
+from p2pmed.ledger.block import verdict_leaf
+from p2pmed.ledger.merkle import merkle_root
+from p2pmed.ledger.state import APPLIED, BlockContext, Readable, Verdict, View
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh import outcomes
+from p2pmed.mesh.county import (
+    ANCHOR,
+    CountyMachine,
+    VillageBlock,
+    Villages,
+    anchored_height,
+    is_closed,
+    is_ordered_here,
+    is_witnessed,
+    note_executed,
+)
+from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.mesh.machine import MedicalMachine
+from p2pmed.mesh.membership import is_revoked
+from p2pmed.mesh.merging import IMPORT, MergeRefusal, MeshImport
+from p2pmed.mesh.outcomes import RESUME
+from p2pmed.values import replace
+from p2pmed.wire.codec import Wire
+
+_REVOKE: Final = "credential.revoke"
+
+_Judged = tuple[VillageBlock, list[Verdict]]
+
+
+class EntryResume(Wire):
+    """``entry.resume``: the entries in ``refs`` are executed now, as far as they are due."""
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name=RESUME,
+        body=EntryResume,
+        check=lambda act, view: None,
+        apply=lambda act, view: None,
+        local=True,
+        since=6,
+        rules="Written by a seat for entries that wait. One that does not wait is left alone.",
+    ),
+)
+
+
+class History(Villages, Protocol):
+    """What a node holds of entries and of other ledgers."""
+
+    def find(self, entry_id: bytes) -> Entry | None:
+        """An entry, if its body is here."""
+
+    def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
+        """The log and seq of an entry, also of one whose body is not here."""
+
+    def height(self, ledger: bytes) -> int:
+        """The height of the last block of ``ledger`` that is here."""
+
+    def height_of(self, ledger: bytes, entry: Entry) -> int | None:
+        """The height at which ``ledger`` ordered ``entry``, if that block is here."""
+
+
+class LateMachine:
+    """Executes a home ledger's entries; that of a ``county`` executes anchors too."""
+
+    def __init__(self, medical: MedicalMachine, history: History, *, county: bool) -> None:
+        self._medical = medical
+        self._registry = medical.registry
+        self._history = history
+        self._county = county
+        self._inner = CountyMachine(medical, history) if county else medical
+        self._is_late = outcomes.keeps_outcomes(medical.registry)
+
+    @property
+    def rules_hash(self) -> bytes:
+        """The hash of the rules that it judges by."""
+        return self._medical.rules_hash
+
+    @property
+    def rules_known(self) -> tuple[bytes, ...]:
+        """The hashes of all rules that this program knows, newest first."""
+        return self._medical.rules_known
+
+    def under(self, rules: bytes) -> LateMachine | None:
+        """The same machine under other rules; ``None`` if they are unknown here."""
+        if rules == self.rules_hash:
+            return self
+        medical = self._medical.under(rules)
+        return LateMachine(medical, self._history, county=self._county) if medical else None
+
+    def apply(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        """Execute ``entry``, and the earlier entries that it names."""
+        if not self._is_late:
+            return self._inner.apply(entry, view, context)
+        if entry.kind == _REVOKE:
+            return self._revoke(entry, view, context)
+        verdict = self._inner.apply(entry, view, context)
+        if not verdict.applied:
+            self._note_refused(entry, view)
+        elif entry.kind == RESUME:
+            self._resume(entry.envelope.refs, view, context)
+        elif entry.kind == IMPORT:
+            return self._import(entry, view, context)
+        return verdict
+
+    # --- the ends of revoked logs -----------------------------------------------------------
+
+    def _revoke(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        body = self._registry.body(entry)
+        device = body.subject if isinstance(body, Revocation) else b""
+        before = is_revoked(view, device)
+        verdict = self._inner.apply(entry, view, context)
+        if not before and is_revoked(view, device):
+            outcomes.end_logs(view, device)
+        return verdict
+
+    def _note_refused(self, entry: Entry, view: View) -> None:
+        if outcomes.is_before_end(view, entry.lane, entry.seq) and is_revoked(view, entry.author):
+            outcomes.end_before(view, entry)
+
+    # --- entries that waited ----------------------------------------------------------------
+
+    def is_due(self, entry: Entry, state: Readable, home: bytes) -> bool:
+        """Whether ``entry.resume`` would execute an entry that ledger ``home`` has ordered."""
+        kind, ledger = self._kind(entry), entry.envelope.ledger
+        if kind is None or kind.local or entry.kind in (ANCHOR, IMPORT):
+            return False
+        if outcomes.outcome_of(state, entry.id) is not None:
+            return False
+        unknown = self._history.first_verdict(home, entry.id) == Rejection.UNKNOWN_TYPE
+        if not outcomes.is_spend(kind) or ledger in (b"", home):
+            return unknown
+        height = self._history.height_of(ledger, entry)
+        if height is None:
+            return is_closed(state, ledger)
+        return unknown and height <= anchored_height(state, ledger)
+
+    def _resume(self, ids: Sequence[bytes], view: View, context: BlockContext) -> None:
+        entries = [entry for entry in map(self._history.find, ids) if entry is not None]
+        for entry in sorted(entries, key=lambda each: (each.envelope.hlc, each.id)):
+            if self.is_due(entry, view, context.ledger):
+                outcomes.keep_outcome(view, entry, self._execute_waiting(entry, view, context))
+
+    def _execute_waiting(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        """Execute it as of its own time: a pack may have expired while the entry waited."""
+        ledger, written = entry.envelope.ledger, min(entry.envelope.wall, context.time_ms)
+        if not outcomes.is_spend(self._kind(entry)) or ledger in (b"", context.ledger):
+            then = replace(context, time_ms=written)
+            return outcomes.execute_late(self._medical, entry, view, then)
+        height = self._history.height_of(ledger, entry)
+        # Only a ledger that ordered it has confirmed its time.
+        then = replace(context, ledger=ledger, time_ms=written if height else context.time_ms)
+        witnessed = bool(height) and is_witnessed(entry, height or 0, view, self._history)
+        verdict = outcomes.execute_spend(self._medical, entry, view, then, witnessed=witnessed)
+        if verdict.other == entry.id:  # an anchor under an earlier edition has executed it
+            return Verdict(code=APPLIED)
+        return verdict
+
+    # --- the ledger of another mesh ---------------------------------------------------------
+
+    def _import(self, entry: Entry, view: View, context: BlockContext) -> Verdict:
+        body = self._registry.body(entry)
+        assert isinstance(body, MeshImport)  # it was applied
+        judged = self._judged(body)
+        if judged is None:
+            return Verdict(code=Rejection.ANCHOR_MISMATCH.value)
+        tips = (tip for block, _ in judged for tip in block.tips)
+        if not all(is_ordered_here(view, lane, seq) for lane, seq in tips):
+            return Verdict(code=MergeRefusal.IMPORT_EARLY.value)
+        self._execute_blocks(body.ledger, judged, entry.id, view, context)
+        return Verdict(code=APPLIED)
+
+    def _judged(self, body: MeshImport) -> list[_Judged] | None:
+        """Its blocks with their verdicts; ``None`` unless the blocks certify the stated ones."""
+        stated, judged = body.stated(), []
+        for block in self._history.blocks(body.ledger, body.start, body.height):
+            verdicts, stated = stated[: len(block.entries)], stated[len(block.entries) :]
+            leaves = [verdict_leaf(e.id, v) for e, v in zip(block.entries, verdicts, strict=False)]
+            if len(leaves) < len(block.entries) or merkle_root(leaves) != block.verdict_root:
+                return None
+            judged.append((block, verdicts))
+        return None if stated or len(judged) < body.height - body.start else judged
+
+    def _execute_blocks(
+        self, ledger: bytes, judged: list[_Judged], by: bytes, view: View, context: BlockContext
+    ) -> None:
+        for block, verdicts in judged:
+            if block.height != anchored_height(view, ledger) + 1:
+                continue
+            there = replace(context, ledger=ledger, height=block.height, time_ms=block.time_ms)
+            for entry, verdict in zip(block.entries, verdicts, strict=True):
+                if (inner := self._imported(entry, verdict, view, context.ledger)) is not None:
+                    self._execute_blocks(inner.ledger, self._judged(inner) or [], by, view, context)
+                elif self._is_to_import(entry, ledger, view):
+                    self._execute_spend(entry, verdict, by, view, there)
+            note_executed(view, ledger, block)
+
+    def _imported(
+        self, entry: Entry, verdict: Verdict, state: Readable, home: bytes
+    ) -> MeshImport | None:
+        """What the other mesh imported by this entry from a third, if that is new here."""
+        body = self._registry.body(entry) if entry.kind == IMPORT and verdict.applied else None
+        if not isinstance(body, MeshImport) or body.ledger == home:
+            return None
+        return body if anchored_height(state, body.ledger) < body.height else None
+
+    def _is_to_import(self, entry: Entry, ledger: bytes, state: Readable) -> bool:
+        if entry.envelope.ledger != ledger or entry.kind == ANCHOR:
+            return False
+        return outcomes.is_spend(self._kind(entry)) and not outcomes.outcome_of(state, entry.id)
+
+    def _execute_spend(
+        self, entry: Entry, first: Verdict, by: bytes, view: View, context: BlockContext
+    ) -> None:
+        """Execute what its own ledger applied; what that refused stays refused."""
+        verdict = first
+        if first.applied or first.code == Rejection.UNKNOWN_TYPE:
+            verdict = outcomes.execute_spend(
+                self._medical, entry, view, context, witnessed=first.applied
+            )
+        if verdict.other or (first.applied and not verdict.applied):
+            record_discrepancy(view, verdict.code, verdict.other or by, entry.id, context.time_ms)
+        outcomes.keep_outcome(view, entry, verdict)
+
+    def _kind(self, entry: Entry) -> Kind[Any] | None:
+        return self._registry.find(entry.kind, entry.envelope.kind_version)
+
+    # --- what must be here before a block is executed ---------------------------------------
+
+    def lacking(
+        self, entry: Entry, state: Readable, home: bytes
+    ) -> Iterator[tuple[LaneKey, int] | tuple[bytes, int]]:
+        """What executing ``entry`` reads and is not here.
+
+        Each is an entry, by log and seq, or a block with its entries, by ledger and height.
+        """
+        if entry.kind == RESUME:
+            for ref in entry.envelope.refs:
+                named, place = self._history.find(ref), self._history.place(ref)
+                if named is None:
+                    yield from () if place is None else (place,)
+                elif self._history.height(ledger := named.envelope.ledger) < (
+                    needed := anchored_height(state, ledger)
+                ):
+                    yield ledger, needed
+        elif (body := self._imported(entry, Verdict(code=APPLIED), state, home)) is not None:
+            yield from self._lacking_blocks(body, state, home) if body.into == home else ()
+
+    def _lacking_blocks(
+        self, body: MeshImport, state: Readable, home: bytes
+    ) -> Iterator[tuple[bytes, int]]:
+        here = sum(1 for _ in self._history.blocks(body.ledger, body.start, body.height))
+        if here < body.height - body.start:
+            yield body.ledger, body.start + here + 1
+            return
+        for block, verdicts in self._judged(body) or ():
+            for entry, verdict in zip(block.entries, verdicts, strict=True):
+                if (inner := self._imported(entry, verdict, state, home)) is not None:
+                    yield from self._lacking_blocks(inner, state, home)

@@ -1,0 +1,115 @@
+"""Entries that are executed later than they were ordered, and the verdicts that they then get.
+
+A block's verdict on an entry never changes. From edition 6 on, an entry may still take effect
+afterwards: with an anchor, with a merged mesh, or when the rules learn its type. Its second
+verdict, the *outcome*, is a row of the state, so no ledger executes an entry twice.
+
+The author may have been revoked in between. What it wrote before still counts: the state keeps
+where each log of a revoked device ended (``spec/identity.md``, section 7).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Kind, Registry
+from p2pmed.kinds.tables import Table
+from p2pmed.ledger.executing import TIP_ROWS
+from p2pmed.ledger.state import BlockContext, Readable, Verdict, View
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.discrepancies import record_discrepancy
+from p2pmed.mesh.membership import revocation_of
+from p2pmed.wire.codec import Count, OptionalId, Text, Wire
+
+if TYPE_CHECKING:
+    from p2pmed.mesh.machine import MedicalMachine
+
+RESUME: Final = "entry.resume"
+
+
+class _Outcome(Wire):
+    code: Text
+    other: OptionalId
+
+
+class _LogEnd(Wire):
+    seq: Count
+    """Of the first entry that came after the revocation."""
+
+
+_OUTCOMES: Final = Table("outcome", _Outcome, b"oc")
+"""Key: transaction id (32)."""
+_LOG_ENDS: Final = Table("log_end", _LogEnd, b"le")
+"""Key: device (32) + incarnation (16)."""
+
+
+def keeps_outcomes(rules: Registry) -> bool:
+    """Whether a ledger under these rules can execute an entry later than it ordered it."""
+    return rules.find(RESUME, 1) is not None
+
+
+def is_spend(kind: Kind[Any] | None) -> bool:
+    """Whether entries of this type count only in the order of the ledger that they name."""
+    return kind is not None and kind.ordered and not kind.everywhere and not kind.local
+
+
+def outcome_of(state: Readable, entry_id: bytes) -> Verdict | None:
+    """The verdict of an entry that was executed later than it was ordered; else ``None``."""
+    row = _OUTCOMES.get(state, entry_id)
+    return None if row is None else Verdict(code=row.code, other=row.other)
+
+
+def keep_outcome(view: View, entry: Entry, verdict: Verdict) -> None:
+    """Store the second verdict of an entry."""
+    _OUTCOMES.put(view, _Outcome(code=verdict.code, other=verdict.other), entry.id)
+
+
+# --- where the logs of a revoked device end -------------------------------------------------
+
+
+def end_logs(view: View, device: bytes) -> None:
+    """End a device's logs with the block that revokes it."""
+    for key, tip in list(view.scan(TIP_ROWS + device)):
+        _LOG_ENDS.put(view, _LogEnd(int.from_bytes(tip[:8], "big")), key[len(TIP_ROWS) :])
+
+
+def end_before(view: View, entry: Entry) -> None:
+    """Leave out an entry that stands behind the revocation in that same block."""
+    if is_before_end(view, entry.lane, entry.seq):
+        _LOG_ENDS.put(view, _LogEnd(entry.seq), entry.lane.to_bytes())
+
+
+def is_before_end(state: Readable, lane: LaneKey, seq: int) -> bool:
+    """Whether a revoked device is known to have written this entry before its revocation."""
+    end = _LOG_ENDS.get(state, lane.to_bytes())
+    return end is not None and seq < end.seq
+
+
+# --- executing ------------------------------------------------------------------------------
+
+
+def execute_late(
+    machine: MedicalMachine, entry: Entry, view: View, context: BlockContext
+) -> Verdict:
+    """Execute an entry that was ordered earlier; a revocation since then does not count."""
+    earlier = is_before_end(view, entry.lane, entry.seq)
+    return machine.apply(entry, view, context, before_revocation=earlier)
+
+
+def execute_spend(
+    machine: MedicalMachine, entry: Entry, view: View, context: BlockContext, *, witnessed: bool
+) -> Verdict:
+    """Execute a spend that was written for another ledger.
+
+    ``witnessed``: others there took it before they heard that its author is revoked. If it is
+    refused for that revocation, the medicine may be gone all the same, so a discrepancy opens.
+    """
+    earlier = witnessed or is_before_end(view, entry.lane, entry.seq)
+    verdict = machine.apply(entry, view, context, before_revocation=earlier)
+    if verdict.code != Rejection.AUTHOR_REVOKED:
+        return verdict
+    revocation = revocation_of(view, entry.author)
+    if revocation:
+        record_discrepancy(view, verdict.code, revocation, entry.id, context.time_ms)
+    return Verdict(code=verdict.code, other=revocation)

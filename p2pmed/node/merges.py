@@ -1,0 +1,124 @@
+"""What a node checks before it agrees to a merge or a move, and how far either has come."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from p2pmed.errors import ConfigError, LocalProtocolError
+from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.merging import ADMIT, MeshAdmit, Predecessor, awaited
+from p2pmed.mesh.seats import nodes_of, supervises
+from p2pmed.sentences import say
+
+if TYPE_CHECKING:
+    from p2pmed.node.core.home_ledger import HomeLedger
+    from p2pmed.node.core.replica import Replica
+
+
+def name_of(replica: Replica, ledger: bytes) -> str:
+    """A mesh's name with the first digits of its ledger's id: names need not be unique."""
+    founding = replica.chains.founding(ledger)
+    return f"{founding.genesis.name if founding else ''} {ledger.hex()[:8]}".strip()
+
+
+def _line(replica: Replica, ledger: bytes) -> list[tuple[bytes, int]]:
+    """The ledgers that ``ledger`` continues, the oldest first, each with its last height."""
+    founding = replica.chains.founding(ledger)
+    return list(replica.ledgers.succession.elders(founding))[::-1] if founding else []
+
+
+def other_meshes(replica: Replica) -> list[bytes]:
+    """The known villages' ledgers that still go on, and share no past with the home ledger."""
+    home = replica.home
+    if home is None or home.ledger in replica.watches:
+        return []
+    lines = {name: {e for e, _ in _line(replica, name)} for name, _ in replica.chains.heads()}
+    ended = {elder for line in lines.values() for elder in line}
+    own = {home.ledger, *lines.get(home.ledger, ())}
+    return [
+        name
+        for name, line in lines.items()
+        if name not in replica.watches
+        and name not in ended
+        and own.isdisjoint({name, *line})
+        and not closed_into(replica.chains.epoch(name))
+    ]
+
+
+def find_mesh(replica: Replica, text: str, *, closed_too: bool = False) -> bytes:
+    """Another mesh by its name, or the first digits of its ledger's id. Raises ``ConfigError``."""
+    wanted, home, known = text.strip().casefold(), replica.home, other_meshes(replica)
+    if closed_too and home is not None:
+        heads = replica.chains.heads()
+        known += [n for n, _ in heads if closed_into(replica.chains.epoch(n)) == home.ledger]
+    named = [n for n in known if name_of(replica, n).rpartition(" ")[0].casefold() == wanted]
+    found = named or [n for n in known if len(wanted) > 3 and n.hex().startswith(wanted)]
+    if len(found) != 1:
+        raise ConfigError(
+            say("{0} names {1} meshes that this one could merge with", repr(text), len(found)),
+            hint="`p2pmed mesh status` lists those in sight; a county's ledger merges with none, "
+            "nor do two that continue the same ledger",
+        )
+    return found[0]
+
+
+def admission(replica: Replica, ledger: bytes, *, closes: bool) -> MeshAdmit:
+    """The transaction that admits ``ledger``, with the ledgers that it continues."""
+    line = tuple(Predecessor(name, height) for name, height in _line(replica, ledger))
+    return MeshAdmit(ledger=ledger, closes=closes, predecessors=line)
+
+
+def is_admitted(replica: Replica, home: HomeLedger, target: bytes, *, closes: bool) -> bool:
+    """Whether ``target`` has ordered enough voices for taking in the home ledger.
+
+    Its verdicts are not known here. If it has refused them, it can admit this ledger later.
+    """
+    epoch, state = replica.chains.epoch(target), replica.overlay.state()
+    if epoch is None:
+        return False
+    replica.ledgers.moving.fetch_logs(target)
+    voices = set()
+    for log in replica.logs:
+        known = member(state, log.key.author)
+        if known is None or not (supervises(known) or log.key.author in nodes_of(epoch)):
+            continue
+        for entry, _ in replica.villages.written(target, log.key, ADMIT):
+            body = replica.registry.body(entry)
+            if entry.envelope.ledger != target or not isinstance(body, MeshAdmit):
+                continue
+            if body.ledger == home.ledger and (body.closes or not closes):
+                if supervises(known):
+                    return True
+                voices.add(entry.author)
+    return len(voices) > epoch.liars
+
+
+def must_be_admitted(replica: Replica, home: HomeLedger, target: bytes, *, closes: bool) -> None:
+    """Raises ``LocalProtocolError`` unless ``target`` has agreed to take in the home ledger."""
+    if not is_admitted(replica, home, target, closes=closes):
+        command = f"p2pmed mesh admit {home.ledger.hex()[:8]}{'' if closes else ' --devices-only'}"
+        raise LocalProtocolError(
+            say("{0} has not agreed yet, as far as is known here", name_of(replica, target)),
+            hint=say("on its devices: {0}", command),
+        )
+
+
+def describe_merges(replica: Replica, home: HomeLedger) -> dict[str, Any]:
+    """The meshes in sight, those that are expected here, and where this device is going."""
+
+    def told(ledger: bytes) -> dict[str, str]:
+        return {"ledger": ledger.hex(), "name": name_of(replica, ledger)}
+
+    expected, move = awaited(home.chain.state), replica.ledgers.moving.move
+    target = closed_into(home.epoch) or (move.target if move else b"")
+    epochs = ((name, replica.chains.epoch(name)) for name in other_meshes(replica))
+    near = [
+        n for n, epoch in epochs if epoch and not replica.links.keys().isdisjoint(nodes_of(epoch))
+    ]
+    return {
+        "could_merge": [told(name) for name in near if name not in expected and not target],
+        "expects": [told(name) for name in expected],
+        "moves_to": told(target) if target else None,
+        "closed": bool(closed_into(home.epoch)),
+    }

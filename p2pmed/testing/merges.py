@@ -1,0 +1,485 @@
+"""Meshes that update, merge and lose a device to each other, under cuts and power loss.
+
+Three villages and a county begin apart, some on the rules of edition 5. Their devices hand out
+packs and take *tickets*: a spend that two villages can each apply, and that counts how often it was
+executed. Meanwhile the programs are updated, a device moves, the third village merges into the
+second and the second into the first, and somebody forges an import. In the end:
+
+1. nothing is final above a closing seal, and no vote key has a seat in two ledgers;
+2. no ledger, the county's included, has applied an entry twice;
+3. what a merged ledger applied is applied or in a discrepancy, and what it refused is not applied;
+4. every acknowledged ticket is judged and anchored, and no receipt has lost its verdict;
+5. no pack that was handed out is on a shelf;
+6. a ticket that only one device took is that device's, in the merged ledger and at the county.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping
+from functools import cache, partial
+from types import MappingProxyType
+from typing import Any, Final
+
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind, Refusal, Registry
+from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.epochs import epoch_of
+from p2pmed.ledger.state import Readable, Verdict, View
+from p2pmed.ledger.stored import next_epoch
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical import kinds
+from p2pmed.medical.supply.drugs.custody import Receive, Ship
+from p2pmed.medical.supply.drugs.handing import HandOver
+from p2pmed.medical.supply.drugs.packs import Commission
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState
+from p2pmed.mesh.county import closed_into
+from p2pmed.mesh.discrepancies import open_discrepancies
+from p2pmed.mesh.merging import MeshClose, MeshImport, admissions, awaited
+from p2pmed.mesh.seat_changes import MeshChange, MeshLeave
+from p2pmed.mesh.seats import standing
+from p2pmed.node.core import events
+from p2pmed.node.core.home_ledger import HomeLedger
+from p2pmed.node.core.replica import Replica
+from p2pmed.node.merges import admission, is_admitted
+from p2pmed.sync.founding import MeshPolicy
+from p2pmed.testing.clock import seeded
+from p2pmed.testing.defects import nothing
+from p2pmed.testing.planting import Patch, Plant, sown
+from p2pmed.testing.scenario import SeedOptions, SeedReport, report_of, state_of
+from p2pmed.testing.simulation import SimNode, Simulation
+from p2pmed.testing.supply import TOLD
+from p2pmed.testing.workload import EXPIRY_DAY, GTIN
+from p2pmed.values import replace
+from p2pmed.wire.codec import Count, Wire
+
+WAIT_MS: Final = 120_000
+PACKS_EACH: Final = 4
+TICKETS: Final = 40
+_TICKET: Final = b"x/ticket/"
+_EXECUTED: Final = b"x/executed/"
+
+
+class TakeTicket(Wire):
+    """A spend for trials: each number can be taken once."""
+
+    number: Count
+
+
+def _ticket(number: int) -> bytes:
+    return _TICKET + number.to_bytes(2, "big")
+
+
+def _check(act: Act[TakeTicket], view: View) -> Checked:
+    epoch = epoch_of(view)
+    if act.body.number >= TICKETS and epoch and epoch.ledger == act.entry.envelope.ledger:
+        return Rejection.MALFORMED  # a refusal that another ledger would not give
+    other = view.get(_ticket(act.body.number))
+    if other in (None, act.entry.id):
+        return None
+    return Refusal(reason=Rejection.UNIT_DISPENSED, other=other or b"")
+
+
+def _apply(act: Act[TakeTicket], view: View) -> None:
+    view.put(_ticket(act.body.number), act.entry.id)
+    view.put(_EXECUTED + act.entry.id, (view.get(_EXECUTED + act.entry.id) or b"") + b"1")
+
+
+TAKE: Final = Kind(name="ward.ticket", body=TakeTicket, check=_check, apply=_apply, since=6)
+
+
+@cache
+def programs() -> tuple[Registry, Registry]:
+    """The types of a program of edition 5, and those of today's with tickets."""
+    old = [
+        replace(kind, until=0) if kind.until > 5 else kind for kind in kinds() if kind.since <= 5
+    ]
+    return Registry(old), Registry([*kinds(), TAKE])
+
+
+def _replica(node: SimNode) -> Replica:
+    assert node.replica is not None
+    return node.replica
+
+
+def _home(node: SimNode) -> HomeLedger:
+    assert node.home is not None
+    return node.home
+
+
+class _Stuck(Exception):
+    """The story cannot go on; the violation is reported."""
+
+
+class Merges:
+    """One seed of the story."""
+
+    def __init__(self, seed: int) -> None:
+        self.simulation = Simulation(seed, extra_kinds=[TAKE])
+        self._dice = dice = seeded(seed, "merges")
+        sizes = dice.choice((1, 2, 3)), dice.choice((2, 3, 4)), dice.choice((1, 1, 2))
+        self.villages = [
+            [self._add(f"{v}{n}") for n in range(size)]
+            for v, size in zip("abc", sizes, strict=True)
+        ]
+        self.county = self._add("county", ("county", "hospital"), "county")
+        self.clinics = [node for village in self.villages for node in village]
+        self.ledgers: list[bytes] = []
+        self._packs: dict[str, list[str]] = {}
+        self._handed: list[tuple[SimNode, Entry, str]] = []
+        self._taken: list[tuple[SimNode, Entry, int]] = []
+        self._said: dict[bytes, Verdict] = {}
+        """By ticket: the verdict that its receipt has shown."""
+
+    def _add(self, name: str, roles: tuple[str, ...] = ("clinic",), place: str = "") -> SimNode:
+        policy = MeshPolicy(follow=False)
+        return self.simulation.add_node(
+            name, roles=roles, place=place or f"county/{name}", policy=policy
+        )
+
+    def play(self) -> None:
+        """All of it, until something breaks."""
+        first, second, third = self.villages
+        try:
+            self._form()
+            self._deliver()
+            self._live(8)
+            for node in self._dice.sample(self.simulation.nodes, len(self.simulation.nodes)):
+                self._install(node, programs()[1])
+                self._live(1)
+            self._calm(lambda: all(self._is_updated(node) for node in self.simulation.nodes))
+            if self._dice.random() < 0.5:
+                self._move(second.pop(), second, first)
+            self._merge(third, second)
+            self._merge(second, first)
+            self._calm(self._has_ended)
+            self._seat_newcomer()
+            self._calm(self._has_ended)
+        except _Stuck:
+            return
+        self._check()
+
+    # --- the story --------------------------------------------------------------------------
+
+    def _form(self) -> None:
+        simulation, meshes = self.simulation, [*self.villages, [self.county]]
+        simulation.separate(*meshes)
+        for mesh in meshes:
+            for node in mesh if self._dice.random() < 0.5 else ():
+                self._install(node, programs()[0])
+        simulation.run_for(2_000)
+        for mesh in meshes:
+            simulation.found(mesh[0], mesh[1:], engine=self._dice.choice(("bft", "raft")))
+        simulation.run_for(1_000)
+        for first, *others in meshes:
+            for node in others:
+                simulation.command(node, partial(events.AcceptOffer, proposer=first.key))
+        self._until(lambda: all(node.home for node in simulation.nodes), "no mesh formed")
+        self.ledgers = [_home(village[0]).ledger for village in self.villages]
+
+    def _install(self, node: SimNode, program: Registry) -> None:
+        self.simulation.crash(node)
+        node.registry = program
+        self.simulation.start(node)
+
+    def _deliver(self) -> None:
+        self._calm(self.simulation.settled)
+        sent = []
+        for node in self.clinics:
+            serials = self._packs[node.name] = [f"{node.name}-{n}" for n in range(PACKS_EACH)]
+            made = Commission(
+                gtin=GTIN, lot="L", expiry=EXPIRY_DAY, serials=tuple(serials), maker=self.county.key
+            )
+            self._write(self.county, made)
+            units = tuple(Pack(gtin=GTIN, serial=serial) for serial in serials)
+            sent.append(self._write(self.county, Ship(units=units, to=node.key)))
+        self._calm(self.simulation.settled)
+        for node, shipment in zip(self.clinics, sent, strict=True):
+            self._write(node, Receive(shipment=shipment.id))
+        self._calm(self.simulation.settled)
+
+    def _live(self, rounds: int) -> None:
+        """Work, with faults."""
+        simulation, dice = self.simulation, self._dice
+        for _ in range(rounds):
+            fate, node = dice.random(), dice.choice(simulation.nodes)
+            if fate < 0.25:
+                simulation.separate(*self.villages, [self.county])
+            elif fate < 0.4:
+                simulation.cut(dice.sample(simulation.nodes, dice.randint(1, 3)))
+            elif fate < 0.6:
+                simulation.crash(node)
+            else:
+                simulation.mend()
+                simulation.separate()
+            for node in dice.sample(self.clinics, 2):
+                self._work(node)
+            simulation.run_for(dice.choice((50, 400, 1_500, 3_000)))
+            for node in simulation.nodes:
+                if not node.up and dice.random() < 0.5:
+                    simulation.start(node)
+            self._read_receipts()
+
+    def _work(self, node: SimNode) -> None:
+        if node.replica is None:
+            return
+        if self._packs[node.name] and self._dice.random() < 0.3:
+            serial = self._packs[node.name].pop()
+            body = HandOver(gtin=GTIN, serial=serial, told=TOLD, note=None)
+            self._handed.append((node, self._write(node, body, node.entropy.token(16)), serial))
+        elif node.replica.registry.find(TAKE.name, 1) is not None:
+            number = self._dice.randrange(TICKETS + TICKETS // 4)
+            self._taken.append((node, self._write(node, TakeTicket(number)), number))
+
+    def _admit(self, host: list[SimNode], guest: list[SimNode], *, closes: bool) -> bytes:
+        self._calm(self._is_at_rest)
+        ledger, target = _home(guest[0]).ledger, _home(host[0]).ledger
+        for node in self._voices(host):
+            self._write(node, admission(_replica(node), ledger, closes=closes))
+        self._calm(
+            lambda: all(
+                ledger in admissions(_home(host[0]).chain.state)
+                and is_admitted(_replica(node), _home(node), target, closes=closes)
+                for node in guest
+            )
+        )
+        return target
+
+    def _voices(self, mesh: list[SimNode]) -> list[SimNode]:
+        seats = [node for node in mesh if _home(node).seat is not None]
+        return self._dice.sample(seats, _home(mesh[0]).epoch.liars + 1)
+
+    def _move(self, node: SimNode, old: list[SimNode], new: list[SimNode]) -> None:
+        target = self._admit(new, [*old, node], closes=False)
+        self._write(node, MeshLeave(epoch=_home(node).epoch.number))
+        self._calm(lambda: _home(node).seat is None)
+        request = self.simulation.command(node, lambda n: events.MoveToLedger(n, target))
+        self._until(lambda: request in self.simulation.replies, "the move did not begin")
+        self.simulation.oracle.admitted.add((_home(node).ledger, target))
+        self._live(3)
+        new.append(node)
+        self._calm(lambda: _home(node).ledger == target and self._is_at_rest())
+
+    def _merge(self, guest: list[SimNode], host: list[SimNode]) -> None:
+        target = self._admit(host, guest, closes=True)
+        self.simulation.oracle.admitted.add((_home(guest[0]).ledger, target))
+        self._forge(self._dice.choice(guest), target)
+        for node in self._voices(guest):
+            self._write(node, MeshClose(into=target))
+        self._live(5)
+        host += guest
+        guest.clear()
+        self._calm(
+            lambda: all(_home(node).ledger == target for node in host) and self._is_at_rest()
+        )
+
+    def _forge(self, node: SimNode, target: bytes) -> None:
+        """Claim that the mesh has applied nothing."""
+        ledger, height = _home(node).ledger, _home(node).chain.height
+        count = sum(len(b.entries) for b in _replica(node).villages.blocks(ledger, 0, height))
+        if height <= 256:
+            self._write(
+                node, MeshImport.of(target, ledger, 0, height, [Verdict(code="no")] * count)
+            )
+
+    def _seat_newcomer(self) -> None:
+        mesh = self.villages[0]
+        home = _home(mesh[0])
+        node = self._dice.choice([each for each in mesh if _home(each).seat is None])
+        change = MeshChange(epoch=home.epoch.number, add=(node.key,), remove=(), liars=0)
+        self._write(mesh[0], change)
+        self._calm(lambda: _home(node).engine is not None)
+        self._work(node)
+
+    # --- waiting ----------------------------------------------------------------------------
+
+    def _write(self, node: SimNode, body: Wire, subject: bytes = b"") -> Entry:
+        follows = _replica(node).registry.of(body).follows(body, _replica(node).overlay.state())
+        refs = tuple(dict.fromkeys(filter(None, follows)))
+        request = self.simulation.submit(node, Draft(body=body, subject=subject, refs=refs))
+        self._until(lambda: request in self.simulation.replies, "an entry was not stored")
+        return self.simulation.replies[request].entries[-1]
+
+    def _calm(self, done: Callable[[], bool]) -> None:
+        """End all faults, and wait for ``done``."""
+        simulation = self.simulation
+        simulation.mend()
+        simulation.separate()
+        for node in simulation.nodes:
+            if not node.up:
+                simulation.start(node)
+        end = simulation.now + WAIT_MS
+        while not done():
+            self._require(simulation.now < end, "no end of waiting")
+            simulation.run_for(500)
+
+    def _until(self, done: Callable[[], bool], otherwise: str) -> None:
+        self._require(self.simulation.run_until(done, WAIT_MS), otherwise)
+
+    def _require(self, holds: bool, otherwise: str) -> None:
+        if not holds:
+            self._violated("progress", f"{otherwise}: {state_of(self.simulation)}")
+        if self.simulation.oracle.violations:
+            raise _Stuck
+
+    def _is_updated(self, node: SimNode) -> bool:
+        return _home(node).chain.rules == _replica(node).machine.rules_hash
+
+    def _is_at_rest(self) -> bool:
+        moving = any(_replica(node).ledgers.moving.move for node in self.clinics)
+        return not moving and self.simulation.settled()
+
+    def _has_ended(self) -> bool:
+        state = _home(self.villages[0][0]).chain.state
+        if awaited(state) or not self._is_at_rest():
+            return False
+        if not all(standing(state, node.key) for node in self.clinics):
+            return False
+        written = [*self._taken, *self._handed]
+        return all(_replica(n).is_anchored(e) and self._verdict(n, e) for n, e, _ in written)
+
+    # --- what must hold ---------------------------------------------------------------------
+
+    def _verdict(self, node: SimNode, entry: Entry) -> Verdict | None:
+        """What the author's receipt says, once that is more than that the entry waits."""
+        height = _home(node).chain.height_of(entry)
+        place = _replica(node).ledgers.moving.final_place(entry, height)
+        waits = place is None or place[2].code in (Rejection.UNKNOWN_TYPE, Rejection.CARRIED)
+        return None if place is None or waits else place[2]
+
+    def _read_receipts(self) -> None:
+        for node, entry, _ in self._taken:
+            durable = node.up and not node.flushing
+            verdict, said = (
+                self._verdict(node, entry) if durable else None,
+                self._said.get(entry.id),
+            )
+            if verdict is not None and said is not None and verdict != said:
+                self._violated("no receipt falls", f"{node.name}: {said.code}, {verdict.code}")
+            if verdict is not None:
+                self._said[entry.id] = verdict
+
+    def _check(self) -> None:
+        self._read_receipts()
+        self._check_seats()
+        merged, county = (_home(n).chain.state for n in (self.villages[0][0], self.county))
+        gone = {serial for node, entry, serial in self._handed}
+        takers = Counter(number for _, _, number in self._taken if number < TICKETS)
+        for state in (merged, county):
+            if any(len(times) > 1 for _, times in state.scan(_EXECUTED)):
+                self._violated("nothing is applied twice", "a ticket")
+            if sum(row.state is UnitState.DISPENSED for _, row in UNITS.scan(state)) != len(gone):
+                self._violated("no pack is back on the shelf", f"{len(gone)} were handed out")
+            for _, entry, number in self._taken:
+                if takers[number] == 1 and state.get(_ticket(number)) != entry.id:
+                    self._violated("as if one mesh had done it", f"ticket {number}")
+        self._check_imports(merged)
+        for node in self.simulation.nodes:
+            self.simulation.check_bounds(node)
+
+    def _check_imports(self, merged: Readable) -> None:
+        disputed = {name for row in open_discrepancies(merged) for name in (row.first, row.second)}
+        for _, entry, number in self._taken:
+            first = self.simulation.oracle.verdicts.get((entry.envelope.ledger, entry.id))
+            applied = merged.get(_EXECUTED + entry.id) is not None
+            if first is None or first[1].code == Rejection.UNKNOWN_TYPE:
+                continue
+            if applied != first[1].applied and (applied or entry.id not in disputed):
+                self._violated("a merge changes no meaning", f"ticket {number}: {first[1].code}")
+
+    def _check_seats(self) -> None:
+        chains, seen = _replica(self.county).chains, dict[bytes, bytes]()
+        for ledger in self.ledgers:
+            founding = chains.founding(ledger)
+            assert founding is not None
+            seals = list(chains.seals(ledger, chains.height(ledger)))
+            for epoch in (founding.genesis.epoch(), *filter(None, map(next_epoch, seals))):
+                for seat in () if closed_into(epoch) else epoch.validators:
+                    if seen.setdefault(seat.vote_key, ledger) != ledger:
+                        self._violated("one ledger for each vote key", seat.node.hex()[:12])
+            end = seals[-1].block.header.height if ledger != self.ledgers[0] else None
+            if end is not None and (ledger, end + 1) in self.simulation.oracle.blocks:
+                self._violated("nothing is final above a seal", ledger.hex()[:12])
+
+    def _violated(self, promise: str, detail: str) -> None:
+        self.simulation.oracle.report(self.simulation.now, promise, detail)
+
+    def report(self) -> SeedReport:
+        """What happened so far."""
+        notes = {"tickets": len(self._taken), "packs handed out": len(self._handed)}
+        return report_of(self.simulation, "merge", notes=notes)
+
+
+_LATE: Final = "p2pmed.mesh.late_machine:LateMachine"
+
+
+def _as_applied(original: Any) -> Any:
+    return lambda self, entry, first, *rest: original(self, entry, Verdict(code="applied"), *rest)
+
+
+def _twice(original: Any) -> Any:
+    return lambda *given: (original(*given), original(*given))[0]
+
+
+def _keeps_keys(original: Any) -> Any:
+    return lambda self, turn, home, move: self._keep(turn, replace(move, keyed=True))
+
+
+def _not_for(name: str) -> Callable[[Any], Any]:
+    return lambda original: (
+        lambda self, entry, *rest: entry.kind != name and original(self, entry, *rest)
+    )
+
+
+def _defect(rule: str, promise: str, patch: Patch) -> Plant:
+    return Plant(
+        rule=rule,
+        source="spec/merging.md",
+        promise=promise,
+        found_within=3,
+        patches=(patch,),
+    )
+
+
+DEFECTS: Final[Mapping[str, Plant]] = MappingProxyType(
+    {
+        "old vote keys": _defect(
+            "a device that arrives gives up the vote keys that it published",
+            "progress",
+            Patch("p2pmed.node.core.moving:Moving", "_renew_keys", _keeps_keys),
+        ),
+        "resumed twice": _defect(
+            "a waiting entry is executed once",
+            "nothing is applied twice",
+            Patch(_LATE, "_execute_waiting", _twice),
+        ),
+        "refusals imported": _defect(
+            "what a ledger refused stays refused when it is imported",
+            "a merge changes no meaning",
+            Patch(_LATE, "_execute_spend", _as_applied),
+        ),
+        "nothing resumed": _defect(
+            "an entry that waits is executed when the ledger can",
+            "progress",
+            Patch("p2pmed.node.core.resuming:Resuming", "_note", nothing),
+        ),
+        "packs not imported": _defect(
+            "all spends of a merged ledger are imported",
+            "no pack is back on the shelf",
+            Patch(_LATE, "_is_to_import", _not_for("drug.dispense")),
+        ),
+        "tickets not imported": _defect(
+            "a spend of any type is imported",
+            "as if one mesh had done it",
+            Patch(_LATE, "_is_to_import", _not_for(TAKE.name)),
+        ),
+    }
+)
+
+
+def play(seed: int, options: SeedOptions) -> SeedReport:
+    """The scenario ``merge``."""
+    with sown(DEFECTS[options.planted] if options.planted else Plant()):
+        merges = Merges(seed)
+        merges.play()
+    return merges.report()

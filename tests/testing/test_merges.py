@@ -1,0 +1,22 @@
+"""Meshes that update and merge under faults; many seeds are ``tox -e merge``."""
+
+from __future__ import annotations
+
+import pytest
+
+from p2pmed.testing.merges import DEFECTS, play
+from p2pmed.testing.scenario import SeedOptions
+
+
+@pytest.mark.parametrize("seed", [0, 1])
+def test_nothing_is_lost_or_doubled(seed):
+    """All six invariants of the scenario hold."""
+    report = play(seed, SeedOptions())
+    assert report.violations == ()
+    assert report.notes["tickets"] > 10
+
+
+@pytest.mark.parametrize("name", DEFECTS)
+def test_a_planted_defect_is_found(name):
+    """Each breaks one rule of ``spec/merging.md``."""
+    assert DEFECTS[name].promise in play(0, SeedOptions(planted=name)).promises
