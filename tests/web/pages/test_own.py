@@ -12,7 +12,7 @@ from served_pages import PASSPHRASE, Clinic
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import AllergyIntolerance, Condition, Demographics, PatientName, ShredReason
-from p2pmed.medical.patient.cards import reader
+from p2pmed.medical.patient.cards import service as reader
 from p2pmed.testing.homes import local_network
 from p2pmed.web.pages import own
 
