@@ -21,9 +21,9 @@ from p2pmed.functions.columns import field_lines
 from p2pmed.functions.finding import several
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
-from p2pmed.medical.care.prescriptions.privacy import ASK_OTHERS, CONSIDERED
 from p2pmed.medical.patient.cards.words import scanned
 from p2pmed.medical.supply.medicines.checks import ASK
+from p2pmed.medical.supply.medicines.gate import ASK_OTHERS, CONSIDERED
 from p2pmed.node.functions import functions
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.wire.faults import PATTERNS, SAID

@@ -41,6 +41,7 @@ FOLDERS: Final = (
     "exchange.epcis",
     "care.prescriptions",
     "supply.stockbook",
+    "supply.medicines",
     "supply.supplies",
     "supply.equipment",
     "supply.waste",

@@ -15,7 +15,7 @@ _TYPES_OF: Final = {
     Category.DEMOGRAPHICS: "Patient Person RelatedPerson",
     Category.MEDICATION: (
         "Medication MedicationAdministration MedicationDispense MedicationKnowledge "
-        "MedicationRequest MedicationStatement"
+        "MedicationRequest MedicationStatement DetectedIssue"
     ),
     Category.LABORATORY: "DiagnosticReport MolecularSequence Specimen",
     Category.IMAGING: "ImagingStudy Media",

@@ -21,7 +21,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.search.namesakes import namesakes
-from p2pmed.medical.record.typed import Demographics, Immunization, PatientName
+from p2pmed.medical.record.typed import Demographics, PatientName
 from p2pmed.sentences import joined, say
 from p2pmed.values import Moment, replace
 from p2pmed.wire.hashing import digest
@@ -167,6 +167,7 @@ class PhoneVisits:
             diagnoses=visit.diagnoses,
             signs=visit.signs,
             gives=visit.gives,
+            happened=True,
             note="\n".join(filter(None, told)),
             next_visit=coming,
             at=at_ms,
@@ -188,14 +189,11 @@ class PhoneVisits:
                 notes = objects(parse(item.resource, "record").get("note"))
                 if any(note in plain(each.get("text")) for each in notes):
                     return ()  # before a power cut
-        try:
-            vaccines.find(typed)
-        except ConfigError:  # none of the schedule's: in the words that were typed
-            made = Immunization(patient=patient, vaccine=typed, occurred=moment, lot=lot, note=note)
-            await self._node.patients.add(made)
-            return ()
         day = (moment.date() - EPOCH).days
-        return (await vaccines.give(patient, typed, lot=lot, on=day, because=note)).doubts
+        given = await vaccines.give(
+            patient, typed, lot=lot, on=day, because=note, happened=True, unlisted=True
+        )
+        return given.doubts
 
     def _person(self, new: NewPerson, patient: bytes) -> tuple[Demographics, list[str]]:
         """Somebody to be registered, and what was typed that is no telephone or age."""

@@ -14,8 +14,8 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import Written
 from p2pmed.medical.care.prescriptions.answers import Gave, Shown
-from p2pmed.medical.care.prescriptions.precautions import Against
 from p2pmed.medical.care.prescriptions.questions import BoxUnseen
+from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.values import Discreet
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site

@@ -17,10 +17,10 @@ from markupsafe import Markup
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
-from p2pmed.medical.care.prescriptions.precautions import Against, allergic_to
 from p2pmed.medical.care.prescriptions.showing import OVER
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.supply.medicines.checks import COMPARE
+from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
@@ -126,8 +126,8 @@ async def open_despite(node: Node, patient: bytes) -> tuple[str, ...]:
     lines = node.prescriptions.unfinished(patient=patient).prescriptions
     told = []
     for medicine in dict.fromkeys(each.medicine for each in lines if each.state not in OVER):
-        found = await allergic_to(node, patient, medicine)
-        told += [f"{medicine}: {each.text}" for each in found if COMPARE not in each.text]
+        found = (await node.medicines.screen(patient, medicine)).whole.found
+        told += [f"{medicine}: {e.text}" for e in found if e.is_allergy and COMPARE not in e.text]
     return tuple(told)
 
 

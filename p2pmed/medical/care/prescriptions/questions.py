@@ -10,26 +10,20 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
+from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found, place_of
 from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
-from p2pmed.medical.supply.medicines.checks import ASK, Finding, named_in
-from p2pmed.medical.supply.medicines.tables import Level, substances
+from p2pmed.medical.supply.medicines.checks import ASK, Checked, Finding, named_in
+from p2pmed.medical.supply.medicines.gate import CONSIDERED, REASON, Against, Judged, sentences
+from p2pmed.medical.supply.medicines.listing import tables_at
+from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.sentences import say
 
 ALONE_DAYS: Final = 7
 """For how long a pharmacy that is cut off may give, where another one could be giving it too."""
-
-
-class Against(ConfigError):
-    """Something speaks against a prescription, and nobody has answered for it."""
-
-    def __init__(self, message: str, *, hint: str, grave: bool) -> None:
-        super().__init__(message, hint=hint)
-        self.grave = grave
-        """Whether a reason alone is not enough."""
 
 
 class BoxUnseen(ConfigError):
@@ -85,19 +79,45 @@ def ask_about(desk: Desk, found: Found, medicine: str, reason: str) -> tuple[str
     return () if same else (f"allergies, and what {medicine} does not go with. {ASK}",)
 
 
-def ask_about_allergies(said: Prescribed, found: Sequence[Finding], because: str) -> bool:
-    """Whether something was ``found`` that the prescriber had not answered for.
+def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[str, ...]:
+    """What was found, with the reason why it is prescribed all the same.
+
+    Raises ``Against`` with all findings if nobody has given one, or if a second person is needed.
+    """
+    found = sentences(checked.found)
+    told, grave = " ".join(found), any(each.level is Level.STOP for each in checked.found)
+    if found and not because.strip():
+        hint = "prescribe something else, or say why it is right (--because)"
+        raise Against(f"CHECK FIRST: {told}", hint=hint, grave=grave)
+    if grave and not second:
+        raise Against(
+            f"DO NOT PRESCRIBE IT ALONE: {told}",
+            grave=True,
+            hint="prescribe something else, or let a second person who may prescribe sign too "
+            "(--person, in a terminal of this computer)",
+        )
+    return tuple(f"{text}{REASON}{because.strip()}"[:200] for text in found)
+
+
+def unanswered(said: Prescribed, judged: Judged) -> list[Finding]:
+    """What the gate finds today, and the prescriber has not answered for."""
+    seen = (*said.accepted, *said.unchecked)
+
+    def is_seen(each: Finding) -> bool:
+        # A sheet does not say which closed finding it was; a grave one had a second person.
+        is_closed = each not in judged.shared.found and (each.level < Level.STOP or said.agreed)
+        texts = (each.text, CONSIDERED) if is_closed else (each.text,)
+        return any(line.startswith(text[:200].rstrip(".")) for line in seen for text in texts)
+
+    return [each for each in judged.whole.found if each.level > Level.NOTE and not is_seen(each)]
+
+
+def ask_about_findings(new: Sequence[Finding], because: str) -> bool:
+    """Whether there are findings that the prescriber had not answered for.
 
     Raises ``Against`` unless somebody says why it is given all the same. What is grave takes two
     people, so it needs a new prescription.
     """
-    seen = (*said.accepted, *said.unchecked)
-    new = [
-        each
-        for each in found
-        if each.level > Level.NOTE
-        and not any(line.startswith(each.text[:200].rstrip(".")) for line in seen)
-    ]
     told = " ".join(each.text for each in new)
     if any(each.level is Level.STOP for each in new):
         hint = "the prescriber has not answered for this: ask for a new prescription"
@@ -110,7 +130,7 @@ def ask_about_allergies(said: Prescribed, found: Sequence[Finding], because: str
 
 def is_same(desk: Desk, prescribed: str, given: str) -> bool | None:
     """Whether two names are of one substance; ``None`` if no published table knows them both."""
-    tables = substances(desk.state())
+    tables = tables_at(desk.state(), place_of(desk))
     one, other = ({each.code for each in named_in(name, tables)} for name in (prescribed, given))
     return one == other if one and other else None
 

@@ -21,6 +21,7 @@ from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.care.prescriptions import words
 from p2pmed.medical.care.prescriptions.answers import (
     Ended,
@@ -59,14 +60,15 @@ from p2pmed.medical.care.prescriptions.finding import (
 )
 from p2pmed.medical.care.prescriptions.in_records import patient_of, prescriptions_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
-from p2pmed.medical.care.prescriptions.precautions import accepted, agreed, allergic_to, precautions
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
 from p2pmed.medical.care.prescriptions.questions import (
+    accepted,
     ask_about,
-    ask_about_allergies,
+    ask_about_findings,
     left_of,
     refusal,
     refuse_alone,
+    unanswered,
 )
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
@@ -86,14 +88,19 @@ from p2pmed.medical.record.access.medicine_names import (
 )
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Place
+from p2pmed.medical.supply.drugs import typed_code
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
 from p2pmed.medical.supply.medicines.checks import ASK, Finding, Order
-from p2pmed.medical.supply.medicines.quantities import Unit, spelled, strength_of, unit_for
+from p2pmed.medical.supply.medicines.gate import Against, sentences
+from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled, strength_of, unit_for
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import replace
+from p2pmed.wire import cbor
 from p2pmed.wire.codec import Wire
+from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -162,6 +169,7 @@ class Prescriptions:
         because: Annotated[
             str, Says(help="why it is right, whatever speaks against it", limit=120)
         ] = "",
+        lot: Annotated[str, Says(help="of loose goods; else what ends first", limit=20)] = "",
     ) -> Gave:
         """Hand over all or part of a prescription.
 
@@ -178,11 +186,11 @@ class Prescriptions:
         if 0 < count - other.count(left) < pack:
             count = other.count(left)  # the last pack is given whole, and nothing is owed
         wanted = other.booked(count, left)
-        allergies = await self._allergies(found, other.prescribed.medicine)
-        if ask_about_allergies(found.prescribed, allergies or (), because):
+        new, gaps = await self.against(found, other.prescribed)
+        if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
-        if allergies is None and is_ours(self._desk, found):
-            unchecked += (f"allergies recorded since it was prescribed. {ASK}",)
+        unchecked += gaps
+        loose = [] if scan else self._loose(found, other.prescribed, count, lot)
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
@@ -192,7 +200,8 @@ class Prescriptions:
         packs = await self._hand_out(as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
         body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
-        receipt = await self._write(found.name, body)
+        draft = Draft(body=body, subject=found.name)
+        [receipt] = await self._node.submit_drafts([draft], local=lambda _: loose)
         after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
         return Gave(
             receipt=receipt,
@@ -258,6 +267,8 @@ class Prescriptions:
             raise ConfigError("prescription: this place has given nothing that could be undone")
         last = max(own, key=lambda given: written_at(self._desk, given))  # not by their days
         await self._take_back(found, last)
+        earlier = written_at(self._desk, last)
+        await self._node.medicines.loose.take_back(self._booking(found, before=earlier))
         return await self._write(found.name, PrescriptionUndo(prescription=found.id, given=last))
 
     @act(example="3f2a91c7 not-wanted", words=words.ended)
@@ -421,11 +432,9 @@ class Prescriptions:
                 hint="leave it out, and any pharmacy may fill it",
             )
         prescribed = await self._prescribed(patient, wanted, spelled(dose) if dose else "")
-        strength = strength_of(wanted.medicine)
-        one = strength.in_one(wanted.unit) if strength else None
-        daily = dose * wanted.times * one if dose and one else None
-        order = Order(medicine=wanted.medicine, daily=daily)
-        whole, checked = await precautions(self._node, patient, order)
+        order = Order(medicine=wanted.medicine, daily=_daily(prescribed))
+        judged = await self._node.medicines.screen(patient, order)
+        whole, checked = judged.whole, judged.shared
         accepted(whole, because, second)  # the prescriber answers for closed findings too
         against = accepted(checked, because, second)
         said = (prescribed.patient, prescribed.birth, wanted.medicine, *against)
@@ -434,7 +443,7 @@ class Prescriptions:
             checked=checked.checked,
             unchecked=_fitting(checked.unchecked),
             accepted=against[:8],
-            agreed=agreed(self._node, second if against else (), said),
+            agreed=self._node.medicines.agreed(second if against else (), said),
         )
         return on_sheet, _fitting(whole.unchecked)
 
@@ -604,9 +613,43 @@ class Prescriptions:
                 return {**told, "phone": handed.reach}
         return {}
 
-    async def _allergies(self, found: Found, medicine: str) -> tuple[Finding, ...] | None:
+    async def against(
+        self, found: Found, said: Prescribed
+    ) -> tuple[list[Finding], tuple[str, ...]]:
+        """What the gate finds today that the prescriber has not answered for, and what it cannot
+        check because the record is closed here.
+        """
         patient = await patient_of(self._node, found)
-        return None if patient is None else await allergic_to(self._node, patient, medicine)
+        if patient is None:
+            gap = (f"allergies recorded since it was prescribed. {ASK}",)
+            return [], gap if is_ours(self._desk, found) else ()
+        order = Order(medicine=said.medicine, daily=_daily(said), is_new=False)
+        return unanswered(said, await self._node.medicines.screen(patient, order)), ()
+
+    def _loose(
+        self, found: Found, said: Prescribed, count: int, lot: str
+    ) -> list[tuple[bytes, bytes]]:
+        """The row that lowers the loose stock, if the medicine lies here.
+
+        Raises ``Against`` if it would come from a lot that is recalled, set aside or expired.
+        """
+        medicines, day = self._node.medicines, self._desk.days.this_day()
+        row, store = medicines.row_of(said.medicine, said.unit), medicines.loose.store
+        if row is None or row.unit is not said.unit or row.code not in medicines.loose.lying(store):
+            return []
+        lots, against = medicines.loose.pick(
+            row.code, count, lot=typed_code(lot), source=store, day=day, days=0
+        )
+        if told := " ".join(sentences(against)):
+            raise Against(f"DO NOT GIVE IT: {told}", hint="take another one", grave=True)
+        return [medicines.loose.row(self._booking(found), row.code, lots, source=store, day=day)]
+
+    def _booking(self, found: Found, before: int = 2**64) -> bytes:
+        """The stock book's number for what this place gives after all that it gave ``before``."""
+        here = place_of(self._desk)
+        own = (written_at(self._desk, e) for e, row in found.facts.written if row.place == here)
+        earlier = sum(each < before for each in own)
+        return digest("booking", cbor.encode([found.key or b"", here, earlier]))[:NUMBER_BYTES]
 
     async def _hand_out(
         self, found: Found, scans: tuple[str, ...], quantity: int
@@ -615,6 +658,13 @@ class Prescriptions:
 
     async def _take_back(self, found: Found, given: bytes) -> None:
         await take_back(self._node, found, given)
+
+
+def _daily(said: Prescribed) -> Fraction | None:
+    """Micrograms on a day on which it is taken, if the prescription says."""
+    strength = strength_of(said.medicine)
+    one = strength.in_one(said.unit) if strength else None
+    return exact(said.dose, "dose") * said.times * one if said.dose and one else None
 
 
 def _fitting(unchecked: Sequence[str]) -> tuple[str, ...]:

@@ -114,6 +114,8 @@ class Vaccinated(Written, Discreet, kw_only=True):
     """Why it was not given; empty if it was."""
     dose_verdict: Verdict | None = None
     """The same as ``verdict``, which in JSON is the ledger's."""
+    unchecked: tuple[str, ...] = ()
+    """What could not be checked, and what to ask."""
 
 
 class DueVaccine(Value, kw_only=True):

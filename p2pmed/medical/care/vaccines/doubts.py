@@ -22,7 +22,7 @@ from p2pmed.medical.care.vaccines.engine import (
 )
 from p2pmed.medical.care.vaccines.products import TD, Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
-from p2pmed.medical.patient.chart import Pregnancy, age_of
+from p2pmed.medical.patient.chart import age_of
 from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import replace
 
@@ -63,8 +63,6 @@ def against(
 ) -> Iterator[str]:
     """Sentences about a dose of ``product`` on ``day``; none if all is well."""
     vaccine = product.line
-    if child.died:
-        yield "The record says that this person has died."
     age = age_of(child.birth_date, day)
     if product.word in TD and age.is_known and age.youngest < TD_FROM_MONTHS:
         yield "Td is for children from four years on: it does not protect against whooping cough."
@@ -99,12 +97,6 @@ def against(
     if following is not None and following.is_over(day) and following.until is not None:
         last_day = following.until - timedelta(days=1)
         yield f"{vaccine.name} is given until {last_day} at this age."
-
-
-def against_in_pregnancy(product: Product, pregnancy: Pregnancy) -> Iterator[str]:
-    """A sentence about a live vaccine, if a record speaks for a pregnancy."""
-    if product.is_live and pregnancy.is_likely:
-        yield f"{product.name} is a live vaccine, and the record says that she may be pregnant."
 
 
 def _may_not_fit(vaccines: Sequence[Vaccine], product: Product, child: Child, day: date) -> bool:

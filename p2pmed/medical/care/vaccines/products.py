@@ -12,6 +12,7 @@ from p2pmed.medical.care.vaccines.doses import Dose
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.record.typed import Coding
 from p2pmed.medical.record.typed_fields import CVX
+from p2pmed.medical.supply.medicines.checks import Order
 from p2pmed.values import Value
 
 NAMES: Final = {
@@ -51,6 +52,19 @@ class Product(Value, kw_only=True):
     def is_live(self) -> bool:
         """Whether it is a live vaccine. Schedules do not mark BCG, which needs no interval."""
         return self.line.live or BCG in self.line.products
+
+    @property
+    def order(self) -> Order:
+        """For the gate. Td stands on the line of pentavalent, and has none of its other parts."""
+        words = (self.word, *([] if self.word in TD else [self.line.name]))
+        known_as = tuple(each for each in words if each and not each.isdecimal())
+        return Order(
+            medicine=self.name,
+            daily=None,
+            ingredients=(*known_as, *(["td"] if self.word in TD else [])),
+            is_vaccine=True,
+            is_live=self.is_live,
+        )
 
     @property
     def coding(self) -> Coding | str:

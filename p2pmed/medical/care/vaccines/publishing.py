@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Annotated, Any
+
+import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Day
@@ -16,10 +19,32 @@ from p2pmed.medical.care.vaccines.answers import Published
 from p2pmed.medical.care.vaccines.products import Product, line_for, named
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.table_file import SHEET, read_schedule, who_schedule
+from p2pmed.medical.supply.medicines.starter import StarterPart, confirmed_by
+from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 
 KIND = "vaccine.schedule"
+
+
+@cache
+def _shipped(by: str) -> tuple[Vaccine, ...]:
+    return read_schedule(who_schedule(), since=0, confirmed_by=by).vaccines
+
+
+@cache
+def usual_vaccines() -> tuple[Vaccine, ...]:
+    """Names and codes without ages: where there is no schedule, doses are recorded by these."""
+    return tuple(msgspec.structs.replace(each, courses=()) for each in _shipped(""))
+
+
+def _by_name(name: str) -> Product:
+    """A vaccine that the schedule lacks. Whether it is live is known of the usual ones only."""
+    word, usual = name.casefold(), usual_vaccines()
+    if line := line_for(usual, (word,)):
+        return named(line, word)
+    line = msgspec.structs.replace(usual[0], code="other", name=name, products=(word,), live=False)
+    return Product(line=line, word=word, name=name)
 
 
 class VaccineStore:
@@ -30,24 +55,32 @@ class VaccineStore:
 
     @property
     def schedule(self) -> tuple[Vaccine, ...]:
-        """What is given now, in the order of the card."""
-        return schedule_on(self._desk.state(), self._desk.days.this_day())
+        """What is given now, in the order of the card: what is published, else the starter set's
+        schedule if this place has adopted it.
+        """
+        state = self._desk.state()
+        if published := schedule_on(state, self._desk.days.this_day()):
+            return published
+        by = confirmed_by(state, own_place(self._desk), StarterPart.VACCINES)
+        return () if by is None else _shipped(by)
 
     def find(self, text: str) -> Vaccine:
         """A vaccine by its code or name. Raises ``ConfigError`` unless it is one."""
         return self.product(text).line
 
-    def product(self, text: str) -> Product:
-        """The very vaccine that ``text`` names, with its line. Raises ``ConfigError``."""
-        wanted, schedule = text.strip().casefold(), self.schedule
+    def product(self, text: str, *, unlisted: bool = False) -> Product:
+        """The very vaccine that ``text`` names, with its line; an ``unlisted`` one gets a line for
+        which nobody is called. Raises ``ConfigError``.
+        """
+        wanted, schedule = text.strip().casefold(), self.schedule or usual_vaccines()
         exact = (each for each in schedule if wanted in (each.code, each.name.casefold()))
         line = next(exact, None) or line_for(schedule, (wanted,))
+        if line is None and unlisted and wanted:
+            return _by_name(text.strip())
         if line is None:
             known = ", ".join(each.code for each in schedule)
-            hint = say("one of {0}", known) if known else "an authority publishes a schedule first"
-            raise ConfigError(
-                say("vaccine: {0} is none of the schedule", repr(text[:40])), hint=hint
-            )
+            hint = f"one of {known}"
+            raise ConfigError(f"vaccine: {text[:40]!r} is none of the schedule", hint=hint)
         return named(line, wanted)
 
     @act(

@@ -38,23 +38,26 @@ from p2pmed.medical.care.vaccines.doses import (
     given_in,
     twice,
 )
-from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, against_in_pregnancy, judged
+from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, judged
 from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
 from p2pmed.medical.care.vaccines.products import Product, line_for, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
-from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.parts import delegate
-from p2pmed.medical.patient.chart import Pregnancy, age_of, could_bear
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.supply.medicines.asked import Happened
+from p2pmed.medical.supply.medicines.checks import Finding
+from p2pmed.medical.supply.medicines.gate import sentences
+from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import own_place
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -99,6 +102,11 @@ class Vaccines:
     def schedule(self) -> tuple[Vaccine, ...]:
         """What is given now, in the order of the card."""
         return self._store.schedule
+
+    @property
+    def is_published(self) -> bool:
+        """Whether an overseer has published a schedule that holds today."""
+        return bool(schedule_on(self._desk.state(), self._desk.days.this_day()))
 
     find = delegate("_store", VaccineStore.find)
     product = delegate("_store", VaccineStore.product)
@@ -409,28 +417,33 @@ class Vaccines:
         site: VaccineSite | None = None,
         on: On = None,
         because: Because = "",
+        happened: Happened = False,
+        unlisted: Annotated[bool, Says(help="it is in no schedule: keep its name")] = False,
     ) -> Vaccinated:
         """Record a dose that was given here; its lot is that of the open vial.
 
         Raises ``CheckFirst`` where something speaks against it and no reason was given.
         """
-        product, child, day = self.product(vaccine), await self._child(patient), self._day(on)
-        found = product.line
+        product = self.product(vaccine, unlisted=unlisted)
+        child, day, found = await self._child(patient), self._day(on), product.line
         # The open vial of a line is not that of another product.
         of_vial = product.is_usual or vial or lot
         source = await self._vial(found, vial, lot, day) if of_vial else None
         item, used = (source.item, source.lot) if source else (found.code, lot.strip())
-        doubts = (
+        of_lot = self.lot_doubts(item, used, (day - EPOCH).days) if used else ()
+        of_timing = (
             *against(self.schedule, product, child, day),
             *(doubts_of_today(self._node) if day == today(self._node) else ()),
-            *await self._in_pregnancy(product, child, day),
             *_worn(source),
-            *(self.lot_doubts(item, used, (day - EPOCH).days) if used else ()),
         )
-        if doubts and not because.strip():
+        own = [Finding(level=Level.ASK, text=text) for text in of_timing]
+        own += [Finding(level=Level.STOP, text=text) for text in of_lot]
+        gate = await self._node.medicines.screen(patient, product.order, day=day, found=own)
+        doubts = gate.against
+        if doubts and not (because.strip() or happened):
             raise CheckFirst(doubts)
         dose, _ = judged(self.schedule, product, child, day)
-        note = " ".join((*doubts, because.strip())) if doubts else because.strip()
+        note = " ".join(filter(None, (*sentences(gate.shared.found), because.strip())))
         made = self._made(patient, product, day, lot=lot, site=site, note=note)
         if source is not None:
             made = replace(made, lot=source.lot, vial=source.vial)
@@ -438,7 +451,10 @@ class Vaccines:
             made = replace(made, dose=dose.dose or None, series=found.code)
         left = max(0, source.left - 1) if source else None
         receipt = await self._node.patients.add(made)
-        return self._told(receipt, made, product, child, doubts=doubts, left=left)
+        if doubts and (happened or gate.grave):
+            await self._node.medicines.report(patient, gate, because)
+        told = self._told(receipt, made, product, child, doubts=doubts, left=left)
+        return replace(told, unchecked=gate.unchecked)
 
     @act(example="3f2a penta 2026-03-26 --source 'card seen'", words=words.gave)
     async def elsewhere(
@@ -541,15 +557,6 @@ class Vaccines:
             await self.rebook(self._vaccine_of(dose).code, lot, (day - EPOCH).days, change)
 
     # --- how --------------------------------------------------------------------------------
-
-    async def _in_pregnancy(self, product: Product, child: Child, day: date) -> Sequence[str]:
-        """What the chart says against a live vaccine today, if the patient could be pregnant."""
-        if not product.is_live or day != today(self._node):
-            return ()
-        if not could_bear(child.gender, age_of(child.birth_date, day)):
-            return ()
-        chart = await self._node.charts.show(child.patient)
-        return tuple(against_in_pregnancy(product, Pregnancy(state=chart.pregnancy.state)))
 
     async def _vial(self, vaccine: Vaccine, number: str, lot: str, day: date) -> OpenVial | None:
         """The open vial that a dose came out of: the one that is named, or the only one here."""

@@ -94,6 +94,10 @@ class Recorded(Written, Discreet, kw_only=True):
     """Texts that other places read only if the patient allows it."""
     left_open: tuple[str, ...] = ()
     """Delicate texts that all readers of the record see, because safe treatment needs them."""
+    stopped: Mapping[str, tuple[str, ...]] = {}
+    """Medicines that were not written, each with what speaks against it."""
+    unchecked: tuple[str, ...] = ()
+    """What the gate could not check of those that were given, and what to ask."""
 
 
 class VisitEntry(Discreet, kw_only=True):

@@ -30,6 +30,7 @@ from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.fhir.subject import subjects_of
+from p2pmed.medical.supply.medicines.fhir import WARNED
 from p2pmed.values import Discreet
 
 SAME: Final = {
@@ -135,7 +136,7 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool) -> list[Fact]:
     return [
         Fact(what=what, record=record, told=told, mine=ours, **{"day": day, **more})
         for what, more in read(members)
-        if what is not What.RESULT or not mine
+        if what is not What.RESULT or not mine or read is _warning
     ]
 
 
@@ -264,6 +265,12 @@ def _result(members: Members) -> Read:
     yield What.RESULT, {"text": text, "urgent": urgent, "private": private}
 
 
+def _warning(members: Members) -> Read:
+    """A medicine that was given against a warning is read as a result is, also if it is ours."""
+    if concept_text(members.get("code")) == WARNED:
+        yield What.RESULT, {"text": WARNED, "urgent": members.get("severity") == "high"}
+
+
 def _appointment(members: Members) -> Read:
     if members.get("status") not in ("booked", "pending", "arrived", "noshow"):
         return
@@ -321,6 +328,7 @@ _READERS: Final[Mapping[str, Callable[[Members], Read]]] = {
     "Encounter": _encounter,
     "Observation": _observation,
     "DiagnosticReport": _result,
+    "DetectedIssue": _warning,
     "Appointment": _appointment,
     "Flag": _flag,
     "Task": _task,

@@ -13,13 +13,13 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction
 from p2pmed.functions.finding import day_text
-from p2pmed.medical.care.prescriptions.precautions import speaks_against
 from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.danger import signs_for
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.supply.medicines.checks import COMPARE
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import replace
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
@@ -45,7 +45,8 @@ def add_visit(site: Site) -> None:
             await visits.unfinished.keep(patient, typed)
             return await _form(site, request, typed, 400, against=against)
         try:  # what was typed comes back with the reason
-            visit = await visits.record(patient, **_said(typed))
+            because = "compared" if texts_of(typed, "compared") else ""
+            visit = await visits.record(patient, **_said(typed), because=because, happened=True)
         except (ConfigError, Denied, InvalidTransaction) as error:
             return await _form(site, request, typed, 400, error.with_hint)
         await visits.unfinished.drop(patient)
@@ -80,7 +81,8 @@ async def _allergies(site: Site, patient: bytes, typed: Typed) -> Mapping[str, S
     given = texts_of(typed, "give")
     if texts_of(typed, "sign", "then", "at") or set(given) <= set(texts_of(typed, "compared")):
         return {}
-    found = {name: (await speaks_against(site.node, patient, name))[0] for name in given}
+    judged = await site.node.medicines.judge(patient, [Wish(medicine=name) for name in given])
+    found = {each.text: each.against for each in judged}
     return found if any(found.values()) else {}
 
 

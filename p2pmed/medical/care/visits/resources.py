@@ -16,7 +16,6 @@ from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import LAST_PERIOD, SIGN
 from p2pmed.medical.care.visits.numbers import Reading, doubt_of_period
 from p2pmed.medical.care.visits.privacy import flag_text, is_secret_sign
-from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.typed_words import is_suspected, test_and_result
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
@@ -305,22 +304,6 @@ def note(about: About, text: str) -> bytes:
         encounter=about.encounter,
         effectiveDateTime=about.at,
         summary=text,
-    )
-
-
-def handed(about: About, text: str) -> bytes:
-    """A medicine given that no ledger of packs follows."""
-    days = days_of_supply(text)
-    supply = {**measured(Quantity(value=days, unit="d")), "unit": "days"} if days else None
-    return fhir_json(
-        resourceType="MedicationDispense",
-        meta=_of_medicine(text),
-        status="completed",
-        medicationCodeableConcept={"text": text},
-        subject=reference(about.patient),
-        context=about.encounter,
-        daysSupply=supply,
-        whenHandedOver=about.at,
     )
 
 

@@ -19,7 +19,7 @@ from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
-from p2pmed.medical.care.prescriptions.precautions import given_despite
+from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import (
@@ -92,6 +92,9 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
+from p2pmed.medical.supply.medicines.gate import Giving
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, asdict, replace
 from p2pmed.world import Space
@@ -189,6 +192,14 @@ class _Said(Discreet):
         """Those that are closed to others if they tell a secret."""
         pregnant = PREGNANT if self.pregnant or self.period else ""
         return (*self.reasons, *self.diagnoses, *self.tests, self.note, pregnant)
+
+
+class _Answer(Discreet, kw_only=True):
+    """What somebody says to the gate's findings."""
+
+    because: str
+    second: Sequence[Signer]
+    happened: bool
 
 
 class Visits:
@@ -501,12 +512,16 @@ class Visits:
         next_visit: Annotated[AfterVisit, Says(name="next")] = None,
         done: Annotated[Ended | None, Says(help="what became of a danger sign")] = None,
         sure: Sure = False,
+        because: Because = "",
+        second: Second = (),
+        happened: Happened = False,
         at: When = None,
         **numbers: Unpack[Numbers],
     ) -> Recorded:
         """Record a visit.
 
-        A number that cannot be, or is unusual, becomes a question; all else is saved. Raises
+        A number that cannot be, or is unusual, becomes a question; all else is saved. So does
+        a medicine that something speaks against: it is not written until that is answered. Raises
         ``ConfigError`` if nothing was said, or the next visit is no later day.
         """
         now = await self._standing(patient, self._undoubted(at))
@@ -523,8 +538,16 @@ class Visits:
         if not (written or written.withheld or reasons or danger.level or gives or packs or done):
             raise ConfigError("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
-        given, refused = await self._hand_out(patient, gives, packs)
-        receipts = await self._finish(written, now, reasons, given)
+        answer = _Answer(because=because, second=second, happened=happened)
+        giving, refused = await self._hand_out(written, now, said, gives, packs, answer)
+        stopped = {each.text: each.against for each in giving.stopped}
+        given = tuple(
+            drug
+            for drug in gives
+            if " ".join(drug.split()) not in stopped
+            and not any(r.startswith(drug) for r in refused)
+        )
+        receipts = await self._finish(written, now, reasons)
         secret, left_open = closed_and_open(said.texts, said.signs, (*gives, *takes), closed)
         return Recorded(
             receipt=receipts[-1],
@@ -532,11 +555,15 @@ class Visits:
             questions=_questions(saved, begun, now),
             danger=danger,
             planned=self._date(next_visit) if next_visit is not None else "",
-            given=tuple(drug for drug in gives if not any(r.startswith(drug) for r in refused)),
-            short=self._short(now, gives, next_visit),
+            given=given,
+            stopped=stopped,
+            unchecked=tuple(dict.fromkeys(gap for each in giving.given for gap in each.unchecked)),
+            short=self._short(now, given, next_visit),
             again=days_until_again(readings) if next_visit is None else 0,
             packs=refused,
-            allergies=await self._despite(patient, gives, packs),
+            allergies=tuple(
+                f"{each.text} was given. {text}" for each in giving.given for text in each.against
+            ),
             withheld=written.withheld,
             closed=secret,
             left_open=left_open,
@@ -556,22 +583,13 @@ class Visits:
         danger = _danger(now, pregnancy, signs, readings, pregnant=said.pregnant)
         return replace(said, signs=signs), danger, expects
 
-    async def _despite(self, patient: bytes, gives: Texts, packs: Texts) -> tuple[str, ...]:
-        """Allergies that speak against what was given; a pack has the name of its product."""
-        scanned = [self._node.drugs.name_of(code) for code in packs if code.strip()]
-        given = [*gives, *(name for name in scanned if name and len(packs) != len(gives))]
-        return await given_despite(self._node, patient, given) if given else ()
-
     def _short(self, now: Standing, gives: Texts, next_visit: int | None) -> dict[str, str]:
         """Medicines given that do not last until the next visit."""
         ends = {drug: now.day + days for drug in gives if (days := days_of_supply(drug))}
         return {drug: self._date(day) for drug, day in ends.items() if day < (next_visit or 0)}
 
-    async def _finish(
-        self, written: VisitRecords, now: Standing, reasons: Texts, given: Texts
-    ) -> list[Receipt]:
-        """Write the visit, with the medicines that were ``given`` and its Encounter at the end."""
-        written.offer_words(now.about, fhir.handed, given)
+    async def _finish(self, written: VisitRecords, now: Standing, reasons: Texts) -> list[Receipt]:
+        """Write the visit, with its Encounter at the end."""
         written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
         times = {"start": now.start or now.about.at, "end": now.about.at if now.start else ""}
         why = reasons or now.came_for
@@ -580,28 +598,61 @@ class Visits:
         return await written.write()
 
     async def _hand_out(
-        self, patient: bytes, gives: Texts, packs: Texts
-    ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """Packs go through ``node.drugs``; the medicines that no pack stands for, and what was not
-        handed out, with the reason.
+        self,
+        written: VisitRecords,
+        now: Standing,
+        said: _Said,
+        gives: Texts,
+        packs: Texts,
+        answer: _Answer,
+    ) -> tuple[Giving, Texts]:
+        """Medicines go through the gate, and packs then through ``node.drugs``: what became of
+        each, and the packs that the ledger refused, with the reason.
         """
-        packs = tuple(filter(str.strip, packs))
-        named = len(packs) == len(gives)
-        refused = []
+        medicines, drugs, about = self._node.medicines, self._node.drugs, now.about
+        packs, extra = tuple(filter(str.strip, packs)), _findings(now, said)
+        named = bool(packs) and len(packs) == len(gives)
+        loose = await medicines.hand_out(
+            written,
+            about.patient,
+            [Wish(medicine=text) for text in (() if named else gives)],
+            at=about.at,
+            encounter=about.encounter,
+            extra=extra,
+            because=answer.because,
+            second=answer.second,
+            happened=answer.happened,
+        )
+        given, stopped, refused = list(loose.given), list(loose.stopped), []
+        happened = answer.happened or now.day < self._node.desk.days.this_day()
         for code, drug in zip(packs, gives if named else [""] * len(packs), strict=True):
             try:
-                checked = self._node.drugs.verify(code, patient=patient)
+                checked = drugs.verify(code, patient=about.patient)
                 if checked.handed is not None and checked.handed.yours:
                     continue  # the form was sent twice
-                # The visit is over: what speaks against it is told, and nothing is unsaid.
-                handed = await self._node.drugs.dispense(
-                    code, None, patient, drug=drug, because="given at a visit"
+                name = drug or drugs.name_of(code) or code
+                judged = await medicines.screen(
+                    about.patient, name, extra=(*written.resources, *extra)
                 )
-                if not handed.receipt.verdict.applied:
+                if not (happened or judged.passes(answer.because, seconded=bool(answer.second))):
+                    stopped.append(judged)
+                    continue
+                handed = await drugs.dispense(
+                    code,
+                    None,
+                    about.patient,
+                    drug=drug,
+                    because=answer.because,
+                    second=answer.second,
+                    happened=happened,
+                )
+                if handed.receipt.verdict.applied:
+                    given.append(judged)
+                else:
                     refused.append(f"{drug or code}: {handed.receipt.meaning}")
             except P2pmedError as error:
-                refused.append(say("{0}: {1}", drug or code, error))
-        return (() if packs and named else gives), tuple(refused)
+                refused.append(f"{drug or code}: {error}")
+        return Giving(given=tuple(given), stopped=tuple(stopped)), tuple(refused)
 
     def _planned(
         self, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool

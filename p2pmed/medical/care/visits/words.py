@@ -56,6 +56,12 @@ def _row(name: str, row: Mapping[str, Any]) -> Sequence[str]:
 def recorded(answer: Mapping[str, Any]) -> list[str]:
     """What was saved, what to look at again, and who must be seen first."""
     lines = [say("LOOK AT ONCE: {0}", each) for each in answer["allergies"]]
+    lines += [
+        say("NOT GIVEN: {0}: {1}", drug, " ".join(found))
+        for drug, found in answer["stopped"].items()
+    ]
+    if answer["stopped"]:
+        lines.append(say("if it is right, say why: `p2pmed medicines give --because`"))
     lines.append(say("saved: visit {0}", answer["visit"][:16]))
     lines += [say("  {0} {1}", say(each["label"]), each["text"]) for each in answer["measured"]]
     if answer["planned"]:
@@ -66,6 +72,7 @@ def recorded(answer: Mapping[str, Any]) -> list[str]:
     if answer["died"]:
         lines.append(say("this patient {0}", death(answer)))
     lines += [say("not handed out: {0}", each) for each in answer["packs"]]
+    lines += [say("not checked: {0}", each) for each in answer["unchecked"]]
     lines += [say("closed to other places: {0}", each) for each in answer["closed"]]
     lines += [say("open to all who read this record: {0}", each) for each in answer["left_open"]]
     lines += [say("NOT IN THE RECORD YET: {0}", each["text"]) for each in answer["withheld"]]

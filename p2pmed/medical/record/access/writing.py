@@ -29,6 +29,10 @@ class Together:
         self._drafts: list[Draft] = []
         self._ends: list[int] = []
         """Which drafts are records; those before them are their parts."""
+        self.resources: list[bytes] = []
+        """The FHIR resources, as they were given."""
+        self.local: list[tuple[bytes, bytes | None]] = []
+        """Rows of ``Space.LOCAL`` that are stored with them."""
 
     def __len__(self) -> int:
         return len(self._ends)
@@ -43,6 +47,7 @@ class Together:
         if instead or about:
             before = node.patients.category_of(node.find(instead or about))
             resource = replace(resource, category=amended_category(before, resource.category))
+        self.resources.append(raw)
         sealed = seal_record(
             resource,
             ring=node.patients.ring(patient),
@@ -65,7 +70,12 @@ class Together:
         for each in own_versions(self._node.state(), record):
             self._drafts.append(retraction(self._node, each, patient, reason=reason))
 
+    def offer(self, raw: bytes) -> int | None:
+        """As ``add``, here; a visit keeps what no key seals for later, and answers ``None``."""
+        return self.add(raw)
+
     async def write(self) -> list[Receipt]:
         """All receipts, in order; durable on return."""
-        written = await self._node.submit_drafts(self._drafts)
+        local = (lambda _: self.local) if self.local else None
+        written = await self._node.submit_drafts(self._drafts, local=local)
         return [written[end] for end in self._ends]

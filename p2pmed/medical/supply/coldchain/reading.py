@@ -21,7 +21,7 @@ from p2pmed.medical.supply.coldchain.judging import (
     judge,
     spans_of,
 )
-from p2pmed.medical.supply.coldchain.limits import Effect, Phase
+from p2pmed.medical.supply.coldchain.limits import Effect, Limit, Phase, read_limits, who
 from p2pmed.medical.supply.coldchain.loggers import Log
 from p2pmed.medical.supply.coldchain.rows import (
     SENSORS,
@@ -41,6 +41,7 @@ from p2pmed.medical.supply.coldchain.rules import (
     Held,
 )
 from p2pmed.medical.supply.coldchain.typed import KEPT_MAX, Typed, spans_typed, with_typed
+from p2pmed.medical.supply.medicines.rules import adopted
 from p2pmed.medical.supply.products import KEPT_COLD, product_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -78,7 +79,7 @@ def logged(
     """
     place, known = place_of(desk), _known(desk, sensor, logged=True)
     phase, first, last = known.phase if known else phase, readings[0], readings[-1]
-    limits, spans = limits_of(desk.state()), list(spans_of(readings))
+    limits, spans = limits_at(desk), list(spans_of(readings))
     excursions, running = judge(spans, limits, (), phase)
     if known is not None and known.at <= last.at_ms:
         fresh = [each for each in readings if each.at_ms > known.at]
@@ -146,7 +147,7 @@ def typed(desk: Desk, sensor: str, new: Typed, phase: Phase, beside: tuple[str, 
             "that is too long ago to be compared with the limits",
             hint="if it was too warm or frozen, set aside what was beside it: `p2pmed cold hold`",
         )
-    phase, limits = known.phase if known else phase, limits_of(desk.state())
+    phase, limits = known.phase if known else phase, limits_at(desk)
     shown, ongoing = with_typed(before, new, known.before if known else (), limits, phase)
     spans = list(spans_typed(shown))
     found, running = judge(spans, limits, ongoing, phase)
@@ -303,7 +304,7 @@ def read_out(desk: Desk, found: Found, spoilt: tuple[Item, ...], receipt: Receip
         beyond=tuple(map(_beyond, body.excursions)),
         held=len(aside),
         warned=found.warned,
-        unjudged=not limits_of(desk.state()),
+        unjudged=not limits_at(desk),
         unknown=found.unknown,
         warmed=warmed(desk, older, place_of(desk)),
         unnamed=shipped and not (aside or found.warned),
@@ -326,10 +327,18 @@ def file_read(log: Log, found: Found) -> FileRead:
     )
 
 
+def limits_at(desk: Desk) -> tuple[Limit, ...]:
+    """The published limits; without any, those of the starter set if this place has adopted it."""
+    published = limits_of(desk.state())
+    if published or adopted(desk.state(), place_of(desk), "cold") is None:
+        return published
+    return read_limits(who()).limits
+
+
 def _outside(desk: Desk, body: ColdRead) -> Iterator[str]:
     """Limits that a reading is beyond, and that no excursion names yet."""
     named = {each.limit.code for each in body.excursions}
-    for each in limits_of(desk.state()) if body.readings else ():
+    for each in limits_at(desk) if body.readings else ():
         is_beyond = each.is_beyond(body.lowest, body.highest)
         if is_beyond and each.phase in (Phase.ANY, body.phase) and each.code not in named:
             yield each.code
@@ -351,7 +360,7 @@ def _beyond(excursion: Excursion) -> Beyond:
 def fridges(desk: Desk) -> Iterator[Fridge]:
     """Thermometers of this place that are read, each as somebody last saw it."""
     now, place = desk.now_ms(), place_of(desk)
-    limits = limits_of(desk.state())
+    limits = limits_at(desk)
     latest: dict[str, SensorRow] = {}
     for key, row in SENSORS.scan(desk.state(), sensor_key(place, "")):
         name = key.decode().removesuffix("\0")

@@ -27,12 +27,13 @@ from p2pmed.medical.supply.coldchain.reading import (
     closing,
     file_read,
     fridges,
+    limits_at,
     logged,
     place_of,
     read_out,
     typed,
 )
-from p2pmed.medical.supply.coldchain.rows import Item, limits_of
+from p2pmed.medical.supply.coldchain.rows import Item
 from p2pmed.medical.supply.coldchain.rules import ITEMS_MAX, ColdDecide, ColdHold, ColdLimits
 from p2pmed.medical.supply.coldchain.setting_aside import chosen, find_hold, held_items
 from p2pmed.medical.supply.coldchain.typed import Typed
@@ -191,7 +192,7 @@ class ColdChain:
         return Overview(
             fridges=tuple(fridges(self._desk)),
             held=held_items(state),
-            unjudged=not limits_of(state),
+            unjudged=not limits_at(self._desk),
             warmed=here(self._desk, place_of(self._desk)),
         )
 

@@ -14,12 +14,12 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.typed_numbers import whole_number
-from p2pmed.medical.care.prescriptions.precautions import Against, speaks_against
 from p2pmed.medical.supply.drugs import words
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
 from p2pmed.medical.supply.drugs.asked import find_shipment
 from p2pmed.medical.supply.drugs.questions import read_code
+from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -59,7 +59,8 @@ class Told(Discreet, kw_only=True):
     instead: tuple[ShelfLot, ...] = ()
     """Lots of the same medicine that may be given."""
     clash: tuple[str, ...] = ()
-    """Allergies whose words are in the medicine's name."""
+    """What speaks against the medicine for this patient."""
+    unchecked: tuple[str, ...] = ()
     numbered: tuple[str, ...] = ()
     """Numbers to be written on packs that were taken in."""
     redate: TakenIn | None = None
@@ -122,8 +123,8 @@ async def _check(site: Site, request: web.Request, typed: Form) -> Told:
     person, named = await _person(site, request), typed["drug"] or found.name
     if person is None or not named:
         return Told(checked=found)
-    clash, _ = await speaks_against(site.node, person.patient, named)
-    return Told(checked=found, clash=clash)
+    judged = await site.node.medicines.screen(person.patient, named)
+    return Told(checked=found, clash=judged.against, unchecked=judged.unchecked)
 
 
 def _instead(node: Node, typed: Form) -> tuple[ShelfLot, ...]:

@@ -16,7 +16,6 @@ from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.prescriptions.precautions import Against, speaks_against
 from p2pmed.medical.fhir.display.parts import one_line
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import medicine_keys, with_card
@@ -61,6 +60,8 @@ from p2pmed.medical.supply.drugs.tracing import (
     patient_of,
     traced,
 )
+from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
+from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.products import Product, product_of
 from p2pmed.sentences import say
 
@@ -80,12 +81,6 @@ Full: TypeAlias = Annotated[
 ]
 DrugName: TypeAlias = Annotated[
     str, Says(help='what the record calls it: "Amoxicillin 250 mg"', limit=200)
-]
-Because: TypeAlias = Annotated[
-    str, Says(help="why it is right, though an allergy speaks against it", limit=120)
-]
-Happened: TypeAlias = Annotated[
-    bool, Says(help="the patient has it already: it is kept, whatever speaks against it")
 ]
 
 
@@ -335,6 +330,7 @@ class Drugs:
         drug: DrugName = "",
         because: Because = "",
         happened: Happened = False,
+        second: Second = (),
         card: Card | None = None,
     ) -> HandedOut:
         """Hand a pack to a patient, or some of what is in it.
@@ -353,9 +349,11 @@ class Drugs:
             # An announcement naming the patient beside the pack would tell everybody who got it.
             dead = await self._node.charts.died(patient, unnamed=True)
             answered = because or ("the patient has it" if happened else "")
-            against, unchecked = (
-                ((), ()) if prescription else await self._compared(patient, named, answered)
-            )
+            judged = await self._judged(patient, named, answered, is_sheet=bool(prescription))
+            against = judged.against if judged else ()
+            unchecked = self._gaps(patient, named, judged)
+            if judged and judged.grave and second:
+                answered += self._node.medicines.seconded(second, judged)
             named += f" (allergy considered: {one_line(answered)})" if against else ""
             body, subject = dispensed.written(
                 self._node,
@@ -370,6 +368,9 @@ class Drugs:
         pack = Pack(gtin=code.gtin, serial=code.serial)
         expired = self._is_expired(pack.gtin, pack.serial)
         receipt = await self._desk.submit(body, patient=subject)
+        is_open = judged and not judged.passes(because, seconded=bool(second))
+        if judged and is_open and receipt.verdict.applied:
+            await self._node.medicines.report(patient, judged, answered)
         return HandedOut(
             receipt=receipt,
             died=dead,
@@ -400,25 +401,27 @@ class Drugs:
         unit = product.unit if product else ""
         return dispensed.Part(size=size, quantity=quantity, unit=unit)
 
-    async def _compared(
-        self, patient: bytes, named: str, answered: str
-    ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """What allergies have against a medicine, and what nobody could compare.
+    async def _judged(
+        self, patient: bytes, named: str, answered: str, *, is_sheet: bool
+    ) -> Judged | None:
+        """What the gate says; ``None`` for a prescription's own name, which has passed it there.
 
         Raises ``Against`` if there is something, and nobody has ``answered`` for it.
         """
-        if not named:
-            return (), (NAMELESS,)
+        if is_sheet and not self._node.patients.is_known(patient):
+            return None
+        judged = await self._node.medicines.screen(patient, named or "?")
+        if judged.against and not answered:
+            raise judged.refusal()
+        return judged
+
+    def _gaps(self, patient: bytes, named: str, judged: Judged | None) -> tuple[str, ...]:
+        """What could not be checked."""
+        if judged is None:
+            return ()
         if next(medicine_keys(self._node, patient), None) is None:
-            return (), (CLOSED,)
-        against, unchecked = await speaks_against(self._node, patient, named)
-        if against and not answered:
-            raise Against(
-                say("CHECK FIRST: {0}", " ".join(against)),
-                hint="give another medicine, or say why it is right (--because)",
-                grave=False,
-            )
-        return against, unchecked
+            return (CLOSED,)
+        return judged.unchecked if named else (NAMELESS,)
 
     def _is_expired(self, gtin: str, serial: str) -> bool:
         """Whether a pack is past its date by now. The ledger judges by the time of its blocks,

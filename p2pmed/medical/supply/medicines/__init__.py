@@ -1,1 +1,26 @@
-"""The list of medicines, and what speaks against giving one."""
+"""One list of medicines, and one gate through which every medicine and vaccine is given.
+
+``rules.py`` and ``listing.py`` are the list, ``starter.py`` what ships with the program.
+``checks.py`` says what speaks against a medicine, by ``tables.py`` and the chart (``known.py``);
+``gate.py`` what it takes to pass. ``booking.py`` lowers the stock. ``service.py`` is
+``node.medicines``, which visits, prescriptions, the counter, the store, phones and forms call.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import MEDICINES, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="medicines",
+    help="the list of medicines: find, check, give; the starter set",
+    service="p2pmed.medical.supply.medicines.service:Medicines",
+    attribute="medicines",
+    places=MEDICINES,
+    takes_node=True,
+    kinds=("p2pmed.medical.supply.medicines.rules",),
+    tasks=("keep",),
+)

@@ -1,4 +1,4 @@
-"""What speaks against a prescription, by published tables and the patient's record.
+"""What speaks against a medicine or a vaccine, by the tables and the patient's chart.
 
 Rule: few findings, each with something to do, the gravest first. What could not be looked for is
 said, with the question to ask the patient: silence would read as "none". Words are compared as
@@ -7,30 +7,53 @@ whole words, in any letter case. Pure.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
+from functools import lru_cache
 from typing import Final
 
+from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.alike import plainly, share_a_word
 from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, Taken
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 NEAR_WEEKS: Final = 4
 """A course may last into the weeks in which a medicine does harm."""
 ASK: Final = "Ask: has any medicine ever made you ill?"
+DIED: Final = "The record says that this person has died."
+CLOSED: Final = f"Some records are closed to this place. {ASK}"
 COMPARE: Final = "ask, and compare"
 NO_TABLE: Final = "no table for this patient, or no strength"
 NO_WEIGHT: Final = "there is no recent weight"
+_IN_VACCINES: Final = re.compile(
+    r"\b(?:eggs?|oeufs?|œufs?|huevos?|gelatin|yeast|levure|levadura|latex|neom[iy]c|streptom|gentam"
+    r"|aminoglyc)|蛋|明胶|酵母|بيض"
+)
+_HAN: Final = re.compile(r"[\u3400-\u9fff]")
+_APART: Final = re.compile(r"(?<=[a-z]{4})(?=\d+ ?(?:mg|mcg|g)\b)|(?<=[a-z])(?=[\u3400-\u9fff])")
+"""Where people leave out a space: ``amoxicillin250mg``."""
 
 
 class Order(Discreet, kw_only=True):
-    """What is to be prescribed."""
+    """What is to be prescribed or given."""
 
     medicine: str
     daily: Fraction | None
     """Micrograms on a day on which it is taken; ``None`` if the dose does not say."""
+    ingredients: tuple[str, ...] = ()
+    """Codes and further names by which the tables may know it."""
+    is_new: bool = True
+    """A new treatment; else more of what the patient takes is no surprise."""
+    is_vaccine: bool = False
+    is_live: bool = False
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """All that names it."""
+        return (self.medicine, *self.ingredients)
 
 
 class Finding(Discreet, kw_only=True):
@@ -38,6 +61,7 @@ class Finding(Discreet, kw_only=True):
 
     level: Level
     text: str
+    is_allergy: bool = False
 
 
 class Checked(Discreet, kw_only=True):
@@ -50,27 +74,37 @@ class Checked(Discreet, kw_only=True):
     unchecked: tuple[str, ...]
     """What could not be, and what to ask."""
 
+    def plus(self, found: Iterable[Finding], unchecked: Iterable[str]) -> Checked:
+        """With what a door has found of the lot or the timing, and what it could not check."""
+        every = _gravest_first((*self.found, *found))
+        return Checked(found=every, checked=self.checked, unchecked=(*self.unchecked, *unchecked))
+
 
 def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checked:
     """Everything that ``tables`` and the record say of ``order``."""
-    own = tuple(_found_in((order.medicine,), tables))
-    allergic, uncompared = against_allergies(order.medicine, known, tables)
+    tables = {**starter.substances(), **tables} if order.is_vaccine else tables
+    own = tuple(_found_in(order.words, tables))
+    allergic, uncompared = _against_allergies(order, own, known, tables)
     unchecked = list(uncompared)
-    found = [*_never(order, known, own, tables), *allergic, *to_ask(uncompared)]
-    if known.closed:
-        unchecked.append(f"{known.closed} records are closed to this place. {ASK}")
+    found = [*_never(order, known, own, tables), *allergic, *_to_ask(uncompared)]
+    found += [Finding(level=Level.STOP, text=DIED)] if known.died else []
+    unchecked += [CLOSED] if known.closed else []
+    if order.is_vaccine:
+        return _of_vaccine(order, known, found, unchecked)
     if not own:
         why = "no table of medicines is published here" if not tables else "it is in no table here"
         unchecked.append(f"{order.medicine}: {why}. {ASK}")
-        found += [_twice(taken) for taken in known.taken if not taken.never and _like(order, taken)]
+        same_name = (taken for taken in known.taken if not taken.never and _like(order, taken))
+        found += [_twice(taken, asks=order.is_new) for taken in same_name]
         found += [again] if order.daily and (again := _weigh_first(known)) else []
         return Checked(found=_gravest_first(found), checked=(), unchecked=tuple(unchecked))
     others = [(taken, tuple(_found_in(taken.words, tables))) for taken in known.taken]
     for taken, same in others:
         if taken.never:
             continue
-        if {each.code for each in same} & {each.code for each in own}:
-            found.append(_twice(taken))
+        theirs, ours = ({each.code for each in some} for some in (same, own))
+        if theirs & ours:
+            found.append(_twice(taken, asks=order.is_new or theirs != ours))
         found += _together(own, same)
     checks = ["the same medicine twice", "interactions"]
     dose, lacking = _dose(order, own, known)
@@ -99,16 +133,47 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     return Checked(found=_gravest_first(found), checked=tuple(checks), unchecked=tuple(unchecked))
 
 
+def _of_vaccine(order: Order, known: Known, found: list[Finding], unchecked: list[str]) -> Checked:
+    """Its age and intervals are the schedule's business."""
+    checks = [] if unchecked or not known.asked else ["allergies"]
+    if not known.asked:
+        unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
+    if order.is_live and known.likely_pregnant:
+        text = f"{order.medicine} is a live vaccine, and the record says that she may be pregnant."
+        found.append(Finding(level=Level.ASK, text=text))
+    elif order.is_live and known.pregnant is None:
+        unchecked.append("pregnancy: nobody has asked. Could the patient be pregnant?")
+    elif order.is_live:
+        checks.append("pregnancy")
+    return Checked(found=_gravest_first(found), checked=tuple(checks), unchecked=tuple(unchecked))
+
+
 def _gravest_first(found: Iterable[Finding]) -> tuple[Finding, ...]:
-    return tuple(sorted(found, key=lambda each: -each.level))
+    once = {(each.level, each.text): each for each in found}
+    return tuple(sorted(once.values(), key=lambda each: -each.level))
 
 
 def _found_in(words: Iterable[str], tables: Mapping[str, Substance]) -> Iterator[Substance]:
     """The substances that ``words`` name."""
-    texts = [f" {plainly(each)} " for each in words]
-    for each in tables.values():
-        if any(f" {plainly(name)} " in text for name in each.names for text in texts):
+    text = "|".join(f" {_APART.sub(' ', plainly(each))} " for each in words)
+    found = {
+        each.code: (each, hits)
+        for each in tables.values()
+        if (hits := [name for name in _spellings(each.code, each.names) if name in text])
+    }
+    groups = {group for each, _ in found.values() for group in each.groups}
+    for code, (each, hits) in found.items():
+        # "Penicillin V" names one substance, and not its group beside it.
+        longer = [name for other, (_, more) in found.items() if other != code for name in more]
+        if code not in groups or not all(any(hit in name for name in longer) for hit in hits):
             yield each
+
+
+@lru_cache(maxsize=4_096)
+def _spellings(code: str, names: tuple[str, ...]) -> tuple[str, ...]:
+    """As they stand in a text: as whole words, but for Chinese, which has no spaces."""
+    plain = (_APART.sub(" ", plainly(name)) for name in (code, *names))
+    return tuple(name if _HAN.search(name) else f" {name} " for name in plain if name)
 
 
 def _like(order: Order, taken: Taken) -> bool:
@@ -117,10 +182,10 @@ def _like(order: Order, taken: Taken) -> bool:
     return first == other
 
 
-def _twice(taken: Taken) -> Finding:
+def _twice(taken: Taken, *, asks: bool) -> Finding:
     last = f" for {taken.days} days" if taken.days else ""
     text = f"{taken.words[0]} is there already{last}. Instead of it, or on top?"
-    return Finding(level=Level.ASK, text=text)
+    return Finding(level=Level.ASK if asks else Level.NOTE, text=text)
 
 
 def _never(
@@ -135,26 +200,49 @@ def _never(
             yield Finding(level=Level.STOP, text=text)
 
 
-def against_allergies(
-    medicine: str, known: Known, tables: Mapping[str, Substance]
+def _against_allergies(
+    order: Order, own: Sequence[Substance], known: Known, tables: Mapping[str, Substance]
 ) -> tuple[tuple[Finding, ...], tuple[str, ...]]:
-    """What the patient's allergies have against ``medicine``, and those to medicines that could not
+    """What the patient's allergies have against ``order``, and those to medicines that could not
     be compared with it: by the tables, and where they know nothing, by words.
+
+    The groups that ship can raise a finding in any clinic. They clear nothing unless they are among
+    the ``tables``.
     """
-    own = tuple(_found_in((medicine,), tables))
-    found, uncompared = [], []
+    found, uncompared, shipped = [], [], starter.substances() if known.allergies else {}
+    own_shipped = tuple(_found_in(order.words, shipped))
     for allergy in known.allergies:
         to = tuple(_found_in(allergy.words, tables))
-        if finding := _against(allergy, to, medicine, own):
-            found.append(finding)
-        elif allergy.to_medicine and not (own and to):
+        finding = _against(allergy, to, order.medicine, own)
+        if finding is None or finding.level < Level.STOP:
+            to_shipped = tuple(_found_in(allergy.words, shipped))
+            contains = {each.code for each in to_shipped} & _with_groups(own_shipped)
+            if contains or not (finding or (own and to)):
+                finding = _against(allergy, to_shipped, order.medicine, own_shipped)
+        if finding is not None:
+            found.append(replace(finding, is_allergy=True))
+        elif (order.is_vaccine and _is_in_vaccines(allergy)) or (
+            allergy.to_medicine and not ((own or order.is_vaccine) and to)
+        ):
             uncompared.append(f"{_allergic(allergy)}: {COMPARE}")
     return tuple(found), tuple(uncompared)
 
 
-def to_ask(uncompared: Iterable[str]) -> tuple[Finding, ...]:
+def _is_in_vaccines(allergy: Allergy) -> bool:
+    """Whether some vaccines hold traces of it, which only their leaflet says."""
+    return _IN_VACCINES.search(plainly(allergy.words[0])) is not None
+
+
+def _to_ask(uncompared: Iterable[str]) -> tuple[Finding, ...]:
     """An allergy that no table can compare with a medicine is compared by a person, beforehand."""
-    return tuple(Finding(level=Level.ASK, text=f"{each}.") for each in uncompared)
+    return tuple(Finding(level=Level.ASK, text=f"{each}.", is_allergy=True) for each in uncompared)
+
+
+def bars(allergy: str, medicine: str) -> bool:
+    """Whether a medicine contains what an allergy names, by the groups that ship."""
+    shipped = starter.substances()
+    own = _with_groups(named_in(medicine, shipped))
+    return any(each.code in own for each in named_in(allergy, shipped))
 
 
 def named_in(text: str, tables: Mapping[str, Substance]) -> tuple[Substance, ...]:
@@ -279,7 +367,7 @@ def _beyond(row: Dose, daily: Fraction, known: Known) -> Iterator[Finding]:
 
 def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
     """``None`` where the table says nothing of it."""
-    if not known.bears or known.pregnant is False:
+    if known.pregnant is False:
         return []
     rows = [(each, row) for each in own for row in each.unborn]
     found = []

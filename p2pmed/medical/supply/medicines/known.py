@@ -1,4 +1,4 @@
-"""What a prescriber must know of a record: allergies, medicines, weight, age, pregnancy.
+"""What the gate takes from a chart: allergies, medicines, weight, age, pregnancy.
 
 Rule: what is not there is not known, and never "none". Words that carry no code are kept as they
 were written. Pure.
@@ -16,7 +16,8 @@ from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import ALLERGY, Age, Item, State, chart_of
+from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Item, Source, State
+from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
 from p2pmed.values import Discreet
 
 GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", "collaps", "shock")
@@ -78,40 +79,30 @@ class Known(Discreet, kw_only=True):
     """In grams; a doubted one only of a child who has no other, and is weighed again."""
     weigh_again: bool = False
     filtration: Measured | None = None
-    bears: bool = True
-    """Whether the patient could be pregnant, for all that is known."""
+    filtration_from: tuple[bytes, ...] = ()
+    """Its record."""
     pregnant: bool | None = None
+    likely_pregnant: bool = False
+    """Whether a record speaks for it."""
     weeks: int | None = None
     """Of the pregnancy."""
-    closed: int = 0
-    """Records that this device may not read."""
+    died: bool = False
+    closed: bool = False
+    """Whether some records do not open here."""
 
 
-def known_of(
-    person: Mapping[str, Any],
-    records: Iterable[tuple[str, Mapping[str, Any]]],
-    *,
-    today: str,
-    closed: int,
-) -> Known:
-    """What ``records`` say (words for each, and its members) of ``person``, a FHIR Patient."""
-    records = list(records)
-    filtration: Measured | None = None
-    for _, members in records:
-        kind = plain(members.get("resourceType"))
-        if kind == "Observation" and stands_in_summary(members) and not is_of_another(members):
-            value, day = _filtration(members), occurred_day(members)
-            if value is not None and (filtration is None or filtration.day <= day):
-                filtration = Measured(value=value, day=day)
-    now, told = date.fromisoformat(today), {b"%08d" % at: each for at, each in enumerate(records)}
-    chart = chart_of(person, [(record, members) for record, (_, members) in told.items()], now)
+def known_of(chart: Chart, records: Iterable[Source], today: date, *, closed: bool) -> Known:
+    """What ``chart`` says for the gate; of its ``records`` only the kidneys' value is read here."""
     barred = chart.must_not_have
     allergies, taken = list[Allergy](), list[Taken]()
     for item in sorted((*barred.items, *chart.medicines.items), key=lambda each: each.record):
-        if item.resource.get("resourceType") == ALLERGY:
-            allergies.append(_allergy(*told[item.record]))
+        kind = item.resource.get("resourceType")
+        if kind == ALLERGY:
+            allergies.append(_allergy(item.name, item.resource))
+        elif kind == REACTION:
+            allergies.append(_reaction(item))
         else:
-            taken.append(_taken(told[item.record][0], item, now))
+            taken.append(_taken(item, today))
     answers = (each.resource for each in (*barred.items, *barred.past, *barred.denials))
     asked = any(
         each.get("resourceType") == ALLERGY and none_of(each) in ("", ALL, TO_MEDICINES)
@@ -119,6 +110,7 @@ def known_of(
     )
     age, weight, state = chart.age, chart.weight, chart.pregnancy.state
     usable = weight.state is State.KNOWN or (age.is_known and age.may_be(0, CHILD_MONTHS))
+    filtration, source = _newest_filtration(records)
     return Known(
         allergies=tuple(allergies),
         asked=asked,
@@ -128,10 +120,39 @@ def known_of(
         weight=Measured(value=weight.grams, day=weight.day) if weight.grams and usable else None,
         weigh_again=weight.again,
         filtration=filtration,
-        bears=state is not State.NONE,
+        filtration_from=source,
         pregnant={State.KNOWN: True, State.NONE: False}.get(state),
+        likely_pregnant=chart.pregnancy.is_likely,
         weeks=chart.pregnancy.weeks,
+        died=chart.death is State.KNOWN,
         closed=closed,
+    )
+
+
+def _newest_filtration(records: Iterable[Source]) -> tuple[Measured | None, tuple[bytes, ...]]:
+    """With its record; of two on one day, the lower."""
+    found = [
+        (occurred_day(members), -value, record)
+        for record, members in records
+        if (value := _filtration(members)) is not None
+        if stands_in_summary(members) and not is_of_another(members)
+    ]
+    if not found:
+        return None, ()
+    day, lower, record = max(found)
+    return Measured(value=-lower, day=day), (record,)
+
+
+def _reaction(item: Item) -> Allergy:
+    """A serious reaction bars its suspects as a grave allergy does."""
+    suspects = suspects_of(item.resource)
+    return Allergy(
+        words=(", ".join(suspects) or item.name,),
+        reaction=concept_text(item.resource.get("event")).partition(" (after ")[0],
+        grave=True,
+        mild=False,
+        year=item.day[:4],
+        to_medicine=True,
     )
 
 
@@ -160,11 +181,11 @@ def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
     )
 
 
-def _taken(words: str, item: Item, today: date) -> Taken:
+def _taken(item: Item, today: date) -> Taken:
     concept = item.resource.get("medicationCodeableConcept")
     left = (date.fromisoformat(item.until) - today).days if item.until else 0
     return Taken(
-        words=tuple(filter(None, (concept_text(concept) or words, *codes_in(concept)))),
+        words=tuple(filter(None, (concept_text(concept) or item.name, *codes_in(concept)))),
         days=left if left > 0 else None,
         never=item.resource.get("doNotPerform") is True,
     )

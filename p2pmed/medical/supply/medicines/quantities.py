@@ -188,13 +188,24 @@ def amount(text: str) -> tuple[Fraction, str]:
     return exact(found[1], "dose"), (found[2] or "").casefold()
 
 
+def _amount_of(dose: str, unit: Unit) -> tuple[Fraction, str]:
+    own = re.escape(unit.value) + r"s?"
+    return amount(re.sub(rf"(?<=[\d½¼¾ ]){own}\Z", "", dose.strip(), flags=re.IGNORECASE))
+
+
+def micrograms_in(dose: str, unit: Unit, strength: Strength | None) -> Fraction | None:
+    """How much of the substance a dose is, if that is known. Raises ``ConfigError``."""
+    number, mass = _amount_of(dose, unit)
+    one = _MICROGRAMS.get(mass) if mass else strength and strength.in_one(unit)
+    return number * one if one else None
+
+
 def in_units(dose: str, unit: Unit, strength: Strength | None) -> Fraction:
     """How many units a dose is: ``1000 mg`` of tablets with 500 mg are two.
 
     Raises ``ConfigError`` where it cannot be worked out, or nobody could take it so.
     """
-    own = re.escape(unit.value) + r"s?"
-    number, mass = amount(re.sub(rf"(?<=[\d½¼¾ ]){own}\Z", "", dose.strip(), flags=re.IGNORECASE))
+    number, mass = _amount_of(dose, unit)
     if mass == "mg/kg":
         hint = "work it out with the weight, and write how many the patient takes"
         raise ConfigError("dose: for each kilogram is not yet a dose", hint=hint)

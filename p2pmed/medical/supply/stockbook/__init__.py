@@ -131,6 +131,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.stockbook.service:Stock",
     attribute="stock",
     places=GOODS,
+    takes_node=True,
     kinds=("p2pmed.medical.supply.stockbook.rules",),
     pages=("p2pmed.medical.supply.stockbook.pages:add_supplies",),
     menu=(Link("/supplies", "Supplies", "storeroom"),),

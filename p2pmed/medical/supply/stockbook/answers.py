@@ -24,6 +24,8 @@ class Moved(Written, kw_only=True):
     left: str
     """What is left where it came from; empty where nobody counts."""
     warnings: tuple[str, ...]
+    unchecked: tuple[str, ...] = ()
+    """Of a medicine for a patient: what could not be checked, and what to ask."""
 
 
 class Named(Written, kw_only=True):

@@ -8,10 +8,12 @@ from typing import TypeAlias
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Days, Desk
+from p2pmed.functions.finding import day_text
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import Stay, holds_of
 from p2pmed.medical.supply.drugs import lot_standing
+from p2pmed.medical.supply.medicines.rules import is_recalled
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept
 from p2pmed.medical.supply.stockbook.finding import Goods as Typed
 from p2pmed.medical.supply.stockbook.finding import own_place
@@ -94,7 +96,8 @@ def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
     """
     state = desk.state()
     codes = list(coded(state, code, lot))
-    if any(lot_standing(state, each.gtin, lot)[1] for each in codes):
+    by_gtin = any(lot_standing(state, each.gtin, lot)[1] for each in codes)
+    if by_gtin or is_recalled(state, code, lot, place):
         return "recalled"
     for item in codes:
         for _, row in holds_of(state, item, place):
@@ -102,6 +105,15 @@ def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
         for row in carried_holds(desk, item, place):
             return f"{row.reason.replace('-', ' ')}, at {row.place}"
     return ""
+
+
+def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
+    """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
+    if held := is_held(desk, code, lot, own_place(desk)):
+        return f"This lot is set aside ({held}): do not use it."
+    last = expiry_of(desk.state(), code, lot)
+    expired = last and (desk.days.this_day() if day is None else day) > last
+    return f"It expired on {day_text(last)}: do not use it." if expired else ""
 
 
 def which_lot(desk: Desk, goods: Typed, source: End) -> str:

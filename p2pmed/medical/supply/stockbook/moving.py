@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk, Receipt
-from p2pmed.functions.finding import built, day_text
+from p2pmed.functions.finding import built
 from p2pmed.medical.supply.stockbook.answers import Moved
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, End, Kept, StockMove
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text, own_place
-from p2pmed.medical.supply.stockbook.keeping import is_held, which_lot
+from p2pmed.medical.supply.stockbook.keeping import unfit, which_lot
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place
 from p2pmed.medical.supply.stockbook.publishing import write
 from p2pmed.medical.supply.stockbook.quantities import counted
-from p2pmed.medical.supply.stockbook.queries import balance, expiry_of
+from p2pmed.medical.supply.stockbook.queries import balance
 from p2pmed.medical.supply.stockbook.reasons import Why, usual_reason
 from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.values import Discreet
@@ -61,10 +61,7 @@ def _written(desk: Desk, asked: Asked) -> StockMove:
     today = desk.days.this_day()
     if asked.day is not None and asked.day > today:
         raise ConfigError("day: it has not come yet")
-    lot = _lot(desk, asked)
-    unfit = "" if asked.happened or asked.day not in (None, today) else _unfit(desk, asked, lot)
-    if unfit:
-        raise UnfitLot(unfit, hint="if it has gone there already, say so, and it is written down")
+    lot = fit_lot(desk, asked)
     moves = moves_of(
         desk.state(),
         item=asked.goods.code,
@@ -108,6 +105,14 @@ def _told(desk: Desk, asked: Asked, receipt: Receipt) -> Moved:
     )
 
 
+def fit_lot(desk: Desk, asked: Asked) -> str:
+    """The lot that is meant. Raises ``UnfitLot`` if it is yet to go where nobody should use it."""
+    lot, is_past = _lot(desk, asked), asked.day not in (None, desk.days.this_day())
+    if not (asked.happened or is_past) and (why := _unfit(desk, asked, lot)):
+        raise UnfitLot(why, hint="if it has gone there already, say so, and it is written down")
+    return lot
+
+
 def _lot(desk: Desk, asked: Asked) -> str:
     if asked.source.kind in (Kept.OUTSIDE, Kept.LOSS):
         return asked.goods.lot
@@ -124,18 +129,11 @@ def _warnings(desk: Desk, asked: Asked, lot: str, left: int) -> Iterator[str]:
     way = End(place=own_place(desk), kind=Kept.WAY)
     if asked.source.kind is Kept.OUTSIDE and balance(desk.state(), way, asked.goods.code) > 0:
         yield "Some of this was sent here by another place. If these are those, undo and say so."
-    unfit = _unfit(desk, asked, lot)
-    if unfit:
-        yield unfit
+    if why := _unfit(desk, asked, lot):
+        yield why
 
 
 def _unfit(desk: Desk, asked: Asked, lot: str) -> str:
     """Why goods should not go to where they are used; empty if they may."""
-    if asked.target.kind not in (Kept.PATIENT, Kept.WARD, Kept.TEAM):
-        return ""
-    held = is_held(desk, asked.goods.code, lot, own_place(desk))
-    if held:
-        return f"This lot is set aside ({held}): do not use it."
-    last = expiry_of(desk.state(), asked.goods.code, lot)
-    expired = last and desk.days.this_day() > last
-    return f"It expired on {day_text(last)}: do not use it." if expired else ""
+    is_used = asked.target.kind in (Kept.PATIENT, Kept.WARD, Kept.TEAM)
+    return unfit(desk, asked.goods.code, lot) if is_used else ""

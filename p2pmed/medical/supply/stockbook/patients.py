@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import Final
 
 from p2pmed.errors import ConfigError, DecodeError, Denied
@@ -33,15 +33,20 @@ def patient_of(desk: Desk, entry_id: bytes) -> bytes | None:
     body = desk.body(entry) if entry is not None else None
     if entry is None or not isinstance(body, StockMove):
         return None
+    return told_patient(desk, body.told, entry.author)
+
+
+def told_patient(desk: Desk, told: Iterable[Wrapped], author: bytes) -> bytes | None:
+    """Inverse of ``tell_place``; ``None`` for whoever may not know."""
     secrets = desk.secrets()
-    for each in body.told:
+    for each in told:
         if each.grantee in secrets:
             try:
                 return sealing.unwrap(
                     secrets[each.grantee],
                     each.wrapped,
                     domain=DOMAIN,
-                    context=(desk.network, entry.author),
+                    context=(desk.network, author),
                 )
             except (Denied, DecodeError):
                 continue

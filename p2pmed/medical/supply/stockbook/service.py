@@ -6,15 +6,22 @@ count. Nobody is asked for what can be worked out: a lot of which there is only 
 
 from __future__ import annotations
 
-from typing import Annotated, Final
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Annotated, Final
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.finding import built, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
+from p2pmed.identity.persons import Signer
 from p2pmed.medical.parts import delegate
+from p2pmed.medical.record.records import RECORDS
+from p2pmed.medical.supply.medicines.asked import Because, Second
+from p2pmed.medical.supply.medicines.listing import as_item
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.medical.supply.stockbook import words
 from p2pmed.medical.supply.stockbook.answers import Book, CountedShelf, Moved, Named, Stocks
 from p2pmed.medical.supply.stockbook.bodies import (
@@ -29,13 +36,14 @@ from p2pmed.medical.supply.stockbook.bodies import (
     StockUndo,
 )
 from p2pmed.medical.supply.stockbook.finding import (
+    Goods,
     end_text,
     find_end,
     find_goods,
     own_place,
 )
 from p2pmed.medical.supply.stockbook.keeping import which_lot
-from p2pmed.medical.supply.stockbook.moving import Asked, record
+from p2pmed.medical.supply.stockbook.moving import Asked, fit_lot, record
 from p2pmed.medical.supply.stockbook.opening import OpeningStock
 from p2pmed.medical.supply.stockbook.publishing import StockNorms, write
 from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity, read_unit, units_text
@@ -46,8 +54,14 @@ from p2pmed.medical.supply.stockbook.sharing import moves_of
 from p2pmed.medical.supply.stockbook.showing import book_of, lying_at
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.sentences import say
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
 
 STEPS_TOLD: Final = 50
+NOON: Final = 12 * 60
+NOT_ON_CHART: Final = "The patient's record is closed here: this does not stand on the chart."
 
 Item = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]
 Amount = Annotated[str, Says(help="20, or 2 boxes", limit=80)]
@@ -68,7 +82,12 @@ def _gift(desk: Desk, text: str) -> bytes:
 
 def _step(desk: Desk, text: str) -> bytes:
     known = (entry_id for _, entry_id in days_of(desk.state(), own_place(desk)))
-    return find_one(known, text, "entry", "see `p2pmed stock book`")
+    try:
+        return find_one(known, text, "entry", "see `p2pmed stock book`")
+    except ConfigError:
+        with suppress(ConfigError):
+            return desk.record(text)  # a medicine for a patient is named by its record
+        raise
 
 
 Gift = Annotated[bytes | None, Says(help="first digits of its pledge", find=_gift)]
@@ -77,10 +96,11 @@ Gift = Annotated[bytes | None, Says(help="first digits of its pledge", find=_gif
 class Stock:
     """``node.stock``: receive, move and count goods by item and lot."""
 
-    def __init__(self, desk: Desk) -> None:
-        self._desk = desk
-        self._norms = StockNorms(desk)
-        self._opening = OpeningStock(desk)
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._desk = node.desk
+        self._norms = StockNorms(node.desk)
+        self._opening = OpeningStock(node.desk)
 
     norms = delegate("_norms", StockNorms.norms)
     publish = delegate("_norms", StockNorms.publish)
@@ -121,7 +141,7 @@ class Stock:
     @act(example="gloves-m 200")
     async def least(self, item: Item, quantity: Amount) -> Receipt:
         """Say how much of an item the store here should always have."""
-        goods = find_goods(self._desk, item)
+        goods = await self._goods(item)
         return await write(
             self._desk, StockLevel(item=goods.code, least=read_quantity(quantity, goods.item))
         )
@@ -143,7 +163,7 @@ class Stock:
     ) -> Moved:
         """Goods have come into the store."""
         place = own_place(self._desk)
-        goods = find_goods(self._desk, item, lot, expiry)
+        goods = await self._goods(item, lot, expiry)
         source = End(place=place, kind=Kept.WAY if sent else Kept.OUTSIDE)
         asked = Asked(
             goods=goods,
@@ -172,8 +192,13 @@ class Stock:
         happened: Annotated[
             bool, Says(help="it has gone already, also if nobody should use it")
         ] = False,
+        because: Because = "",
+        second: Second = (),
     ) -> Moved:
-        """Goods went from one place to another, to a patient, or to waste."""
+        """Goods went from one place to another, to a patient, or to waste.
+
+        A medicine for a patient is checked first, and stands on the chart.
+        """
         place = own_place(self._desk)
         if bool(to) == (patient is not None):
             raise ConfigError("to: where did it go? A place, or a patient")
@@ -191,7 +216,57 @@ class Stock:
             day=day,
             happened=happened,
         )
+        if patient and goods.code in self._node.medicines.rows():
+            return await self._give(patient, asked, because, second)
+        await self._node.medicines.loose.book(item=goods.code)
         return await record(self._desk, asked)
+
+    async def _give(
+        self, patient: bytes, asked: Asked, because: str, second: Sequence[Signer]
+    ) -> Moved:
+        """A medicine goes through the gate; where the record is closed, the book alone has it."""
+        desk, medicines, goods = self._desk, self._node.medicines, asked.goods
+        lot, day = fit_lot(desk, asked), asked.day
+        is_past = day not in (None, desk.days.this_day())
+        if not asked.quantity:
+            raise ConfigError("quantity: nothing has moved", hint="to say what is there, count it")
+        wish = Wish(medicine=goods.code, quantity=asked.quantity, lot=lot)
+        try:
+            receipt, judged = await medicines.give_one(
+                patient,
+                wish,
+                at=desk.days.clock_ms(day, NOON) if day is not None and is_past else None,
+                because=because,
+                second=second,
+                happened=asked.happened,
+                source=asked.source,
+            )
+        except Denied:
+            moved = await record(desk, asked)
+            return replace(moved, warnings=(*moved.warnings, say(NOT_ON_CHART)))
+        left = medicines.loose.lying(asked.source).get(goods.code, {}).get(lot, (-1, 0))[0]
+        return Moved(
+            receipt=receipt,
+            item=goods.name,
+            quantity=counted(goods.item, asked.quantity),
+            lot=lot,
+            source=end_text(asked.source, own_place(desk)),
+            target="a patient",
+            left=counted(goods.item, left) if left >= 0 else "",
+            warnings=(*judged.against, *judged.notes),
+            unchecked=judged.unchecked,
+        )
+
+    async def _goods(self, text: str, lot: str = "", expiry: str = "") -> Goods:
+        """As ``find_goods``; a medicine of the list is named in the book when it is first meant."""
+        state, row = self._desk.state(), self._node.medicines.row_of(text)
+        if row is None:
+            return find_goods(self._desk, text, lot, expiry)
+        if item_of(state, row.code) is None:
+            if any(text.strip().casefold() in each.name.casefold() for each in items(state)):
+                return find_goods(self._desk, text, lot, expiry)
+            await write(self._desk, as_item(row))
+        return find_goods(self._desk, row.code, lot, expiry)
 
     @act(example="gloves-m 280", words=words.counted)
     async def count(
@@ -206,9 +281,10 @@ class Stock:
     ) -> CountedShelf:
         """So much lies on a shelf: the book follows, and keeps the difference."""
         desk, place = self._desk, own_place(self._desk)
-        end, goods = find_end(desk, at, place), find_goods(desk, item, lot)
+        end, goods = find_end(desk, at, place), await self._goods(item, lot)
         if end.kind not in SHELVES:
             raise ConfigError("at: only a store, a ward or a team can be counted")
+        await self._node.medicines.loose.book(item=goods.code)
         lot, there = which_lot(desk, goods, end), read_quantity(quantity, goods.item)
         book = balance(desk.state(), end, goods.code, lot)
         # Gloves are counted once a month, and what is gone was used.
@@ -246,6 +322,8 @@ class Stock:
     ) -> Receipt:
         """Take back an entry that was a mistake; the book keeps both."""
         known = MOVED.get(self._desk.state(), entry)
+        if known is None and RECORDS.get(self._desk.state(), entry) is not None:
+            return await self._node.medicines.undo(entry)
         if known is None or known.undone:
             raise ConfigError("entry: it was taken back before" if known else "entry: unknown here")
         return await write(self._desk, StockUndo(moved=entry, reason="mistake"))
@@ -263,7 +341,8 @@ class Stock:
         desk = self._desk
         code = find_goods(desk, item, lot) if item else None
         at = desk.facility(place) if place else own_place(desk)
-        found = lying_at(desk, at, code, below=bool(place), gift=gift)
+        given = self._node.medicines.loose.waiting()
+        found = lying_at(desk, at, code, below=bool(place), gift=gift, given=given)
         known = (row.place for _, row in MEMBERS.scan(desk.state()))
         if place and not found.lying and not any(covers(at, each) for each in known):
             raise ConfigError(

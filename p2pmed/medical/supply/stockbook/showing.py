@@ -2,42 +2,60 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import TypeAlias
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.supply.stockbook.answers import Book, Low, Lying, Step, Stocks
-from p2pmed.medical.supply.stockbook.bodies import Kept
+from p2pmed.medical.supply.stockbook.bodies import End, Kept
 from p2pmed.medical.supply.stockbook.finding import Goods, end_text
 from p2pmed.medical.supply.stockbook.lineage import warm_percent
 from p2pmed.medical.supply.stockbook.norms import norm
 from p2pmed.medical.supply.stockbook.quantities import counted
 from p2pmed.medical.supply.stockbook.queries import Shelf, item_of, least_of, shelves
 from p2pmed.medical.supply.stockbook.rows import MOVED, BookRow, days_of
+from p2pmed.values import replace
 
 ID_DIGITS = 8
 
+Given: TypeAlias = Mapping[tuple[End, str, str], int]
+"""By shelf, item and lot: what patients got, and the book does not have yet."""
+
 
 def lying_at(
-    desk: Desk, place: str, goods: Goods | None, *, below: bool = False, gift: bytes | None = None
+    desk: Desk,
+    place: str,
+    goods: Goods | None,
+    *,
+    below: bool = False,
+    gift: bytes | None = None,
+    given: Given | None = None,
 ) -> Stocks:
     """What lies there; of one item, lot or gift where that is asked."""
     found = [
         each
-        for each in shelves(desk.state(), place, below=below)
+        for each in _less(shelves(desk.state(), place, below=below), given)
         if (goods is None or (each.item == goods.code and goods.lot in ("", each.lot)))
         and (gift is None or gift in dict(each.gifts))
     ]
     rows = sorted((_lying(desk, place, each) for each in found), key=_by_name)
-    low = () if goods or gift else tuple(low_at(desk, place))
+    low = () if goods or gift else tuple(low_at(desk, place, given))
     return Stocks(place=place, lying=tuple(rows), low=low)
 
 
-def low_at(desk: Desk, place: str) -> Iterator[Low]:
+def _less(found: list[Shelf], given: Given | None) -> Iterator[Shelf]:
+    for each in found:
+        left = each.quantity - (given or {}).get((each.end, each.item, each.lot), 0)
+        if left or not each.quantity:
+            yield replace(each, quantity=left, to_count="negative" if left < 0 else each.to_count)
+
+
+def low_at(desk: Desk, place: str, given: Given | None = None) -> Iterator[Low]:
     """Of what the store has less than it should; what has expired is no stock."""
     state, today = desk.state(), desk.days.this_day()
     usable: dict[str, int] = {}
-    for each in shelves(state, place):
+    for each in _less(shelves(state, place), given):
         if each.end.kind is Kept.STORE and (not each.expiry or each.expiry >= today):
             usable[each.item] = usable.get(each.item, 0) + max(0, each.quantity)
     for code, least in least_of(state, place).items():

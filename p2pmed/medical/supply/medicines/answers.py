@@ -1,0 +1,103 @@
+"""What ``node.medicines`` answers."""
+
+from __future__ import annotations
+
+from p2pmed.functions.answers import Written
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.starter import StarterPart
+from p2pmed.values import Discreet, Value
+
+
+class ListedMedicine(Value, kw_only=True):
+    """A row of the list, with what the place has of it."""
+
+    code: str
+    name: str
+    """What records call it."""
+    shown: str
+    """In the language that was asked for."""
+    unit: Unit
+    ingredients: tuple[str, ...]
+    strength: str
+    form: str
+    gtins: tuple[str, ...]
+    stock: int | None
+    """Units that may be given, loose and in packs; ``None`` if none lie here."""
+    confirmed: bool
+    source: str
+
+
+class MedicinesFound(Value):
+    """Rows of the list, those in stock first."""
+
+    medicines: tuple[ListedMedicine, ...]
+
+
+class MedicinesListed(Written, kw_only=True):
+    """Rows that were written."""
+
+    codes: tuple[str, ...]
+    unknown: tuple[str, ...]
+    """Rows of which no table knows all ingredients: only their names can be compared."""
+    left_out: LeftOut | None = None
+
+
+class MedicineCheck(Discreet, kw_only=True):
+    """What the gate says of one medicine for one patient."""
+
+    medicine: str
+    quantity: str
+    """In words; empty if nobody has said."""
+    lots: tuple[str, ...]
+    """From which it is taken; none if the stock is not lowered."""
+    against: tuple[str, ...]
+    """What somebody must answer for."""
+    grave: bool
+    """Whether that takes a second person."""
+    notes: tuple[str, ...]
+    checked: tuple[str, ...]
+    unchecked: tuple[str, ...]
+
+
+class MedicineGiven(Written, kw_only=True):
+    """A medicine that stands in the record."""
+
+    check: MedicineCheck
+
+
+class GivenBooked(Value):
+    """How many entries the stock book got."""
+
+    entries: int
+
+
+class StarterLine(Value, kw_only=True):
+    """One part of the starter set at this place."""
+
+    part: StarterPart
+    published: bool
+    """Whether an overseer has published its own, which counts first."""
+    adopted: bool
+    confirmed_by: str
+    source: str
+
+
+class StarterSet(Value, kw_only=True):
+    """What a clinic needs on its first morning."""
+
+    parts: tuple[StarterLine, ...]
+    stocked: bool
+    """Whether any medicine lies here."""
+
+    @property
+    def missing(self) -> tuple[StarterPart, ...]:
+        """Parts that are neither published nor adopted."""
+        return tuple(each.part for each in self.parts if not (each.published or each.adopted))
+
+    @property
+    def unconfirmed(self) -> tuple[StarterPart, ...]:
+        """Parts that count here, and that no clinician has confirmed."""
+        used = (each for each in self.parts if each.adopted and not each.confirmed_by)
+        mixed = StarterPart.MEDICINES  # it fills the gaps of what is published
+        return tuple(each.part for each in used if not each.published or each.part is mixed)

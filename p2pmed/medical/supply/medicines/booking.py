@@ -1,0 +1,202 @@
+"""Loose goods that patients got: taken from which lots, and entered in the stock book later.
+
+Rule: a public movement beside a patient's record would tell every member who got what. So it waits
+on this device until its day is over, or until somebody counts or moves that item, and the waiting
+ones are written in no order. The shelf here subtracts what waits. On a day with one patient the
+book still tells.
+
+Rows of ``Space.LOCAL``: ``med.out`` + a number that only the patient's record has too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from p2pmed.kinds.fields import Code, Day
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.record.telling import Told
+from p2pmed.medical.supply.medicines.checks import Finding
+from p2pmed.medical.supply.medicines.tables import Level
+from p2pmed.medical.supply.stockbook import (
+    End,
+    Kept,
+    StockMove,
+    StockUndo,
+    Why,
+    history,
+    moves_of,
+    own_place,
+    shelves,
+    warm_percent,
+)
+from p2pmed.medical.supply.stockbook.bodies import AnyLot, Quantity
+from p2pmed.medical.supply.stockbook.keeping import unfit
+from p2pmed.medical.supply.stockbook.patients import had_before, tell_place, told_patient
+from p2pmed.medical.supply.stockbook.rows import COUNTS, goods_key
+from p2pmed.wire import codec
+from p2pmed.wire.codec import OptionalId, Wire
+from p2pmed.world import Space, rows_under
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+PREFIX: Final = b"med.out"
+NUMBER_BYTES: Final = 12
+NEVER: Final = 10**9
+
+Lots: TypeAlias = tuple[tuple[str, int], ...]
+Taken: TypeAlias = Counter[tuple[End, str, str]]
+"""By shelf, item and lot."""
+
+
+class _Part(Wire):
+    lot: AnyLot
+    quantity: Quantity
+    counted: OptionalId
+    """The last count of the lot at that time: a later one has the goods as lost already."""
+
+
+class _Waiting(Wire):
+    day: Day
+    item: Code
+    source: End
+    parts: tuple[_Part, ...]
+    told: Told
+
+
+class LooseGoods:
+    """The part of ``node.medicines`` that lowers the stock."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._writing = asyncio.Lock()
+
+    @property
+    def store(self) -> End:
+        """Where medicines lie, unless somebody names a ward or a team."""
+        return End(place=own_place(self._node.desk), kind=Kept.STORE)
+
+    def _rows(self) -> list[tuple[bytes, _Waiting]]:
+        rows = rows_under(self._node.desk.disk, Space.LOCAL, PREFIX)
+        return [(number, codec.decode(raw, _Waiting)) for number, raw in rows]
+
+    def waiting(self) -> Taken:
+        """What patients got, and the book does not have yet."""
+        found: Taken = Counter()
+        for _, row in self._rows():
+            for part in row.parts:
+                found[row.source, row.item, part.lot] += part.quantity
+        return found
+
+    def lying(self, source: End) -> dict[str, dict[str, tuple[int, int]]]:
+        """By item and lot: how much lies at ``source``, and its last day."""
+        found, gone = dict[str, dict[str, tuple[int, int]]](), self.waiting()
+        for each in shelves(self._node.state(), source.place):
+            if each.end == source:
+                left = each.quantity - gone[source, each.item, each.lot]
+                found.setdefault(each.item, {})[each.lot] = left, each.expiry or NEVER
+        return found
+
+    def pick(
+        self, item: str, quantity: int, *, lot: str, source: End, day: int, days: int
+    ) -> tuple[Lots, list[Finding]]:
+        """The lots to take from, and what speaks against them: the one that is named, else what
+        was warm or ends first. Nothing of an item that does not lie there.
+        """
+        desk, there = self._node.desk, self.lying(source).get(item, {})
+        warm = {name: warm_percent(desk, item, name, source.place) for name in there}
+        order = sorted(there, key=lambda name: (-warm[name], there[name][1], name))
+        names = [lot] if lot else [name for name in order if there[name][0] > 0] or order[-1:]
+        barred = {name: unfit(desk, item, name, day) for name in names}
+        good = [name for name in names if not barred[name]]
+        level = Level.NOTE if good else Level.STOP
+        found = [
+            Finding(level=level, text=f"Lot {name or '-'}. {why}")
+            for name, why in barred.items()
+            if why
+        ]
+        taken = dict(_shares(good or names[:1], there, quantity))
+        for name in taken:
+            left, last = there.get(name, (0, NEVER))
+            if name in good and last < day + days - 1:
+                text = f"Lot {name or '-'} ends before the treatment does."
+                found.append(Finding(level=Level.ASK, text=text))
+            if taken[name] > left:
+                found.append(Finding(level=Level.NOTE, text="The book has too few. Count them."))
+        return tuple(taken.items()), found
+
+    def row(
+        self, number: bytes, item: str, lots: Lots, *, source: End, day: int, patient: bytes = b""
+    ) -> tuple[bytes, bytes]:
+        """The row that waits; it is stored together with what says that the goods were given."""
+        desk = self._node.desk
+        parts = (_Part(lot, count, self._last_count(source, item, lot)) for lot, count in lots)
+        is_told = patient and desk.readers_at(source.place)
+        told = tell_place(desk, patient, source.place) if is_told else ()
+        return PREFIX + number, codec.encode(_Waiting(day, item, source, tuple(parts), told))
+
+    def _last_count(self, source: End, item: str, lot: str) -> bytes:
+        count = COUNTS.get(self._node.state(), goods_key(source, item, lot))
+        return count.id if count else b""
+
+    async def book(self, *, item: str = "", before: int = NEVER) -> int:
+        """Write what waits into the book: of one ``item``, or of the days ``before`` one."""
+        async with self._writing:
+            due = [each for each in self._rows() if item in ("", each[1].item)]
+            due = [(number, row) for number, row in due if row.day < before]
+            for number, row in due:
+                gone = [(PREFIX + number, None)]
+                await self._node.catch_up()
+                draft = Draft(body=self._moved(number, row))
+                await self._node.submit_drafts([draft], local=lambda _, gone=gone: gone)  # type: ignore[misc]
+            return len(due)
+
+    def _moved(self, number: bytes, row: _Waiting) -> StockMove:
+        desk, place = self._node.desk, row.source.place
+        lost, patients = (End(place=place, kind=kind) for kind in (Kept.LOSS, Kept.PATIENT))
+        moves = tuple(
+            move
+            for part in row.parts
+            for move in moves_of(
+                desk.state(),
+                item=row.item,
+                lot=part.lot,
+                quantity=part.quantity,
+                source=row.source
+                if part.counted == self._last_count(row.source, row.item, part.lot)
+                else lost,
+                target=patients,
+                reason=Why.USED,
+                evidence=number.hex(),
+            )
+        )
+        gifts = [move.gift for move in moves if move.gift]
+        patient = told_patient(desk, row.told, desk.key) if gifts else None
+        first = patient is not None and not had_before(desk, patient, gifts, place)
+        return StockMove(day=row.day, moves=moves, told=row.told, first=first)
+
+    async def take_back(self, number: bytes) -> None:
+        """What was given under ``number`` is on the shelf again; a second time changes nothing."""
+        desk = self._node.desk
+        async with self._writing:
+            if desk.disk.get(Space.LOCAL, PREFIX + number) is not None:
+                desk.disk.stage(Space.LOCAL, PREFIX + number, None)
+                await desk.flush()
+                return
+            for entry_id, row in list(history(desk.state(), own_place(desk))):
+                if not row.undone and any(move.evidence == number.hex() for move in row.moves):
+                    await desk.submit(StockUndo(moved=entry_id, reason="mistake"))
+
+
+def _shares(
+    names: Sequence[str], there: dict[str, tuple[int, int]], quantity: int
+) -> Iterator[tuple[str, int]]:
+    """The last lot gives what the others lack, also if the book has less."""
+    for name in names:
+        part = quantity if name == names[-1] else min(quantity, there[name][0])
+        quantity -= part
+        if part > 0:
+            yield name, part

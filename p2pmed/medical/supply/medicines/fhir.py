@@ -1,0 +1,102 @@
+"""What the gate writes into a record: the medicine that was given, and a warning passed over."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.parts import objects, one_line, plain
+from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.secrecy import secret_of
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.supply.medicines.gate import REASON, Judged, sentences
+from p2pmed.medical.supply.medicines.quantities import spelled
+
+LIST: Final = "urn:p2pmed:medicine"
+SUBSTANCE: Final = "urn:p2pmed:substance"
+BOOKING: Final = "urn:p2pmed:booking"
+"""Of the number under which the stock book has what was given."""
+LOT: Final = "urn:p2pmed:lot"
+WARNED: Final = "Given against a warning"
+DAYS: Final = {"unit": "days", "system": "http://unitsofmeasure.org", "code": "d"}
+
+
+def dispense_json(
+    judged: Judged,
+    patient: bytes,
+    *,
+    at: str,
+    encounter: Mapping[str, Any] | None = None,
+    booking: bytes = b"",
+    because: str = "",
+) -> bytes:
+    """A MedicationDispense with the row of the list, the amount and the lots."""
+    row, amounts = judged.row, judged.amounts
+    codings = [{"system": LIST, "code": row.code, "display": row.name}] if row else []
+    codings += [{"system": SUBSTANCE, "code": code} for code in (row.ingredients if row else ())]
+    numbers = [{"system": BOOKING, "value": booking.hex()}] if booking else []
+    numbers += [{"system": LOT, "value": lot} for lot, _ in judged.lots if lot]
+    counted = {"value": amounts.quantity, "unit": judged.unit.word(amounts.quantity)}
+    return fhir_json(
+        resourceType="MedicationDispense",
+        meta=meta_of(secret_of(f"{judged.text}; {because if judged.against else ''}")),
+        identifier=numbers or None,
+        status="completed",
+        medicationCodeableConcept={**({"coding": codings} if row else {}), "text": judged.text},
+        subject=reference(patient),
+        context=encounter,
+        quantity=counted if amounts.quantity and not judged.is_typed else None,
+        daysSupply={"value": amounts.days, **DAYS} if amounts.days else None,
+        whenHandedOver=at,
+        note=[{"text": _answered(judged, because)}] if judged.against else None,
+        dosageInstruction=_dosage(judged),
+    )
+
+
+def _dosage(judged: Judged) -> list[dict[str, Any]] | None:
+    """Nothing for a typed line, which says it in its own words."""
+    dose, times = judged.amounts.dose, judged.wish.times
+    if judged.is_typed or not (judged.wish.dose and times):
+        return None
+    often = {1: "once", 2: "twice"}.get(times, f"{times} times")
+    much = f"{spelled(dose)} {judged.unit.word(dose)}" if dose else judged.wish.dose
+    dosage: dict[str, Any] = {
+        "text": f"{much} {often} a day",
+        "timing": {"repeat": {"frequency": times, "period": 1, "periodUnit": "d"}},
+    }
+    if dose:
+        value = Decimal(dose.numerator) / Decimal(dose.denominator)
+        dosage["doseAndRate"] = [{"doseQuantity": {"value": value, "unit": judged.unit.word(dose)}}]
+    return [dosage]
+
+
+def _answered(judged: Judged, because: str) -> str:
+    told = " ".join(sentences(judged.shared.found))
+    return f"{told}{REASON}{one_line(because)}" if because.strip() else told
+
+
+def warning_json(judged: Judged, patient: bytes, *, at: str, because: str = "") -> bytes:
+    """A DetectedIssue, which stays on the day's list until somebody has read it."""
+    detail = f"{judged.text} was given. {_answered(judged, because)}"
+    return fhir_json(
+        resourceType="DetectedIssue",
+        meta=meta_of(secret_of(detail)),
+        status="final",
+        code={"text": WARNED},
+        severity="high" if judged.grave else "moderate",
+        patient=reference(patient),
+        identifiedDateTime=at,
+        detail=detail,
+    )
+
+
+def booking_of(members: Mapping[str, Any]) -> bytes:
+    """The number under which the stock book has a MedicationDispense; empty if it has none."""
+    for each in objects(members.get("identifier")):
+        if each.get("system") == BOOKING:
+            try:
+                return bytes.fromhex(plain(each.get("value")))
+            except ValueError:
+                break
+    return b""

@@ -1,0 +1,121 @@
+"""What the gate has found, and what it takes to pass it.
+
+Rule: pure. A question needs a reason, and a stop a second person too. Whoever is at the device is
+told every finding; what is written for others repeats nothing that is closed in the record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.fhir.labels import labelled_category, labels_in
+from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.supply.medicines.checks import Checked, Finding
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.rules import Medicine
+from p2pmed.medical.supply.medicines.tables import Level
+from p2pmed.medical.supply.medicines.wishes import Amounts, Wish
+from p2pmed.values import Discreet
+
+CONSIDERED: Final = "Something else in the record was considered."
+ASK_OTHERS: Final = "Ask about other medicines and illnesses."
+REASON: Final = " Reason: "
+
+
+class Against(ConfigError):
+    """Something speaks against a medicine, and nobody has answered for it."""
+
+    def __init__(self, message: str, *, hint: str, grave: bool) -> None:
+        super().__init__(message, hint=hint)
+        self.grave = grave
+        """Whether a reason alone is not enough."""
+
+
+class Judged(Discreet, kw_only=True):
+    """One medicine for one patient, after the check and before anything is written."""
+
+    wish: Wish
+    text: str
+    """What the record will call it."""
+    whole: Checked
+    shared: Checked
+    """The same for other readers."""
+    is_typed: bool = False
+    """Whether ``text`` is a typed line with its own figures, and no mere name."""
+    row: Medicine | None = None
+    unit: Unit = Unit.PIECE
+    amounts: Amounts = Amounts()
+    lots: tuple[tuple[str, int], ...] = ()
+    """From which lots of loose goods it is taken, and how much of each."""
+
+    @property
+    def against(self) -> tuple[str, ...]:
+        """What somebody must answer for, the gravest first."""
+        return sentences(self.whole.found)
+
+    @property
+    def grave(self) -> bool:
+        """Whether that takes a second person."""
+        return any(each.level is Level.STOP for each in self.whole.found)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What interrupts nobody."""
+        return tuple(each.text for each in self.whole.found if each.level is Level.NOTE)
+
+    @property
+    def unchecked(self) -> tuple[str, ...]:
+        """What could not be checked, and what to ask."""
+        return self.whole.unchecked
+
+    def passes(self, because: str, *, seconded: bool) -> bool:
+        """Whether all that was found is answered."""
+        return not self.against or (bool(because.strip()) and (seconded or not self.grave))
+
+    def refusal(self, because: str = "") -> Against:
+        """The error for a medicine that does not pass."""
+        told = " ".join(self.against)
+        if not because.strip():
+            hint = "give another medicine, or say why it is right (--because)"
+            return Against(f"CHECK FIRST: {told}", hint=hint, grave=self.grave)
+        hint = "give another medicine, or let a second person who may prescribe sign too (--person)"
+        return Against(f"DO NOT GIVE IT ALONE: {told}", hint=hint, grave=True)
+
+
+class Giving(Discreet, kw_only=True):
+    """What became of medicines that were to be given together."""
+
+    given: tuple[Judged, ...]
+    stopped: tuple[Judged, ...]
+    """Nothing is written of these: their findings are not answered."""
+
+
+def sentences(found: Iterable[Finding]) -> tuple[str, ...]:
+    """Of the findings that need an answer."""
+    return tuple(each.text for each in found if each.level > Level.NOTE)
+
+
+def is_delicate(words: str, members: Mapping[str, Any]) -> bool:
+    """Whether a record stays off sheets: by its label, or as a medicine that tells an illness."""
+    is_medicine = plain(members.get("resourceType")).startswith("Medication")
+    return bool(labelled_category(labels_in(members)) or (is_medicine and hints_at(words)))
+
+
+def for_others(whole: Checked, of_open: Checked) -> Checked:
+    """What others may read of the ``whole`` check; ``of_open`` is that of open records alone.
+
+    Of the other findings it says that there are some, since silence would read as "none".
+    """
+    found: Sequence[Finding] = [
+        each if each in of_open.found else Finding(level=each.level, text=CONSIDERED)
+        for each in whole.found
+    ]
+    more = () if set(whole.unchecked) <= set(of_open.unchecked) else (ASK_OTHERS,)
+    return Checked(
+        found=tuple({(each.level, each.text): each for each in found}.values()),
+        checked=tuple(each for each in whole.checked if each in of_open.checked),
+        unchecked=(*more, *of_open.unchecked),
+    )

@@ -1,0 +1,255 @@
+"""The list of medicines at a place: its rows, the one that a name means, and the tables of facts.
+
+Rule: an overseer's row counts before the place's own, and that before the starter set's. A stock
+item or a product that no row stands for is on the list too, by its name. A typed name means a row
+only if nothing but the form is left out: another strength is another medicine.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.finding import built
+from p2pmed.functions.json_tables import Fields
+from p2pmed.functions.sheet_tables import Lines, Sheet, read_sheet
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.ledger.state import Readable
+from p2pmed.medical.supply.medicines import starter
+from p2pmed.medical.supply.medicines.alike import plainly
+from p2pmed.medical.supply.medicines.checks import named_in
+from p2pmed.medical.supply.medicines.quantities import Strength, Unit, strength_of, unit_for
+from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, Translation, rows_of
+from p2pmed.medical.supply.medicines.starter import LANGUAGES, StarterPart, code_for
+from p2pmed.medical.supply.medicines.tables import Substance, substances
+from p2pmed.medical.supply.products import gtin_in, products
+from p2pmed.medical.supply.stockbook import StockItem, items
+from p2pmed.medical.supply.stockbook import Unit as CountedIn
+
+_FORM: Final = re.compile(
+    r"\b(?:tablets?|tabs?|capsules?|caps?|suspension|syrup|sachets?|injection|inhaler|comprimes?"
+    r"|comprimidos?|gelules?|capsulas?|اقراص|كبسولات)\b|片|胶囊"
+)
+_HAS_STRENGTH: Final = re.compile(r"\d ?(?:mg|mcg|[µμu]g|iu|毫克)(?![a-z])", re.IGNORECASE)
+_TAKEN_AS: Final = ("tab", "cap", "pill", "sachet", "ampoule", "vial", "dose", "suppositor", "片")
+"""How units begin in which only medicines are counted."""
+_STOCK_BOOK: Final = "the stock book"
+
+
+def tables_at(state: Readable, place: str) -> Mapping[str, Substance]:
+    """What medicines are checked against: what is published, and the adopted starter set for
+    substances of which nothing is.
+    """
+    published, by = substances(state), starter.confirmed_by(state, place, StarterPart.MEDICINES)
+    if by is None:
+        return published
+    taken = {plainly(name) for each in published.values() for name in (each.code, *each.names)}
+    own = starter.substances(by).items()
+    return {
+        **{code: each for code, each in own if not taken or plainly(code) not in taken},
+        **published,
+    }
+
+
+def listed(state: Readable, place: str) -> dict[str, Medicine]:
+    """The rows that somebody has written or adopted, withdrawn ones too, by code."""
+    by = starter.confirmed_by(state, place, StarterPart.MEDICINES)
+    written = {each.code: each for each in (*rows_of(state, place), *rows_of(state, ""))}
+    names = {plainly(each.name) for each in written.values()}
+    first = starter.medicines(by) if by is not None else ()
+    return {each.code: each for each in first if not names or plainly(each.name) not in names} | (
+        written
+    )
+
+
+def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
+    """The whole list, by code."""
+    found, tables = listed(state, place), {**starter.substances(), **substances(state)}
+    for item in items(state):
+        if item.item not in found and (row := _of_item(item, tables)):
+            found[item.item] = row
+    coded = {gtin for each in found.values() for gtin in each.gtins}
+    by_name: dict[str, list[Medicine]] = {}
+    for row in found.values():
+        by_name.setdefault(_bare_name(row.name), []).append(row)
+    for product, certain in products(state):
+        if not certain or product.gtin in coded:
+            continue
+        unit = _unit(product.name, product.unit)
+        same = [row for row in by_name.get(_bare_name(product.name), ()) if row.unit is unit]
+        if len(same) == 1:
+            row = found[same[0].code]
+            found[row.code] = msgspec.structs.replace(row, gtins=(*row.gtins, product.gtin))
+        else:
+            found[product.gtin] = Medicine(
+                code=product.gtin, name=product.name, unit=unit, gtins=(product.gtin,)
+            )
+    return found
+
+
+def _of_item(item: StockItem, tables: Mapping[str, Substance]) -> Medicine | None:
+    """``None`` for gloves and the like."""
+    one = item.units[0].one
+    is_taken = one.casefold().startswith(_TAKEN_AS) or _HAS_STRENGTH.search(item.name)
+    if not is_taken and not named_in(item.name, tables):
+        return None
+    unit = _unit(item.name, one)
+    return Medicine(code=item.item, name=item.name, unit=unit, gtins=item.gtins, source=_STOCK_BOOK)
+
+
+def as_item(row: Medicine) -> StockItem:
+    """The row as the stock book names it."""
+    unit = CountedIn(one=row.unit.word(1), many=row.unit.word(2), size=1)
+    return StockItem(item=row.code, name=row.name[:40], units=(unit,), gtins=row.gtins[:20])
+
+
+def _unit(name: str, counted: str) -> Unit:
+    with suppress(ValueError):
+        return Unit(counted.casefold().removesuffix("s"))
+    return Unit.PIECE if counted else unit_for(name, "", None)
+
+
+def names_of(row: Medicine) -> Iterator[str]:
+    """In all languages."""
+    yield row.name
+    yield from (each.name for each in row.names)
+
+
+def name_in(row: Medicine, language: str) -> str:
+    """A row's name in a language, or its first one."""
+    return next((each.name for each in row.names if each.language == language), row.name)
+
+
+def strength_in(row: Medicine | None, name: str) -> Strength | None:
+    """What one unit holds, by the row or else by the name; ``None`` if neither says it plainly."""
+    with suppress(ConfigError):
+        return strength_of(row.strength or row.name if row else name)
+    return None
+
+
+def _bare(name: str) -> str:
+    """Without its form and spaces; a decimal point stays."""
+    return _FORM.sub("", plainly(re.sub(r"(?<=\d)[.,](?=\d)", "p", name))).replace(" ", "")
+
+
+_bare_name: Final = lru_cache(maxsize=8_192)(_bare)
+"""For the list's own names, which are public."""
+
+
+def differs(one: Medicine, other: Medicine) -> bool:
+    """Whether two rows are counted in different units, or have different strengths."""
+    strengths = {strength_in(each, "") for each in (one, other)} - {None}
+    return one.unit is not other.unit or len(strengths) > 1
+
+
+def meant(rows: Iterable[Medicine], text: str) -> list[Medicine]:
+    """The rows that a code or a name can mean."""
+    rows, bare, whole = list(rows), _bare(text), " ".join(text.casefold().split())
+    exact = [row for row in rows if whole in (row.code.casefold(), row.name.casefold())]
+    return exact or [row for row in rows if bare and bare in map(_bare_name, names_of(row))]
+
+
+def fitting(rows: Iterable[Medicine], text: str) -> list[Medicine]:
+    """The rows in whose names, ingredients or bar codes each word of ``text`` stands."""
+    wanted = plainly(text).split()
+
+    def words(row: Medicine) -> str:
+        return plainly(" ".join((*names_of(row), *row.ingredients, *row.gtins)))
+
+    return [row for row in rows if not wanted or all(word in words(row) for word in wanted)]
+
+
+# --- files -----------------------------------------------------------------------------------
+
+_NAMES: Final = tuple(f"name_{language}" for language in LANGUAGES)
+COLUMNS: Final = (
+    *("name", "code", "ingredients", "strength", "form", "unit", "gtins", *_NAMES),
+    *("withdrawn", "confirmed_by"),
+)
+
+
+def _of_lines(lines: Lines) -> dict[str, Any]:
+    return {"medicines": [row for _, row in lines]}
+
+
+def read_list(desk: Desk, table: Mapping[str, Any]) -> tuple[MedicineList, LeftOut | None]:
+    """The rows of a file, and what was left out. Raises ``ConfigError`` that names the row."""
+    return read_sheet(table, SHEET, lambda rows: _read(desk, rows))
+
+
+def _read(desk: Desk, table: Mapping[str, Any]) -> MedicineList:
+    tables = {**starter.substances(), **substances(desk.state())}
+    top = Fields(table, {"source", "confirmed_by", "medicines"}, "table")
+    if not top.text("source"):
+        raise ConfigError("source: who made this table, and from what?")
+    rows = tuple(
+        row_for(
+            row.text("name"),
+            tables,
+            code=row.text("code"),
+            ingredients=row.texts("ingredients"),
+            strength=row.text("strength"),
+            form=row.text("form"),
+            unit=row.text("unit"),
+            gtins=row.texts("gtins"),
+            names={name[-2:]: row.text(name) for name in _NAMES},
+            withdrawn=row.flag("withdrawn"),
+            source=row.text("source") or top.text("source"),
+            confirmed_by=row.text("confirmed_by") or top.text("confirmed_by"),
+        )
+        for row in top.rows("medicines", {*COLUMNS, "source"})
+    )
+    return built(lambda: MedicineList(medicines=rows))
+
+
+def row_for(
+    name: str,
+    tables: Mapping[str, Substance],
+    *,
+    code: str = "",
+    ingredients: Sequence[str] = (),
+    strength: str = "",
+    unit: str = "",
+    gtins: Sequence[str] = (),
+    names: Mapping[str, str] | None = None,
+    **more: Any,
+) -> Medicine:
+    """A row; what is not said is read from its name. Raises ``ConfigError`` if the two differ."""
+    name, word = " ".join(name.split()), unit.strip().casefold().removesuffix("s")
+    if word and word not in tuple(Unit):
+        raise ConfigError(f"{name}: its unit is one of {', '.join(Unit)}")
+    said, named = strength_of(strength), strength_of(name)
+    if said and named and said != named:
+        raise ConfigError(f"{name}: its name says another strength than {strength}")
+    codes = [] if ingredients else [each.code for each in named_in(name, tables)]
+    for text in ingredients:
+        codes += [each.code for each in named_in(text, tables)] or [code_for(text)]
+    return Medicine(
+        code=code or code_for(name),
+        name=name,
+        unit=unit_for(name, "", Unit(word) if word else None),
+        ingredients=tuple(dict.fromkeys(codes)),
+        strength=strength,
+        gtins=tuple(gtin_in(each, name) for each in gtins),
+        names=tuple(Translation(*pair) for pair in (names or {}).items() if pair[1]),
+        **more,
+    )
+
+
+SHEET: Final = Sheet(
+    columns=COLUMNS,
+    needed=("name",),
+    example="name,ingredients,strength,form,unit,name_fr,source\n"
+    "Quinine 300 mg tablet,quinine,300 mg,tablet,tablet,Quinine 300 mg comprimé,our list\n",
+    check=read_list,
+    table=_of_lines,
+    lists=("ingredients", "gtins"),
+    flags=("withdrawn",),
+)

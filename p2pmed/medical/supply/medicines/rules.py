@@ -1,0 +1,200 @@
+"""Transactions of the list of medicines: its rows, recalled lots, and the adopted starter set.
+
+Rule: what an overseer writes holds everywhere, and what a clinic writes holds at that clinic alone.
+Of each, the newest counts, so every order gives the same state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.kinds.fields import Code, Gtin, Lot, twice_fault
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import OVERSEERS, STAFF
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.wire.codec import Bytes32, Wire
+
+ROWS_MAX: Final = 200
+"""In one transaction."""
+
+Name = Annotated[str, msgspec.Meta(min_length=2, max_length=80)]
+Short = Annotated[str, msgspec.Meta(max_length=40)]
+Line = Annotated[str, msgspec.Meta(max_length=160)]
+
+
+class Translation(Wire):
+    """A medicine's name in one language."""
+
+    language: Code
+    name: Name
+
+
+class Medicine(Wire, kw_only=True):
+    """One row of the list."""
+
+    code: Code
+    """Also its code in the stock book."""
+    name: Name
+    """What records and prescriptions call it."""
+    unit: Unit
+    """What is counted."""
+    ingredients: Annotated[tuple[Code, ...], msgspec.Meta(max_length=8)] = ()
+    """Codes of substances, as in ``medicine.facts``."""
+    strength: Short = ""
+    """``250 mg`` or ``125 mg/5 ml``."""
+    form: Short = ""
+    names: Annotated[tuple[Translation, ...], msgspec.Meta(max_length=8)] = ()
+    gtins: Annotated[tuple[Gtin, ...], msgspec.Meta(max_length=20)] = ()
+    withdrawn: bool = False
+    """It is no longer offered; records that name it keep their meaning."""
+    source: Line = ""
+    confirmed_by: Line = ""
+
+
+class MedicineList(Wire):
+    """``medicine.list``: these rows hold from now on."""
+
+    medicines: Annotated[tuple[Medicine, ...], msgspec.Meta(min_length=1, max_length=ROWS_MAX)]
+
+    @property
+    def fault(self) -> str:
+        """A code that stands twice."""
+        return twice_fault("medicines", [each.code for each in self.medicines])
+
+
+class MedicineRecall(Wire):
+    """``medicine.recall``: a lot of loose goods must not be given, or may be again."""
+
+    medicine: Code
+    lot: Lot
+    reason: Code
+    lifted: bool
+
+
+class Adopted(Wire):
+    """One part of the starter set."""
+
+    part: Code
+    content: Bytes32
+    """Digest of the part as its author's program had it."""
+    confirmed_by: Line
+
+
+class StarterAdopt(Wire):
+    """``starter.adopt``: the author's place uses these parts where nobody has published others."""
+
+    parts: Annotated[tuple[Adopted, ...], msgspec.Meta(min_length=1, max_length=8)]
+
+    @property
+    def fault(self) -> str:
+        """A part that stands twice."""
+        return twice_fault("parts", [each.part for each in self.parts])
+
+
+class _ListRow(Newest):
+    medicine: Medicine
+
+
+class _RecallRow(Newest):
+    lifted: bool
+
+
+class _AdoptedRow(Newest):
+    adopted: Adopted
+
+
+_LIST: Final = Table("medicine", _ListRow, b"ml")
+"""Key: place 00 code; the place is empty for an overseer's."""
+_RECALLS: Final = Table("medicine_recall", _RecallRow, b"mq")
+"""Key: place 00 code 00 lot; the place as above."""
+_ADOPTED: Final = Table("starter_part", _AdoptedRow, b"mz")
+"""Key: place 00 part."""
+
+
+def rows_of(state: Readable, place: str) -> Iterator[Medicine]:
+    """The rows that a place has written; of the empty place, those of overseers."""
+    return (row.medicine for _, row in _LIST.scan(state, f"{place}\0".encode()))
+
+
+def is_recalled(state: Readable, code: str, lot: str, place: str) -> bool:
+    """Whether an overseer, or ``place`` itself, has recalled a lot."""
+    rows = (_RECALLS.get(state, f"{by}\0{code}\0{lot}".encode()) for by in ("", place))
+    return any(row is not None and not row.lifted for row in rows)
+
+
+def adopted(state: Readable, place: str, part: str) -> Adopted | None:
+    """What a place last said of a part of the starter set."""
+    row = _ADOPTED.get(state, f"{place}\0{part}".encode())
+    return row.adopted if row else None
+
+
+def _scope(act: Act[Any]) -> str:
+    return "" if not OVERSEERS.isdisjoint(act.member.roles) else act.member.place
+
+
+def _check(act: Act[Any], view: View) -> Checked:
+    if act.entry.envelope.subject or act.body.fault:
+        return Rejection.MALFORMED
+    # Without a place, a clinic's rows would stand where those of overseers do.
+    is_placed = act.member.place or not OVERSEERS.isdisjoint(act.member.roles)
+    return None if is_placed else Rejection.NOT_THE_PARTY
+
+
+def _apply_list(act: Act[MedicineList], view: View) -> None:
+    for each in act.body.medicines:
+        row = _ListRow(hlc=act.entry.envelope.hlc, id=act.entry.id, medicine=each)
+        put_newest(_LIST, view, row, f"{_scope(act)}\0{each.code}".encode())
+
+
+def _apply_recall(act: Act[MedicineRecall], view: View) -> None:
+    body = act.body
+    row = _RecallRow(hlc=act.entry.envelope.hlc, id=act.entry.id, lifted=body.lifted)
+    put_newest(_RECALLS, view, row, f"{_scope(act)}\0{body.medicine}\0{body.lot}".encode())
+
+
+def _apply_adopt(act: Act[StarterAdopt], view: View) -> None:
+    for each in act.body.parts:
+        row = _AdoptedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, adopted=each)
+        put_newest(_ADOPTED, view, row, f"{act.member.place}\0{each.part}".encode())
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="medicine.list",
+        body=MedicineList,
+        check=_check,
+        apply=_apply_list,
+        ordered=False,
+        roles=OVERSEERS | STAFF,
+        since=6,
+        rules="Refused if a code stands twice in it, or it names a patient. An overseer's rows "
+        "hold everywhere, those of others at their own place.",
+    ),
+    Kind(
+        name="medicine.recall",
+        body=MedicineRecall,
+        check=_check,
+        apply=_apply_recall,
+        ordered=False,
+        roles=OVERSEERS | STAFF,
+        since=6,
+        rules="It names no patient. An overseer's holds everywhere, that of others at their own "
+        "place; each lifts only its own.",
+    ),
+    Kind(
+        name="starter.adopt",
+        body=StarterAdopt,
+        check=_check,
+        apply=_apply_adopt,
+        ordered=False,
+        roles=OVERSEERS | STAFF,
+        since=6,
+        rules="Refused if a part stands twice in it; it speaks of the author's place.",
+    ),
+)

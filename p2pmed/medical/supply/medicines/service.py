@@ -1,0 +1,615 @@
+"""``node.medicines``: the list, the gate, and the starter set.
+
+Rule: every way of giving a medicine or a vaccine asks ``judge`` or ``screen`` before it writes.
+What is planned waits until its findings are answered. What has happened is always stored, and its
+findings go to the day's list.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from datetime import date
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
+
+from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.functions.asked import Card, Patient, ReasonCode, Record, When
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.desk import Receipt
+from p2pmed.functions.finding import built
+from p2pmed.functions.function import CLINICS, Says, act
+from p2pmed.identity.persons import Countersignature, Signer
+from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.medicine_names import with_card
+from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.supply.coldchain.rows import limits_of
+from p2pmed.medical.supply.drugs import typed_code
+from p2pmed.medical.supply.medicines import fhir, listing, starter, words
+from p2pmed.medical.supply.medicines.answers import (
+    GivenBooked,
+    ListedMedicine,
+    MedicineCheck,
+    MedicineGiven,
+    MedicinesFound,
+    MedicinesListed,
+    StarterLine,
+    StarterSet,
+)
+from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
+from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots
+from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check, named_in
+from p2pmed.medical.supply.medicines.gate import Giving, Judged, for_others, is_delicate
+from p2pmed.medical.supply.medicines.known import Known, Taken, known_of
+from p2pmed.medical.supply.medicines.quantities import Unit, unit_in
+from p2pmed.medical.supply.medicines.rules import (
+    Adopted,
+    Medicine,
+    MedicineList,
+    MedicineRecall,
+    StarterAdopt,
+    rows_of,
+)
+from p2pmed.medical.supply.medicines.starter import StarterPart
+from p2pmed.medical.supply.medicines.tables import Substance, substances
+from p2pmed.medical.supply.medicines.wishes import Wish, amounts_of, read_line
+from p2pmed.medical.supply.stockbook import End, find_goods, own_place
+from p2pmed.medical.supply.stockbook.keeping import unfit
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.qualifications import qualified
+from p2pmed.values import replace
+from p2pmed.wire import cbor
+from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+BOOK_S: Final = 3_600
+PURPOSE: Final = "prescription.accept"
+NO_LOT: Final = "recall and expiry: no loose lot of it lies here. Read the pack"
+NO_COUNT: Final = "stock: nobody has said how many, so it is not lowered"
+
+Named: TypeAlias = Annotated[str, Says(help="its name or code: `medicines list`", limit=200)]
+Dose: TypeAlias = Annotated[str, Says(help="at one time: 2, 1/2, or 500 mg", limit=40)]
+Times: TypeAlias = Annotated[int, Says(help="a day", limit=24)]
+Days: TypeAlias = Annotated[int, Says(help="for how long", limit=366)]
+Quantity: TypeAlias = Annotated[int, Says(help="where no dose says it", limit=1_000_000)]
+Lot: TypeAlias = Annotated[str, Says(help="as the pack shows it", limit=20)]
+
+
+class Medicines:
+    """``node.medicines``: find a medicine, check it for a patient, and give it."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self.loose = LooseGoods(node)
+
+    @property
+    def _place(self) -> str:
+        return own_place(self._node.desk)
+
+    @property
+    def tables(self) -> Mapping[str, Substance]:
+        """What medicines are checked against here."""
+        return listing.tables_at(self._node.state(), self._place)
+
+    # --- the list ---------------------------------------------------------------------------
+
+    def rows(self) -> dict[str, Medicine]:
+        """The whole list by code, withdrawn rows too."""
+        return listing.medicines_at(self._node.state(), self._place)
+
+    @act(name="list", example="amox", words=words.found)
+    def find(
+        self,
+        text: Annotated[str, Says(help="part of a name, in any language", limit=80)] = "",
+        *,
+        language: Annotated[str, Says(help="of the names: zh, ar, fr or es", limit=8)] = "",
+    ) -> MedicinesFound:
+        """Find medicines on the list, with what is in stock."""
+        offered = (row for row in self.rows().values() if not row.withdrawn)
+        rows = listing.fitting(offered, text)
+        stock = self._stock(rows)
+        found = [
+            ListedMedicine(
+                code=row.code,
+                name=row.name,
+                shown=listing.name_in(row, language),
+                unit=row.unit,
+                ingredients=row.ingredients,
+                strength=row.strength,
+                form=row.form,
+                gtins=row.gtins,
+                stock=stock.get(row.code),
+                confirmed=bool(row.confirmed_by),
+                source=row.source,
+            )
+            for row in rows
+        ]
+        found.sort(key=lambda each: (not each.stock, each.shown.casefold()))
+        return MedicinesFound(tuple(found))
+
+    def _stock(self, rows: Sequence[Medicine]) -> Counter[str]:
+        """By code, what may be given."""
+        desk, found = self._node.desk, Counter[str]()
+        for code, lots in self.loose.lying(self.loose.store).items():
+            usable = (left for lot, (left, _) in lots.items() if not unfit(desk, code, lot))
+            found[code] = sum(max(0, left) for left in usable)
+        codes = {gtin: row.code for row in rows for gtin in row.gtins}
+        for lot in self._node.drugs.stock().lots if codes else ():
+            barred = lot.recalled or lot.expired or lot.unreleased or lot.set_aside
+            if lot.gtin in codes:
+                found[codes[lot.gtin]] += 0 if barred else lot.left or lot.packs
+        return found
+
+    def row_of(self, text: str, unit: Unit | None = None) -> Medicine | None:
+        """The row that a code or a name means: of several forms, the one in ``unit``, else the
+        only one that lies here.
+        """
+        found = listing.meant(self.rows().values(), text)
+        found = [row for row in found if unit in (None, row.unit) or row.unit is Unit.PIECE]
+        if len(found) > 1:
+            lying = self.loose.lying(self.loose.store)
+            found = [row for row in found if row.code in lying]
+        return found[0] if len(found) == 1 else None
+
+    @act(example='"Quinine 300 mg tablet"', words=words.listed)
+    async def add(
+        self,
+        name: Annotated[str, Says(help="with its strength and form", limit=80)],
+        *,
+        unit: Annotated[Unit | None, Says(help="what is counted")] = None,
+        ingredients: Annotated[
+            tuple[str, ...], Says(option="ingredient", help="if its name does not say", items=8)
+        ] = (),
+        gtins: Annotated[
+            tuple[str, ...], Says(option="gtin", help="the number under its bar code", items=20)
+        ] = (),
+    ) -> MedicinesListed:
+        """Add a medicine to the list; a clinic's own row holds there, and is unconfirmed."""
+        tables = {**starter.substances(), **self.tables}
+        row = listing.row_for(
+            name, tables, unit=unit or "", ingredients=ingredients, gtins=gtins, source=self._place
+        )
+        return await self._listed(built(lambda: MedicineList(medicines=(row,))))
+
+    @act(example="list.csv", words=words.listed)
+    async def publish(
+        self,
+        table: Annotated[
+            dict[str, Any], Says(form="json", sheet=listing.SHEET, help="a list of medicines")
+        ],
+    ) -> MedicinesListed:
+        """Put the medicines of a table on the list.
+
+        Those of an authority, a county or a regulator hold in every village, and those of a clinic
+        at that clinic.
+        """
+        body, left_out = listing.read_list(self._node.desk, table)
+        return replace(await self._listed(body), left_out=left_out)
+
+    async def _listed(self, body: MedicineList) -> MedicinesListed:
+        """Raises ``ConfigError`` for a row that would change what its stock and records mean."""
+        known, tables, state = self.rows(), self.tables, self._node.state()
+        me = member(state, self._node.key)
+        oversees = me is not None and not OVERSEERS.isdisjoint(me.roles)
+        official = set() if oversees else {row.code for row in rows_of(state, "")}
+        for row in body.medicines:
+            before = known.get(row.code)
+            if row.code in official:
+                raise ConfigError(f"{row.name}: an authority has published this row")
+            if before is not None and listing.differs(before, row):
+                raise ConfigError(
+                    f"{row.name}: its code stands for {before.name}",
+                    hint="another strength or unit needs a code of its own",
+                )
+        return MedicinesListed(
+            receipt=await self._node.desk.submit(body),
+            codes=tuple(row.code for row in body.medicines),
+            unknown=tuple(
+                row.name
+                for row in body.medicines
+                if not row.ingredients or not all(named_in(e, tables) for e in row.ingredients)
+            ),
+        )
+
+    @act(example="zinc-20-mg-tablet L1 contamination", does="Recall the lot")
+    async def recall(
+        self,
+        medicine: Named,
+        lot: Lot,
+        reason: ReasonCode,
+        *,
+        lifted: Annotated[bool, Says(help="it may be given again")] = False,
+    ) -> Receipt:
+        """Stop a lot of loose goods: an overseer everywhere, and a clinic at its own place."""
+        row = self.row_of(medicine)
+        code = row.code if row else find_goods(self._node.desk, medicine).code
+        body = built(lambda: MedicineRecall(code, typed_code(lot), reason, lifted))
+        return await self._node.desk.submit(body)
+
+    # --- the gate ---------------------------------------------------------------------------
+
+    @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.checked, reads=True)
+    async def check(
+        self,
+        patient: Patient,
+        medicine: Named,
+        dose: Dose = "",
+        *,
+        times: Times = 0,
+        days: Days = 0,
+        quantity: Quantity = 0,
+        lot: Lot = "",
+    ) -> MedicineCheck:
+        """What speaks against a medicine for a patient, and what cannot be checked."""
+        wish = Wish(
+            medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
+        )
+        return _told((await self.judge(patient, [wish]))[0])
+
+    @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.given)
+    async def give(
+        self,
+        patient: Patient,
+        medicine: Named,
+        dose: Dose = "",
+        *,
+        times: Times = 0,
+        days: Days = 0,
+        quantity: Quantity = 0,
+        lot: Lot = "",
+        because: Because = "",
+        second: Second = (),
+        happened: Happened = False,
+        at: When = None,
+        card: Card | None = None,
+    ) -> MedicineGiven:
+        """Give a medicine: it is checked, lowers the stock, and stands on the chart.
+
+        Raises ``Against`` until what speaks against it is answered.
+        """
+        if card is not None and card.patient != patient:
+            raise ConfigError("that card is another patient's")
+        wish = Wish(
+            medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
+        )
+        with with_card(self._node, card):
+            receipt, judged = await self.give_one(
+                patient, wish, at=at, because=because, second=second, happened=happened
+            )
+        return MedicineGiven(receipt=receipt, check=_told(judged))
+
+    async def give_one(
+        self, patient: bytes, wish: Wish, *, at: int | None = None, because: str = "", **more: Any
+    ) -> tuple[Receipt, Judged]:
+        """``hand_out`` for one medicine, written at once. Raises ``Against`` and ``Denied``."""
+        now = self._node.desk.now_ms()
+        if at is not None and at > now:
+            raise ConfigError("day: it has not come yet")
+        written, moment = Together(self._node, patient), local_time(at or now)
+        giving = await self.hand_out(written, patient, [wish], at=moment, because=because, **more)
+        if giving.stopped:
+            raise giving.stopped[0].refusal(because)
+        if not giving.given:
+            raise ConfigError("medicine: which one?", hint="see `p2pmed medicines list`")
+        return (await written.write())[0], giving.given[0]
+
+    async def hand_out(
+        self,
+        written: Together,
+        patient: bytes,
+        wishes: Iterable[Wish],
+        *,
+        at: str,
+        encounter: Mapping[str, Any] | None = None,
+        extra: Sequence[bytes] = (),
+        because: str = "",
+        second: Sequence[Signer] = (),
+        happened: bool = False,
+        source: End | None = None,
+    ) -> Giving:
+        """Add to ``written`` each medicine that passes, with its stock; the caller writes it.
+
+        ``at`` is a FHIR dateTime: what was on an earlier day has ``happened``.
+        """
+        day, source = date.fromisoformat(at[:10]), source or self.loose.store
+        extra = (*written.resources, *extra)
+        happened = happened or day < today(self._node)
+        given, stopped = list[Judged](), list[Judged]()
+        for each in await self.judge(patient, wishes, extra=extra, day=day, source=source):
+            passes = each.passes(because, seconded=bool(second))
+            if not (passes or happened):
+                stopped.append(each)
+                continue
+            why = because + self.seconded(second, each) if passes and each.grave else because
+            number = self._node.desk.entropy.token(NUMBER_BYTES) if each.lots else b""
+            written.offer(
+                fhir.dispense_json(
+                    each, patient, at=at, encounter=encounter, booking=number, because=why
+                )
+            )
+            if each.row is not None and each.lots:
+                when = {"source": source, "day": (day - EPOCH).days, "patient": patient}
+                written.local.append(self.loose.row(number, each.row.code, each.lots, **when))  # type: ignore[arg-type]
+            if not passes:
+                written.offer(fhir.warning_json(each, patient, at=at, because=because))
+            given.append(each)
+        return Giving(given=tuple(given), stopped=tuple(stopped))
+
+    async def judge(
+        self,
+        patient: bytes,
+        wishes: Iterable[Wish],
+        *,
+        extra: Sequence[bytes] = (),
+        day: date | None = None,
+        source: End | None = None,
+    ) -> tuple[Judged, ...]:
+        """Check medicines that are given together, against the chart and each other.
+
+        ``extra`` are FHIR resources that are written with them, such as today's weight.
+        """
+        wishes = [each for each in dict.fromkeys(wishes) if each.medicine.strip()]
+        if not wishes:
+            return ()
+        day = day or today(self._node)
+        known, found = await self._known(patient, day, extra), list[Judged]()
+        for wish in wishes:
+            one, order = self._planned(wish)
+            lots, of_lots, gaps = self.lots_for(one, day, source)
+            whole, shared = self._checked(order, known, of_lots, gaps)
+            found.append(replace(one, whole=whole, shared=shared, lots=lots))
+            taken = Taken(words=order.words, days=None)
+            whole_known, open_known = (replace(e, taken=(*e.taken, taken)) for e in known)
+            is_open = not is_delicate(one.text, {"resourceType": "MedicationDispense"})
+            known = whole_known, open_known if is_open else known[1]
+        return tuple(found)
+
+    async def screen(
+        self,
+        patient: bytes,
+        order: Order | str,
+        *,
+        day: date | None = None,
+        extra: Sequence[bytes] = (),
+        found: Iterable[Finding] = (),
+    ) -> Judged:
+        """Check for a door that keeps its own stock: a prescription, a pack, a vaccine.
+
+        A text is read as a typed line. ``found`` is what the door has against lot or timing.
+        """
+        if isinstance(order, str):
+            order = self._planned(Wish(medicine=order))[1]
+        row = None if order.is_vaccine else self.row_of(order.medicine)
+        order = replace(order, ingredients=(*order.ingredients, *(row.ingredients if row else ())))
+        known = await self._known(patient, day or today(self._node), extra)
+        whole, shared = self._checked(order, known, list(found), ())
+        wish = Wish(medicine=order.medicine)
+        return Judged(wish=wish, text=order.medicine, whole=whole, shared=shared, row=row)
+
+    def _planned(self, wish: Wish) -> tuple[Judged, Order]:
+        """Which medicine a wish means, and how much; nothing is checked yet."""
+        typed = " ".join(wish.medicine.split())
+        row, read = self.row_of(typed, unit_in(typed)), wish
+        is_line = row is None
+        if is_line:
+            read = read_line(replace(wish, medicine=typed))
+            row = self.row_of(read.medicine, unit_in(typed))
+        unit = row.unit if row else unit_in(typed) or Unit.TABLET
+        amounts = amounts_of(read, unit, listing.strength_in(row, read.medicine))
+        nothing = Checked(found=(), checked=(), unchecked=())
+        judged = Judged(
+            wish=replace(read, lot=typed_code(read.lot)),
+            text=row.name if row and typed.casefold() == row.code.casefold() else typed,
+            is_typed=is_line and read != replace(wish, medicine=typed),
+            row=row,
+            unit=unit,
+            amounts=amounts,
+            whole=nothing,
+            shared=nothing,
+        )
+        known_as = (row.name, *row.ingredients) if row else ()
+        return judged, Order(
+            medicine=judged.text, daily=amounts.daily, ingredients=known_as, is_new=False
+        )
+
+    def lots_for(
+        self, one: Judged, day: date, source: End | None = None
+    ) -> tuple[Lots, list[Finding], tuple[str, ...]]:
+        """The loose lots that a medicine is taken from, what speaks against them, and the gaps."""
+        source, amounts = source or self.loose.store, one.amounts
+        if one.row is None or not (one.wish.lot or one.row.code in self.loose.lying(source)):
+            return (), [], (NO_LOT,)
+        lots, found = self.loose.pick(
+            one.row.code,
+            amounts.quantity,
+            lot=one.wish.lot,
+            source=source,
+            day=(day - EPOCH).days,
+            days=amounts.days,
+        )
+        return lots, found, () if amounts.quantity else (NO_COUNT,)
+
+    def _checked(
+        self, order: Order, known: tuple[Known, Known], more: list[Finding], gaps: Sequence[str]
+    ) -> tuple[Checked, Checked]:
+        """By all that opens here, and as others may read it."""
+        tables = self.tables
+        whole = check(order, known[0], tables).plus(more, gaps)
+        if known[0] == known[1]:
+            return whole, whole
+        return whole, for_others(whole, check(order, known[1], tables).plus(more, gaps))
+
+    async def _known(
+        self, patient: bytes, day: date, extra: Sequence[bytes]
+    ) -> tuple[Known, Known]:
+        """By all that opens here, and by those records alone that tell no secret.
+
+        Beside a pack or a prescription, a reading that named the patient would tell whose it is.
+        """
+        node = self._node
+        with node.reads.unnamed():
+            opened = await node.charts.open(patient)
+        closed, records = opened.closed or opened.registration == b"{}", opened.records
+        chart = node.charts.of(opened, day=day, unwritten=extra)
+        whole = known_of(chart, records, day, closed=closed)
+        lists = chart.must_not_have, chart.medicines
+        used = {item.record for each in lists for item in each.items}
+        used |= {*chart.pregnancy.records, *chart.weight.records, *whole.filtration_from}
+        secret = {
+            record
+            for record in used - {b""}
+            if node.patients.category_of(node.find(record)) in SENSITIVE
+            or is_delicate(opened.said[record][0].what, opened.said[record][1])
+        }
+        told = [raw for raw in extra if not is_delicate(raw.decode(), parse(raw, "record"))]
+        if not secret and len(told) == len(extra):
+            return whole, whole
+        public = {
+            record: said
+            for record, said in opened.said.items()
+            if node.patients.category_of(node.find(record)) not in SENSITIVE
+            if not is_delicate(said[0].what, said[1])
+        }
+        opened = replace(opened, said=public)
+        chart = node.charts.of(opened, day=day, unwritten=told)
+        return whole, known_of(chart, opened.records, day, closed=closed)
+
+    def agreed(self, second: Sequence[Signer], said: Sequence[str]) -> tuple[Countersignature, ...]:
+        """A second person's signature for what was ``said``: patient, medicine, findings, reason.
+
+        Raises ``ConfigError`` if it is the first person, or somebody who may not prescribe.
+        """
+        node, message = self._node, digest("prescription", cbor.encode(list(said)))
+        for person in second:
+            if person.person == node.sessions.actor:
+                raise ConfigError("a second person is needed, and these are your own keys")
+            unable = qualified(node.state(), person.person, "prescribe", node.desk.now_ms())
+            if unable is not None:
+                raise ConfigError(f"the second person may not prescribe: {unable.meaning}")
+        return tuple(person.countersign(node.network, PURPOSE, message) for person in second)
+
+    def seconded(self, second: Sequence[Signer], judged: Judged) -> str:
+        """Who agrees, for the note. Raises ``ConfigError`` as ``agreed`` does."""
+        self.agreed(second, (judged.text, *judged.against))
+        who = second[0].person
+        return f" (agreed: {self._node.desk.staff().get(who) or who.hex()[:16]})"
+
+    async def report(self, patient: bytes, judged: Judged, because: str) -> None:
+        """Put on the day's list what was given against findings that nobody else has seen.
+
+        Where the patient's medicines are closed, the note beside what was given is all there is.
+        """
+        at = local_time(self._node.desk.now_ms())
+        with suppress(Denied):
+            written = Together(self._node, patient)
+            written.add(fhir.warning_json(judged, patient, at=at, because=because))
+            await written.write()
+
+    @act(example="77c0")
+    async def undo(self, record: Record) -> Receipt:
+        """Take back a medicine that was never given: it is on the shelf again."""
+        entry = self._node.find(record)
+        opened = await self._node.patients.opened(entry) if entry is not None else None
+        if opened is None or opened[0] != "MedicationDispense":
+            raise ConfigError("that record is no medicine that was given here")
+        receipt = await self._node.patients.retract(record, reason="typing-error")
+        await self.take_back(parse(opened[1], "record"))
+        return receipt
+
+    async def take_back(self, dispense: Mapping[str, Any]) -> None:
+        """Put back on the shelf what a MedicationDispense took from it, if it took anything."""
+        if number := fhir.booking_of(dispense):
+            await self.loose.take_back(number)
+
+    @act(does="Save")
+    async def book(self) -> GivenBooked:
+        """Enter in the stock book now what patients got today; else that is done at night."""
+        return GivenBooked(await self.loose.book())
+
+    async def keep(self) -> None:
+        """Book what was given on earlier days, as long as the node runs."""
+        while True:
+            with suppress(P2pmedError):  # a full disk, say: it waits for the next round
+                await self.loose.book(before=self._node.desk.days.this_day())
+            await asyncio.sleep(BOOK_S)
+
+    # --- the starter set --------------------------------------------------------------------
+
+    @act(words=words.starter)
+    def starter(self) -> StarterSet:
+        """Which tables count here, which are unconfirmed, and which are missing."""
+        state, lines = self._node.state(), []
+        published = {
+            StarterPart.MEDICINES: bool(substances(state)) and any(rows_of(state, "")),
+            StarterPart.ILLNESSES: False,
+            StarterPart.VACCINES: self._node.vaccines.is_published,
+            StarterPart.COLD: bool(limits_of(state)),
+        }
+        for part in StarterPart:
+            by = starter.confirmed_by(state, self._place, part)
+            lines.append(
+                StarterLine(
+                    part=part,
+                    published=published[part],
+                    adopted=by is not None,
+                    confirmed_by=by or "",
+                    source=starter.source_of(part),
+                )
+            )
+        rows, stock = self.rows(), self._stock(list(self.rows().values()))
+        stocked = any(stock[code] for code in rows) or bool(self._node.drugs.stock().lots)
+        return StarterSet(parts=tuple(lines), stocked=stocked)
+
+    @act(does="Use the starter set")
+    async def adopt(self) -> Receipt:
+        """Use the starter set here: medicines, illnesses, a vaccination schedule and cold limits.
+
+        All of it is unconfirmed until a clinician of this place confirms it. What an authority
+        publishes counts first.
+        """
+        state = self._node.state()
+        return await self._adopt(
+            {part: starter.confirmed_by(state, self._place, part) or "" for part in StarterPart}
+        )
+
+    @act(example="medicines 'Dr Hla Hla'", does="Confirm")
+    async def confirm(
+        self,
+        part: StarterPart,
+        by: Annotated[str, Says(help="who has read it, and answers for it here", limit=160)],
+    ) -> Receipt:
+        """Confirm a part of the starter set for this place; a clinician does that."""
+        node = self._node
+        me = member(node.state(), node.key)
+        if me is not None and {role.value for role in CLINICS}.isdisjoint(me.roles):
+            raise ConfigError("only a clinic or a hospital confirms the starter set")
+        unable = qualified(node.state(), node.sessions.actor, "prescribe", node.desk.now_ms())
+        if unable is not None:
+            raise ConfigError(f"only somebody who may prescribe confirms it: {unable.meaning}")
+        if not by.strip():
+            raise ConfigError("by: who has read it, and answers for it here?")
+        return await self._adopt({part: " ".join(by.split())})
+
+    async def _adopt(self, parts: Mapping[StarterPart, str]) -> Receipt:
+        said = tuple(Adopted(part, starter.content_of(part), by) for part, by in parts.items())
+        return await self._node.desk.submit(built(lambda: StarterAdopt(parts=said)))
+
+
+def _told(judged: Judged) -> MedicineCheck:
+    count = judged.amounts.quantity
+    return MedicineCheck(
+        medicine=judged.text,
+        quantity=judged.unit.many(count) if count else "",
+        lots=tuple(lot for lot, _ in judged.lots),
+        against=judged.against,
+        grave=judged.grave,
+        notes=judged.notes,
+        checked=judged.whole.checked,
+        unchecked=judged.unchecked,
+    )

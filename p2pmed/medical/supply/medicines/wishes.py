@@ -1,0 +1,153 @@
+"""What somebody wants to give, and how much that is: from fields, or from a typed line.
+
+Rule: pure. A dose counts only if every figure of the line is understood; otherwise it is not known,
+and the gate says that it did not check it.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from fractions import Fraction
+from math import ceil
+from typing import Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.supply.medicines.quantities import (
+    MASSES,
+    Strength,
+    Unit,
+    exact,
+    in_units,
+    micrograms_in,
+)
+from p2pmed.values import Discreet, replace
+
+_NUMBER: Final = r"(?<![\w.,/])(?:\d{1,2} ?[½¼¾]|\d/\d|\d{1,6}(?:[.,]\d+)?|[½¼¾])"
+_PIECES: Final = (
+    r"(?:tablets?|tabs?|capsules?|caps?|pills?|sachets?|ampoules?|pieces?|comprim[eé]s?"
+    r"|comprimidos?|gélules?|片|粒)(?![a-z])"
+)
+_AMOUNT: Final = rf"({_NUMBER}) ?({_PIECES}|ml\b|(?:{MASSES})\b)?"
+_TIMES: Final = {
+    **dict.fromkeys(("once", "od", "daily"), 1),
+    **dict.fromkeys(("twice", "two", "bd", "bid"), 2),
+    **dict.fromkeys(("three", "tds", "tid"), 3),
+    **dict.fromkeys(("four", "qds", "qid"), 4),
+}
+_A_DAY: Final = r"(?:(?:a|per|each|every) (?:day|morning|evening|night)|daily)\b"
+_OFTEN: Final = re.compile(
+    rf"(?:{_AMOUNT}(,? ))?\b(?:(once|twice|(?:\d{{1,2}}|two|three|four)(?= ?(?:times|x) ))"
+    rf"(?: ?times| ?x)? {_A_DAY}|(od|bd|bid|tds|tid|qds|qid)\b|every (4|6|8|12|24) hours)",
+    re.IGNORECASE,
+)
+_DAILY: Final = re.compile(rf"{_AMOUNT} {_A_DAY}", re.IGNORECASE)
+_DAYS: Final = re.compile(r"(?:\bfor |, ?)(\d{1,3}) days?\b(?! (?:a|per|each))", re.IGNORECASE)
+_COUNT: Final = re.compile(
+    rf"(?<![\d.,/])(?<!/ )(\d{{1,6}}) ?{_PIECES}|(?<=, )(\d{{1,6}}) ?ml\b", re.IGNORECASE
+)
+_STRENGTH: Final = re.compile(
+    rf"\d[\d.,/+ ]* ?(?:{MASSES}|iu|units|l|%)(?!\w)(?: ?/ ?[\d.]* ?ml\b)?", re.IGNORECASE
+)
+_MORE: Final = re.compile(
+    r"[½¼¾]|\b(?:\d|half|quarter|times|daily|morning|noon|midday|evening|night|bedtime|week|kg"
+    r"|other day|once|twice)",
+    re.IGNORECASE,
+)
+"""What in the other words may say more of the dose."""
+_AT_ONCE_MAX: Final = {True: 20, False: 4}
+"""Before a comma, more millilitres or pieces are what is handed out, and no dose."""
+
+
+class Wish(Discreet, kw_only=True):
+    """A medicine that somebody wants to give."""
+
+    medicine: str
+    """A code or name of the list, or a line as typed: ``Zinc 20 mg, 10 tablets, 1 a day``."""
+    dose: str = ""
+    """At one time: ``2``, ``1/2`` or ``500 mg``."""
+    times: int = 0
+    """A day."""
+    days: int = 0
+    quantity: int = 0
+    """In all, in the unit in which it is counted."""
+    lot: str = ""
+
+
+def read_line(wish: Wish) -> Wish:
+    """The same with the name alone, and the figures of its line in the fields that were empty."""
+    rest, dose, times = wish.medicine, "", 0
+    days = _DAYS.findall(rest)
+    rest = _DAYS.sub("", rest)
+    if often := _OFTEN.search(rest):
+        number, unit, gap, said, short, hours = often.groups()
+        word = (said or short or "").lower()
+        times = 24 // int(hours) if hours else _TIMES.get(word) or int(word)
+        is_dose = number and ("," not in gap or _is_small(number, unit or ""))
+        dose = _dose(number, unit) if is_dose else ""
+        rest = _without(rest, often, often.end(3) if number and not is_dose else often.start())
+    elif daily := _DAILY.search(rest):
+        dose, times = _dose(daily[1], daily[2]), 1
+        rest = _without(rest, daily, daily.start())
+    counts = ["".join(each) for each in _COUNT.findall(rest)]
+    name = " ".join(re.sub(r"\s*,[\s,]*$|,(?:\s*,)+", "", _COUNT.sub("", rest)).split())
+    if _MORE.search(_STRENGTH.sub("", name)) or len(counts) > 1 or len(days) > 1:
+        dose, times = "", 0
+    return replace(
+        wish,
+        medicine=name.strip(", ") or wish.medicine,
+        dose=wish.dose or dose,
+        times=wish.times or times,
+        days=wish.days or (int(days[0]) if len(days) == 1 else 0),
+        quantity=wish.quantity or (int(counts[0]) if len(counts) == 1 else 0),
+    )
+
+
+def _without(text: str, found: re.Match[str], start: int) -> str:
+    """A dose in milligrams that is the line's only such figure is the strength too, and stays."""
+    before, is_mass = text[: found.start()], re.fullmatch(MASSES, found[2] or "", re.IGNORECASE)
+    if is_mass and not _STRENGTH.search(before):
+        start = max(start, found.end(2))
+    return text[:start] + text[found.end() :]
+
+
+def _is_small(number: str, unit: str) -> bool:
+    with suppress(ConfigError):
+        is_mass = re.fullmatch(MASSES, unit, re.IGNORECASE)
+        return bool(is_mass) or exact(number, "dose") <= _AT_ONCE_MAX[unit.lower() == "ml"]
+    return False
+
+
+def _dose(number: str, unit: str | None) -> str:
+    is_piece = not unit or re.fullmatch(_PIECES, unit, re.IGNORECASE)
+    return number if is_piece else f"{number} {unit}"
+
+
+class Amounts(Discreet, kw_only=True):
+    """What a wish comes to; 0 or ``None`` where it does not say."""
+
+    dose: Fraction | None = None
+    """Units at one time."""
+    daily: Fraction | None = None
+    """Micrograms a day."""
+    quantity: int = 0
+    days: int = 0
+
+
+def amounts_of(wish: Wish, unit: Unit, strength: Strength | None) -> Amounts:
+    """Of a wish whose line was read, for a medicine that is counted in ``unit``."""
+    dose = daily = None
+    if wish.dose and wish.times:
+        with suppress(ConfigError):
+            mass = micrograms_in(wish.dose, unit, strength)
+            daily = mass * wish.times if mass else None
+        with suppress(ConfigError):
+            dose = in_units(wish.dose, unit, strength)
+    # Of an inhaler or a tube, a dose is no whole piece.
+    a_day = dose * wish.times if dose and unit is not Unit.PIECE else 0
+    return Amounts(
+        dose=dose,
+        daily=daily,
+        quantity=wish.quantity or ceil(a_day * wish.days),
+        days=wish.days or (int(wish.quantity // a_day) if a_day else 0),
+    )

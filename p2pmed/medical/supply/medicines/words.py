@@ -1,0 +1,63 @@
+"""The answers of ``node.medicines`` as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.table_files import left_out_lines
+from p2pmed.sentences import say, say_count
+
+
+def found(answer: Mapping[str, Any]) -> list[str]:
+    """A line for each medicine."""
+    rows = [
+        (
+            row["shown"],
+            say_count(row["stock"], row["unit"]) if row["stock"] is not None else "",
+            "" if row["confirmed"] else say("unconfirmed"),
+            row["code"],
+        )
+        for row in answer["medicines"]
+    ]
+    return columns(rows, empty=say("no such medicine is on the list"))
+
+
+def listed(answer: Mapping[str, Any]) -> list[str]:
+    """How many rows, and those that cannot be checked."""
+    unknown = [say("CAREFUL: no table knows what is in {0}", each) for each in answer["unknown"]]
+    count = say_count(len(answer["codes"]), "medicine")
+    return [count, *unknown, *left_out_lines(answer), *verdict_lines(answer)]
+
+
+def checked(answer: Mapping[str, Any]) -> list[str]:
+    """What was found, and what was not looked for."""
+    lots = [say("lot {0}", lot) for lot in answer["lots"] if lot]
+    return [
+        *filter(None, (answer["medicine"], answer["quantity"], *lots)),
+        *(say("CAREFUL: {0}", each) for each in answer["against"]),
+        *answer["notes"],
+        *(say("not checked: {0}", each) for each in answer["unchecked"]),
+    ]
+
+
+def given(answer: Mapping[str, Any]) -> list[str]:
+    """The check, and the verdict."""
+    return [*checked(answer["check"]), *verdict_lines(answer)]
+
+
+def starter(answer: Mapping[str, Any]) -> list[str]:
+    """Part by part, what counts here."""
+    lines = columns([(row["part"], _standing(row)) for row in answer["parts"]], empty="")
+    return lines if answer["stocked"] else [*lines, say("no medicine is in stock")]
+
+
+def _standing(row: Mapping[str, Any]) -> str:
+    if row["published"] and not (row["adopted"] and row["part"] == "medicines"):
+        return say("published by an authority")
+    if not row["adopted"]:
+        return say("MISSING: `p2pmed medicines adopt` takes the starter set")
+    if row["confirmed_by"]:
+        return say("confirmed by {0}", row["confirmed_by"])
+    return say("UNCONFIRMED, from: {0}", row["source"])
