@@ -53,9 +53,11 @@ from p2pmed.medical.care.terminology import (
 from p2pmed.medical.fhir.json import spelled, typed
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.patient.chart.pregnancy_clues import ANTENATAL_FORM
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import reference
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import joined, say, sentence_of
 
 if TYPE_CHECKING:
@@ -66,6 +68,9 @@ CODES: Final = ("CodeSystem", "ValueSet", "ConceptMap")
 OPTIONS_MAX: Final = 200
 """Codes that are offered in a list; of more, those that fit what was typed."""
 FOUND: Final = 10
+GIVEN_MEDICINES: Final = ("Iron and folic acid", "Malaria tablets")
+TETANUS: Final = "Tetanus vaccine"
+"""Answers of the antenatal form to "Given today"."""
 FOLDER: Final = files("p2pmed.medical.care.forms").joinpath("own")
 
 FormName: TypeAlias = Annotated[str, Says(help="the form: its address or title")]
@@ -250,13 +255,34 @@ class Forms:
         for resource in (*extracted(filled, response), response):
             together.add(spelled(resource | ({"meta": {"security": labels}} if labels else {})))
             types.append(resource["resourceType"])
-        *receipts, last = await together.write()
+        warned = await self._given(together, patient, response)
+        receipts = await together.write()
+        *receipts, last = receipts[: len(types)]
+        warned += await self._vaccinated(patient, response)
         made = zip(types, receipts, strict=False)
         return FilledIn(
             receipt=last,
             records=tuple(Made(type=type_, id=each.id) for type_, each in made),
-            notes=tuple(filled.notes()),
+            notes=(*warned, *filled.notes()),
         )
+
+    async def _given(
+        self, together: Together, patient: bytes, response: Mapping[str, Any]
+    ) -> tuple[str, ...]:
+        """Medicines that a form says were given go through the gate as what has happened."""
+        medicines, at = self._node.medicines, response["authored"]
+        warned = await medicines.review(together, patient, list(together.resources), at=at)
+        wishes = [Wish(medicine=each) for each in _ticked(response) if each in GIVEN_MEDICINES]
+        giving = await medicines.hand_out(together, patient, wishes, at=at, happened=True)
+        told = (f"{each.text} was given. {text}" for each in giving.given for text in each.against)
+        return (*warned, *told)
+
+    async def _vaccinated(self, patient: bytes, response: Mapping[str, Any]) -> tuple[str, ...]:
+        """The antenatal form's tetanus vaccine is one dose on the card, also if it is there."""
+        vaccines = self._node.vaccines
+        if TETANUS not in _ticked(response) or await vaccines.had_today(patient, "td"):
+            return ()
+        return (await vaccines.give(patient, "td", happened=True, unlisted=True)).doubts
 
     def _moment(self) -> datetime:
         return datetime.fromtimestamp(self._node.desk.now_ms() / 1_000).astimezone()
@@ -310,6 +336,14 @@ class Forms:
         return [
             Coding(system=each.system, code=each.code, display=each.display) for each in found.codes
         ]
+
+
+def _ticked(response: Mapping[str, Any]) -> list[str]:
+    """What the antenatal form says was given; nothing of any other form."""
+    if response.get("questionnaire", "").partition("|")[0] != ANTENATAL_FORM:
+        return []
+    given = (each for each in response["item"] if each["linkId"] == "given")
+    return [answer.get("valueString", "") for each in given for answer in each.get("answer", ())]
 
 
 def _checked(raw: bytes, file: str) -> Questionnaire:

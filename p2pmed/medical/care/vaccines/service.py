@@ -456,6 +456,12 @@ class Vaccines:
         told = self._told(receipt, made, product, child, doubts=doubts, left=left)
         return replace(told, unchecked=gate.unchecked)
 
+    async def had_today(self, patient: bytes, vaccine: str) -> bool:
+        """Whether a dose of today counts on the line of ``vaccine``."""
+        line, now = self.product(vaccine, unlisted=True).line, today(self._node)
+        doses = given_in((await self._child(patient)).doses)
+        return any(each.day == now and accepts(line, each.products) for each in doses)
+
     @act(example="3f2a penta 2026-03-26 --source 'card seen'", words=words.gave)
     async def elsewhere(
         self,

@@ -727,7 +727,7 @@ class Visits:
         marked = " ".join(e["code"]["text"] for e in resources if e["resourceType"] == "Flag")
         if not all(words in marked for words in danger.words):
             self._mark(written, now, danger)
-        return danger, ()
+        return danger, await self._node.medicines.review(written, patient, moved, at=start)
 
     @act(name="growth", example="wflanthro.txt wfhanthro.txt", words=words.growth, does="Load")
     async def load_growth(

@@ -64,6 +64,8 @@ class WholeVisits:
         records = [each.id for each in (*whole.parts, whole.visit)]
         patient = whole.visit.patient
         receipt = await self._node.patients.take_back_all(patient, records, reason=reason)
+        for each in whole.parts:
+            await self._node.medicines.take_back(opened.said[each.id][1])
         return self._undone(receipt, opened, whole)
 
     @act(example="77c0 9b1e", words=words.undone, does="Move")

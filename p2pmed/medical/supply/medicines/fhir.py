@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any, Final
 
+from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, one_line, plain
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import secret_of
@@ -19,6 +20,7 @@ BOOKING: Final = "urn:p2pmed:booking"
 """Of the number under which the stock book has what was given."""
 LOT: Final = "urn:p2pmed:lot"
 WARNED: Final = "Given against a warning"
+GIVEN: Final = ("MedicationDispense", "MedicationAdministration", "Immunization")
 DAYS: Final = {"unit": "days", "system": "http://unitsofmeasure.org", "code": "d"}
 
 
@@ -89,6 +91,15 @@ def warning_json(judged: Judged, patient: bytes, *, at: str, because: str = "") 
         identifiedDateTime=at,
         detail=detail,
     )
+
+
+def given_in(members: Mapping[str, Any]) -> tuple[str, bool] | None:
+    """The name of what a resource says was given, and whether that is a vaccine."""
+    kind = members.get("resourceType")
+    if kind not in GIVEN or members.get("status") not in ("completed", "in-progress"):
+        return None
+    concept = members.get("vaccineCode") or members.get("medicationCodeableConcept")
+    return concept_text(concept) or next(codes_in(concept), "?"), kind == "Immunization"
 
 
 def booking_of(members: Mapping[str, Any]) -> bytes:

@@ -500,6 +500,25 @@ class Medicines:
         who = second[0].person
         return f" (agreed: {self._node.desk.staff().get(who) or who.hex()[:16]})"
 
+    async def review(
+        self, written: Together, patient: bytes, resources: Sequence[bytes], *, at: str
+    ) -> tuple[str, ...]:
+        """Judge FHIR resources of which some say that a medicine or vaccine was given, as a form or
+        a moved visit brings them. Warnings are added to ``written``, and returned.
+        """
+        names = [fhir.given_in(parse(raw, "record")) for raw in resources]
+        others = [raw for raw, name in zip(resources, names, strict=True) if name is None]
+        told: list[str] = []
+        for name, is_vaccine in filter(None, names):
+            order = self._node.vaccines.product(name, unlisted=True).order if is_vaccine else name
+            day = date.fromisoformat(at[:10])
+            judged = await self.screen(patient, order, day=day, extra=others)
+            if judged.against:
+                with suppress(Denied):
+                    written.add(fhir.warning_json(judged, patient, at=at))
+                told += [f"{name} was given. {text}" for text in judged.against]
+        return tuple(told)
+
     async def report(self, patient: bytes, judged: Judged, because: str) -> None:
         """Put on the day's list what was given against findings that nobody else has seen.
 

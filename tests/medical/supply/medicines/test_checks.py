@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import json
+from datetime import date
 from fractions import Fraction
 from typing import Any
 
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.patient.chart import chart_of
+from p2pmed.medical.supply.medicines import known as knowing
 from p2pmed.medical.supply.medicines.alike import share_a_word
 from p2pmed.medical.supply.medicines.checks import Checked, Order, check
-from p2pmed.medical.supply.medicines.known import known_of
 from p2pmed.medical.supply.medicines.table_file import example, read_table
 from p2pmed.medical.supply.medicines.tables import Level
 
@@ -41,6 +43,12 @@ def weighs(kilograms: str, day: str = "2027-03-01") -> dict[str, Any]:
         "effectiveDateTime": day,
         "valueQuantity": {"value": kilograms, "code": "kg"},
     }
+
+
+def known_of(person: Any, records: list[Any], *, today: str, closed: int) -> knowing.Known:
+    sources = [(b"%08d" % at, members) for at, (_, members) in enumerate(records)]
+    day = date.fromisoformat(today)
+    return knowing.known_of(chart_of(person, sources, day), sources, day, closed=bool(closed))
 
 
 def checked(
