@@ -19,6 +19,7 @@ from p2pmed.kinds.fields import Code, Day
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.record.telling import Told
 from p2pmed.medical.supply.medicines.checks import Finding
+from p2pmed.medical.supply.medicines.rules import recalled_as
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import (
     End,
@@ -106,7 +107,8 @@ class LooseGoods:
         """The lots to take from, and what speaks against them: the one that is named, else what
         was warm or ends first. Nothing of an item that does not lie there.
         """
-        desk, there = self._node.desk, self.lying(source).get(item, {})
+        desk, lying = self._node.desk, self.lying(source)
+        there = lying.get(item, {})
         warm = {name: warm_percent(desk, item, name, source.place) for name in there}
         order = sorted(there, key=lambda name: (-warm[name], there[name][1], name))
         names = [lot] if lot else [name for name in order if there[name][0] > 0] or order[-1:]
@@ -124,6 +126,11 @@ class LooseGoods:
             if name in good and last < day + days - 1:
                 text = f"Lot {name or '-'} ends before the treatment does."
                 found.append(Finding(level=Level.ASK, text=text))
+            # The overseer's code for this medicine may not be the one that the book has.
+            for code in recalled_as(desk.state(), name):
+                if code != item and code not in lying:
+                    text = f"Lot {name} of {code} is recalled. Is it this one?"
+                    found.append(Finding(level=Level.ASK, text=text))
             if taken[name] > left:
                 found.append(Finding(level=Level.NOTE, text="The book has too few. Count them."))
         return tuple(taken.items()), found

@@ -72,9 +72,16 @@ def listed(state: Readable, place: str) -> dict[str, Medicine]:
 def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
     """The whole list, by code."""
     found, tables = listed(state, place), {**starter.substances(), **substances(state)}
-    for item in items(state):
-        if item.item not in found and (row := _of_item(item, tables)):
-            found[item.item] = row
+    stocked = {item.item: item for item in items(state)}
+    unstocked = {(_bare_name(e.name), e.unit): e for e in found.values() if e.code not in stocked}
+    for code, item in stocked.items():
+        if code in found or (row := _of_item(item, tables)) is None:
+            continue
+        if same := unstocked.pop((_bare_name(row.name), row.unit), None):
+            # The book has it under a code of its own: that is where its stock is.
+            gtins = (*found.pop(same.code).gtins, *row.gtins)
+            row = msgspec.structs.replace(same, code=code, gtins=gtins)
+        found[code] = row
     coded = {gtin for each in found.values() for gtin in each.gtins}
     by_name: dict[str, list[Medicine]] = {}
     for row in found.values():

@@ -128,6 +128,14 @@ def is_recalled(state: Readable, code: str, lot: str, place: str) -> bool:
     return any(row is not None and not row.lifted for row in rows)
 
 
+def recalled_as(state: Readable, lot: str) -> Iterator[str]:
+    """The codes of which an overseer has recalled a lot of this number."""
+    for key, row in _RECALLS.scan(state, b"\0"):
+        code, _, number = key.decode().partition("\0")
+        if number == lot and not row.lifted:
+            yield code
+
+
 def adopted(state: Readable, place: str, part: str) -> Adopted | None:
     """What a place last said of a part of the starter set."""
     row = _ADOPTED.get(state, f"{place}\0{part}".encode())

@@ -65,7 +65,9 @@ def fhir(kind: str, **members: Any) -> Any:
 
 def antenatal(node: Any, patient: bytes, **more: Any) -> Any:
     period = (TODAY - timedelta(weeks=24)).isoformat()
-    return node.forms.fill(patient, "Antenatal contact", {"period": period, **more})
+    return node.forms.fill(
+        patient, "Antenatal contact", {"danger": ["None"], "period": period, **more}
+    )
 
 
 async def reaction(node: Any, patient: bytes) -> None:
@@ -184,7 +186,9 @@ async def by_form(case: Case) -> str:
     await case.record()
     name = "vaccine" if case.medicine == MEASLES else "medicine"
     line = case.medicine if name == "vaccine" else f"{case.medicine}, {DOSE}"
-    return " ".join((await case.node.forms.fill(case.patient, name, {"what": line})).notes)
+    return " ".join(
+        (await case.node.forms.fill(case.patient, name, {"given": {"what": line}})).notes
+    )
 
 
 async def by_moving(case: Case) -> str:
@@ -231,17 +235,19 @@ def takes(door: str, medicine: str) -> bool:
     return door == "forms.fill" or door.startswith("vaccines.") is (medicine == MEASLES)
 
 
-def form(kind: str, title: str, path: str, **fixed: str) -> bytes:
-    sdc = "http://hl7.org/fhir/uv/sdc/StructureDefinition/sdc-questionnaire-"
-    who, when = ("patient", "occurrenceDateTime") if title == "vaccine" else ("subject", "")
-    value = {"url": f"{sdc}templateExtractValue", "valueString": "item.answer.value"}
-    template = {"resourceType": kind, "id": "t", "status": "completed", who: {"display": "her"}}
-    template |= {path: {"_text": {"extension": [value]}}} | ({when: str(TODAY)} if when else {})
-    uses = [{"url": "template", "valueReference": {"reference": "#t"}}]
+def form(kind: str, title: str, path: str, **fixed: dict[str, str]) -> bytes:
+    sdc = "http://hl7.org/fhir/uv/sdc/StructureDefinition/sdc-questionnaire-definitionExtract"
+    base = f"http://hl7.org/fhir/StructureDefinition/{kind}"
+    marks = [{"url": sdc, "extension": [{"url": "definition", "valueCanonical": base}]}]
+    for name, value in {"status": {"valueCode": "completed"}, **fixed}.items():
+        element = {"url": "definition", "valueUri": f"{base}#{kind}.{name}"}
+        marks.append(
+            {"url": f"{sdc}Value", "extension": [element, {"url": "fixed-value", **value}]}
+        )
+    what = {"linkId": "what", "type": "string", "definition": f"{base}#{kind}.{path}.text"}
     members = {"resourceType": "Questionnaire", "url": f"urn:x:{title}", "title": title}
-    members |= {"status": "active", "contained": [template]}
-    members |= {"extension": [{"url": f"{sdc}templateExtract", "extension": uses}]}
-    return json.dumps(members | {"item": [{"linkId": "what", "type": "string"}]}).encode()
+    group = {"linkId": "given", "type": "group", "extension": marks, "item": [what]}
+    return json.dumps(members | {"status": "active", "item": [group]}).encode()
 
 
 @pytest.fixture
@@ -251,7 +257,15 @@ async def node(opened_at: Any) -> AsyncIterator[Any]:
     await node.medicines.add(f"{WARFARIN} tablet")
     for name in (AMOXICILLIN, WARFARIN, IBUPROFEN, PARACETAMOL):
         await node.stock.receive(name, "1000", lot="L1", expiry="2099-03")
-    await node.forms.take(form("Immunization", "vaccine", "vaccineCode"), "v.json")
+    await node.forms.take(
+        form(
+            "Immunization",
+            "vaccine",
+            "vaccineCode",
+            occurrenceDateTime={"valueDateTime": str(TODAY)},
+        ),
+        "v.json",
+    )
     await node.forms.take(
         form("MedicationDispense", "medicine", "medicationCodeableConcept"), "m.json"
     )
@@ -350,20 +364,17 @@ def writes(tree: ast.AST) -> bool:
         for target in getattr(each, "targets", None) or [each.target]
     } | set(map(repr, kinds))
     for each in ast.walk(tree):
-        if isinstance(each, ast.Call) and ast.unparse(each.func).rpartition(".")[2] in BODIES:
-            return True
-        if isinstance(each, ast.keyword) and each.arg == "resourceType":
-            if ast.unparse(each.value) in named:
+        match each:
+            case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name)) if name in BODIES:
                 return True
-        if isinstance(each, ast.Dict):
-            pairs = zip(each.keys, each.values, strict=True)
-            if any(
-                k and ast.unparse(k) == "'resourceType'" and ast.unparse(v) in named
-                for k, v in pairs
+            case ast.keyword(arg="resourceType", value=value) if ast.unparse(value) in named:
+                return True
+            case ast.Dict(keys=keys, values=values) if any(
+                getattr(key, "value", "") == "resourceType" and ast.unparse(value) in named
+                for key, value in zip(keys, values, strict=True)
             ):
                 return True
-        if isinstance(each, ast.Assign) and "End(" in (text := ast.unparse(each.value)):
-            if "Kept.PATIENT" in text:
+            case ast.Assign() if all(w in ast.unparse(each) for w in ("End(", "Kept.PATIENT")):
                 return True
     return False
 
