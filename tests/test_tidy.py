@@ -293,7 +293,6 @@ INNER = {
     ("episodes", "prescriptions"): "stopping a medicine ends its prescription",
     ("episodes", "visits"): "its numbers and resources are those of a visit",
     ("registration", "disputes"): "a correction may answer a dispute",
-    ("visits", "prescriptions"): "what is given at a visit is checked against allergies",
     ("epcis", "drugs"): "events move the ledger's packs, and tell what moved them",
     ("importing", "summaries"): "a summary that comes back names records of this ledger",
     ("phones", "visits"): "a phone records visits by the same rules",

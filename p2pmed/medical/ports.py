@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.access.upkeep import Upkeep
     from p2pmed.medical.record.typed import Clinical
     from p2pmed.medical.supply.drugs.service import Drugs
+    from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.node.arrivals import Arrivals
     from p2pmed.node.desk import NodeDesk
     from p2pmed.node.sessions import Sessions
@@ -119,6 +120,7 @@ class Records(Writing, Protocol):
         emergency: Emergencies
         erasure: Erasure
         linking: Linking
+        medicines: Medicines
         prescriptions: Prescriptions
         referrals: Referrals
         root_news: Upkeep

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.coldchain.service import ColdChain
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.equipment.service import Equipment
+    from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.medical.supply.prices.service import Prices
     from p2pmed.medical.supply.products.service import Products
     from p2pmed.medical.supply.stockbook.service import Stock
@@ -72,6 +73,7 @@ class MedicalServices:
     erasure: Erasure
     forms: Forms
     linking: Linking
+    medicines: Medicines
     pathways: Pathways
     patients: Reception
     phones: Phones

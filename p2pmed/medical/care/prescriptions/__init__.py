@@ -23,7 +23,7 @@ FUNCTION: Final = Function(
     attribute="prescriptions",
     places=MEDICINES,
     context="records",
-    needs=("codes", "drugs", "linking", "search", "timelines"),
+    needs=("drugs", "medicines", "search"),
     kinds=("p2pmed.medical.care.prescriptions.rules", "p2pmed.medical.supply.medicines.tables"),
     pages=(
         "p2pmed.medical.care.prescriptions.pages:add_prescribing",

@@ -80,6 +80,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.record.access.by_hand import by_hand
+from p2pmed.medical.record.access.following import references
 from p2pmed.medical.record.access.medicine_names import (
     free_name,
     medicine_keys,
@@ -200,8 +201,7 @@ class Prescriptions:
         packs = await self._hand_out(as_given, scan, 0 if pack else count)
         packs += (gave,) if changed else ()
         body = self._written(found, wanted, medicine=medicine, reason=reason, packs=packs)
-        draft = Draft(body=body, subject=found.name)
-        [receipt] = await self._node.submit_drafts([draft], local=lambda _: loose)
+        receipt = await self._write(found.name, body, loose)
         after = renewed(self._desk, found).facts.standing(self._desk.days.this_day())
         return Gave(
             receipt=receipt,
@@ -286,9 +286,16 @@ class Prescriptions:
                 hint="update the program of every seat: `p2pmed mesh status` shows which lack it",
             )
 
-    async def _write(self, name: bytes, body: Wire) -> Receipt:
+    async def _write(
+        self, name: bytes, body: Wire, rows: Sequence[tuple[bytes, bytes]] = ()
+    ) -> Receipt:
+        """``rows`` of this device alone are stored with it."""
         self._must_be_known()
-        return await self._desk.submit(body, patient=name)
+        if not rows:
+            return await self._desk.submit(body, patient=name)
+        refs = await references(self._node, body, name, ())
+        draft = Draft(body=body, subject=name, refs=tuple(refs))
+        return (await self._node.submit_drafts([draft], local=lambda _: rows))[0]
 
     async def _end(self, found: Found, reason: str, *, cancelled: bool) -> Ended:
         day = self._desk.days.this_day()

@@ -24,7 +24,7 @@ FUNCTION: Final = Function(
     attribute="vaccines",
     places=MEDICINES,
     context="records",
-    needs=("certificates", "charts", "erasure", "search", "visits"),
+    needs=("certificates", "erasure", "medicines", "search", "visits"),
     kinds=(
         "p2pmed.medical.care.vaccines.schedule",
         "p2pmed.medical.care.vaccines.vials",

@@ -25,7 +25,7 @@ FUNCTION: Final = Function(
     attribute="visits",
     places=CLINICS,
     context="records",
-    needs=("charts", "codes", "drugs", "erasure", "linking", "referrals", "timelines"),
+    needs=("charts", "drugs", "erasure", "linking", "medicines", "referrals", "timelines"),
     erase="p2pmed.medical.care.visits.agenda:erase",
     pages=(
         "p2pmed.medical.care.visits.pages:add_visit",

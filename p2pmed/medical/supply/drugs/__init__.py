@@ -36,7 +36,7 @@ FUNCTION: Final = Function(
     attribute="drugs",
     places=GOODS,
     context="records",
-    needs=("charts", "codes", "linking", "prescriptions"),
+    needs=("charts", "medicines"),
     kinds=(
         "p2pmed.medical.supply.drugs.packs",
         "p2pmed.medical.supply.drugs.custody",

@@ -20,7 +20,8 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.medicines.service:Medicines",
     attribute="medicines",
     places=MEDICINES,
-    takes_node=True,
+    context="records",
+    needs=("charts", "drugs", "vaccines"),
     kinds=("p2pmed.medical.supply.medicines.rules",),
     tasks=("keep",),
 )

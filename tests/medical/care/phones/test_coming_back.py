@@ -12,7 +12,6 @@ from window import PASSPHRASE
 from p2pmed.errors import ConfigError, DiskFull, LocalProtocolError, Locked
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.phones.lists import State, Step
-from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
 from p2pmed.values import replace
 
 
@@ -141,13 +140,10 @@ async def test_rubbish_and_visits_of_a_lost_phone_wait_for_a_person(lent: Any) -
         await phone.rows.bring(b"x" * 16, b"y" * 16, b"")
 
 
-async def test_a_vaccine_that_was_due_stands_on_the_childs_card(
-    open_clinic: Any, monkeypatch: Any
-) -> None:
+async def test_a_vaccine_that_was_due_stands_on_the_childs_card(open_clinic: Any) -> None:
     """Judged by the schedule on the day when it was given; one that was early is asked about."""
     node, _ = open_clinic
-    published = read_schedule(who_schedule(), since=0).vaccines
-    monkeypatch.setattr(type(node.vaccines), "schedule", published)  # a county does that
+    await node.medicines.adopt()
     born = node.visits._date(node.desk.days.this_day() - 60)
     baby = Demographics(
         patient=node.patients.new_pseudonym(), names=(PatientName(text="Hoa"),), birth_date=born

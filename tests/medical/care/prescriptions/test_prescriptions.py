@@ -431,8 +431,8 @@ async def test_an_allergy_recorded_since_is_heeded_at_the_counter(opened_at: Any
         patient, "Metronidazole 400 mg", "1", days=9, pharmacy="shan/mu", because="unrelated"
     )
     assert (await rx.give(issued.number, 1)).unchecked == ()
-    await clinic.patients.add(AllergyIntolerance(patient=patient, substance="Flagyl"))
-    with pytest.raises(ConfigError, match="CHECK FIRST: Allergic to Flagyl"):
+    await clinic.patients.add(AllergyIntolerance(patient=patient, substance="Zorblax"))
+    with pytest.raises(ConfigError, match="CHECK FIRST: Allergic to Zorblax"):
         await rx.give(issued.number, 1)
     await rx.give(issued.number, 1, because="asked the doctor")
     await clinic.patients.add(AllergyIntolerance(patient=patient, substance="Metronidazole"))

@@ -139,7 +139,9 @@ async def test_the_day_says_what_is_not_settled_yet(clinic: Any) -> None:
     await _on_the_shelf(clinic)
     await _patient(clinic)
     assert "Not settled yet" not in await clinic.get("/today")
-    given = await clinic.node.drugs.dispense(GTIN, "M22-1", clinic.node.patients.known()[0])
+    given = await clinic.node.drugs.dispense(
+        GTIN, "M22-1", clinic.node.patients.known()[0], because="read the pack"
+    )
     assert re.search(r"1 pack handed out.*Not settled yet", await clinic.get("/today"))
     await clinic.node.found_mesh()
     await given.receipt.final(timeout=15)

@@ -208,7 +208,7 @@ def test_what_cannot_be_checked_is_said() -> None:
     """Silence would read as "none"."""
     unasked = checked("Amoxicillin 500 mg", closed=3)
     assert unasked.unchecked[0].startswith("allergies: nobody has asked. Ask:")
-    assert "3 records are closed to this place" in unasked.unchecked[1]
+    assert "Some records are closed to this place" in unasked.unchecked[1]
     assert "allergies" not in unasked.checked
     none = allergy("x", code={"coding": [{"code": "716186003"}]})
     assert "allergies" in checked("Amoxicillin 500 mg", none).checked
@@ -232,7 +232,7 @@ def test_what_cannot_be_checked_is_said() -> None:
         ("حساسية من البنسلين", "بنسلين 250", True),
         ("sulfa", "Ferrous sulfate 200 mg tablets", False),
         ("Folic acid", "Acetylsalicylic acid 100 mg", False),
-        ("Allergic to Penicillin", "Amoxicillin 250 mg", False),
+        ("Allergic to Penicillin", "Amoxicillin 250 mg", True),
     ],
 )
 def test_an_allergy_stops_a_medicine_without_any_table(

@@ -186,9 +186,7 @@ async def by_form(case: Case) -> str:
     await case.record()
     name = "vaccine" if case.medicine == MEASLES else "medicine"
     line = case.medicine if name == "vaccine" else f"{case.medicine}, {DOSE}"
-    return " ".join(
-        (await case.node.forms.fill(case.patient, name, {"given": {"what": line}})).notes
-    )
+    return " ".join((await case.node.forms.fill(case.patient, name, {"what": line})).notes)
 
 
 async def by_moving(case: Case) -> str:
@@ -311,7 +309,7 @@ async def test_every_fact_is_heeded_at_every_door(node: Any, door: str) -> None:
             assert ("DetectedIssue" in written) is (door in HAPPENED), (name, medicine, written)
     if door in HAPPENED:
         day = await node.visits.today()
-        assert WARNED in repr([line.row.text for line in day.lines])
+        assert {each.row.text for each in day.results} == {WARNED}
 
 
 @pytest.mark.parametrize("door", DOORS)
@@ -334,6 +332,10 @@ WRITERS = {
     "care/vaccines/counting.py": "the day's sum of doses, without patients",
     "supply/drugs/dispensed.py": "drugs.dispense",
     "supply/medicines/fhir.py": "the gate",
+    "supply/medicines/service.py": "the gate",
+    "record/typed.py": "an Immunization as FHIR, for whoever imports one",
+    "record/typed_reading.py": "reads one",
+    "exchange/health_cards/covid_certificate.py": "reads a certificate of a dose given elsewhere",
     "supply/medicines/booking.py": "the gate",
     "supply/stockbook/service.py": "stock.move; stock.count has no patient",
 }
