@@ -281,7 +281,7 @@ def test_services_take_a_port(path: Path) -> None:
             )
 
 
-SHARED = frozenset({"access", "chart", "display", "importing", "rest", "vault"})
+SHARED = frozenset({"access", "chart", "display", "importing", "medicines", "rest", "vault"})
 """Folders of ``medical`` on which all functions stand."""
 TOLD = frozenset({"answers", "words"})
 """Modules of a function that others may import: what it tells, and how it reads."""
@@ -297,7 +297,8 @@ INNER = {
     ("importing", "summaries"): "a summary that comes back names records of this ledger",
     ("phones", "visits"): "a phone records visits by the same rules",
     ("prescriptions", "drugs"): "packs that fill a prescription leave the shelf",
-    ("prescriptions", "medicines"): "a prescription is checked as any medicine is",
+    ("medicines", "coldchain"): "the starter set says whether cold limits are published",
+    ("medicines", "stockbook"): "what the gate lets pass leaves the stock book",
     ("qualifications", "drugs"): "staff without a qualification are told of by what they did",
     ("qualifications", "supplies"): "so are those who moved supplies",
     ("qualifications", "surgery"): "and those who signed a checklist",

@@ -274,8 +274,7 @@ class Forms:
         warned = await medicines.review(together, patient, list(together.resources), at=at)
         wishes = [Wish(medicine=each) for each in _ticked(response) if each in GIVEN_MEDICINES]
         giving = await medicines.hand_out(together, patient, wishes, at=at, happened=True)
-        told = (f"{each.text} was given. {text}" for each in giving.given for text in each.against)
-        return (*warned, *told)
+        return (*warned, *giving.despite)
 
     async def _vaccinated(self, patient: bytes, response: Mapping[str, Any]) -> tuple[str, ...]:
         """The antenatal form's tetanus vaccine is one dose on the card, also if it is there."""

@@ -190,7 +190,6 @@ class Prescriptions:
         new, gaps = await self.against(found, other.prescribed)
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
-        unchecked += gaps
         loose = [] if scan else self._loose(found, other.prescribed, count, lot)
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
@@ -209,7 +208,7 @@ class Prescriptions:
             owed=other.counted(after.left) if after.left else "",
             due=day_text(after.due) if after.due is not None else None,
             alone=alone,
-            unchecked=unchecked,
+            unchecked=(*unchecked, *gaps),
             dose=how_taken(other.prescribed),
         )
 

@@ -79,8 +79,8 @@ class VaccineStore:
             return _by_name(text.strip())
         if line is None:
             known = ", ".join(each.code for each in schedule)
-            hint = f"one of {known}"
-            raise ConfigError(f"vaccine: {text[:40]!r} is none of the schedule", hint=hint)
+            fault = say("vaccine: {0} is none of the schedule", repr(text[:40]))
+            raise ConfigError(fault, hint=say("one of {0}", known))
         return named(line, wanted)
 
     @act(

@@ -540,13 +540,7 @@ class Visits:
         self._mark(written, now, danger, done)
         answer = _Answer(because=because, second=second, happened=happened)
         giving, refused = await self._hand_out(written, now, said, gives, packs, answer)
-        stopped = {each.text: each.against for each in giving.stopped}
-        given = tuple(
-            drug
-            for drug in gives
-            if " ".join(drug.split()) not in stopped
-            and not any(r.startswith(drug) for r in refused)
-        )
+        given = _given(gives, giving, refused)
         receipts = await self._finish(written, now, reasons)
         secret, left_open = closed_and_open(said.texts, said.signs, (*gives, *takes), closed)
         return Recorded(
@@ -556,14 +550,12 @@ class Visits:
             danger=danger,
             planned=self._date(next_visit) if next_visit is not None else "",
             given=given,
-            stopped=stopped,
-            unchecked=tuple(dict.fromkeys(gap for each in giving.given for gap in each.unchecked)),
+            stopped={each.text: each.against for each in giving.stopped},
+            unchecked=giving.unchecked,
             short=self._short(now, given, next_visit),
             again=days_until_again(readings) if next_visit is None else 0,
             packs=refused,
-            allergies=tuple(
-                f"{each.text} was given. {text}" for each in giving.given for text in each.against
-            ),
+            allergies=giving.despite,
             withheld=written.withheld,
             closed=secret,
             left_open=left_open,
@@ -771,6 +763,13 @@ class Visits:
             danger = Danger(level=Level(fact.code), words=(fact.text,))
             raw = fhir.danger_flag(now.about, danger, ended=done.words, start=self._time(fact))
             written.add(raw, instead=fact.record, reason="settled")
+
+
+def _given(gives: Texts, giving: Giving, refused: Texts) -> Texts:
+    """Those that the gate did not stop, and whose pack the ledger did not refuse."""
+    stopped = {name for each in giving.stopped for name in (each.text, each.row and each.row.code)}
+    passed = (drug for drug in gives if " ".join(drug.split()) not in stopped)
+    return tuple(drug for drug in passed if not any(each.startswith(drug) for each in refused))
 
 
 def _offer_numbers(

@@ -36,7 +36,7 @@ FUNCTION: Final = Function(
     attribute="drugs",
     places=GOODS,
     context="records",
-    needs=("charts", "medicines"),
+    needs=("charts", "medicines", "prescriptions"),
     kinds=(
         "p2pmed.medical.supply.drugs.packs",
         "p2pmed.medical.supply.drugs.custody",

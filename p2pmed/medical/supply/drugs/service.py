@@ -8,6 +8,7 @@ past its date. The place that handed it out sees to whom; everybody else sees on
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, P2pmedError
@@ -348,28 +349,18 @@ class Drugs:
         with with_card(self._node, card):
             # An announcement naming the patient beside the pack would tell everybody who got it.
             dead = await self._node.charts.died(patient, unnamed=True)
-            answered = because or ("the patient has it" if happened else "")
-            judged = await self._judged(patient, named, answered, is_sheet=bool(prescription))
+            said = because or ("the patient has it" if happened else "")
+            judged, answered = await self._judged(patient, named, said, second, prescription)
             against = judged.against if judged else ()
             unchecked = self._gaps(patient, named, judged)
-            if judged and judged.grave and second:
-                answered += self._node.medicines.seconded(second, judged)
             named += f" (allergy considered: {one_line(answered)})" if against else ""
-            body, subject = dispensed.written(
-                self._node,
-                patient,
-                code,
-                compared=bool(lot),
-                drug=named,
-                prescription=prescription or b"",
-                part=part,
-                happened=happened,
-            )
+            how = partial(dispensed.written, compared=bool(lot), part=part, happened=happened)
+            order = prescription or b""
+            body, subject = how(self._node, patient, code, drug=named, prescription=order)
         pack = Pack(gtin=code.gtin, serial=code.serial)
         expired = self._is_expired(pack.gtin, pack.serial)
         receipt = await self._desk.submit(body, patient=subject)
-        is_open = judged and not judged.passes(because, seconded=bool(second))
-        if judged and is_open and receipt.verdict.applied:
+        if judged and receipt.verdict.applied and not judged.passes(because, seconded=bool(second)):
             await self._node.medicines.report(patient, judged, answered)
         return HandedOut(
             receipt=receipt,
@@ -402,18 +393,20 @@ class Drugs:
         return dispensed.Part(size=size, quantity=quantity, unit=unit)
 
     async def _judged(
-        self, patient: bytes, named: str, answered: str, *, is_sheet: bool
-    ) -> Judged | None:
-        """What the gate says; ``None`` for a prescription's own name, which has passed it there.
+        self, patient: bytes, named: str, answered: str, second: Second, prescription: bytes | None
+    ) -> tuple[Judged | None, str]:
+        """What the gate says, and the answer to it with who agrees; ``None`` for a prescription's
+        own name, which has passed the gate there.
 
         Raises ``Against`` if there is something, and nobody has ``answered`` for it.
         """
-        if is_sheet and not self._node.patients.is_known(patient):
-            return None
+        if prescription and not self._node.patients.is_known(patient):
+            return None, answered
         judged = await self._node.medicines.screen(patient, named or "?")
         if judged.against and not answered:
             raise judged.refusal()
-        return judged
+        agrees = self._node.medicines.seconded(second, judged) if judged.grave and second else ""
+        return judged, answered + agrees
 
     def _gaps(self, patient: bytes, named: str, judged: Judged | None) -> tuple[str, ...]:
         """What could not be checked."""

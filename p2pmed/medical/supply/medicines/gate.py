@@ -92,6 +92,16 @@ class Giving(Discreet, kw_only=True):
     stopped: tuple[Judged, ...]
     """Nothing is written of these: their findings are not answered."""
 
+    @property
+    def despite(self) -> tuple[str, ...]:
+        """What was given although something speaks against it."""
+        return tuple(f"{e.text} was given. {text}" for e in self.given for text in e.against)
+
+    @property
+    def unchecked(self) -> tuple[str, ...]:
+        """What could not be checked of what was given, each once."""
+        return tuple(dict.fromkeys(gap for each in self.given for gap in each.unchecked))
+
 
 def sentences(found: Iterable[Finding]) -> tuple[str, ...]:
     """Of the findings that need an answer."""

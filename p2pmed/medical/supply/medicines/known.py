@@ -6,6 +6,7 @@ were written. Pure.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from datetime import date
 from fractions import Fraction
@@ -18,6 +19,7 @@ from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summar
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
+from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.values import Discreet
 
 GRAVE: Final = ("anaphyl", "angioedema", "swell", "swollen", "breath", "wheez", "collaps", "shock")
@@ -28,6 +30,12 @@ FILTRATION: Final = frozenset(
     }
 )
 """LOINC: glomerular filtration rate."""
+_FOODS: Final = re.compile(
+    r"\b(?:(?:pea|ground)?nut|egg|milk|fish|shellfish|shrimp|prawn|seafood|wheat|soya?|mango|pollen"
+    r"|dust|mite|cat|dog|bee|sting|arachide|oeuf|lait|poisson|cacahuete|mani|huevo|leche|pescado"
+    r"|marisco|polen)s?\b|花生|鸡蛋|牛奶|海鲜|虾|花粉|尘螨"
+)
+_FILLERS: Final = re.compile(r"\b(?:allergy|allergic|to|and)\b|对|过敏")
 CHILD_MONTHS: Final = 144
 """Under twelve years a dose needs a weight."""
 BELOW: Final = Fraction(999, 1_000)
@@ -177,8 +185,14 @@ def _allergy(words: str, members: Mapping[str, Any]) -> Allergy:
         grave=grave or plain(members.get("criticality")) == "high",
         mild=severities == {"mild"} and not grave,
         year=occurred_day(members)[:4],
-        to_medicine=not kinds or not kinds <= {"food", "environment"},
+        to_medicine=not kinds <= {"food", "environment"} if kinds else not _is_food(words),
     )
+
+
+def _is_food(words: str) -> bool:
+    """Whether an allergy without a category names usual foods or surroundings, and nothing else."""
+    rest = _FOODS.sub("", plainly(words))
+    return rest != plainly(words) and not _FILLERS.sub("", rest).strip()
 
 
 def _taken(item: Item, today: date) -> Taken:

@@ -382,7 +382,7 @@ async def test_an_erased_name_is_not_remembered(opened_at):
 
 
 async def test_a_pack_without_a_name_is_compared_with_allergies(opened_at, meet):
-    """Its product has one: the visit is saved, and says what speaks against it."""
+    """Its product has one: the visit is saved without it, and says what speaks against it."""
     mu, county = await opened_at("mu"), await opened_at("county", "county", "shan")
     gtin = "09506000134352"
     await meet(mu, county)
@@ -393,7 +393,8 @@ async def test_a_pack_without_a_name_is_compared_with_allergies(opened_at, meet)
     await mu.patients.add(AllergyIntolerance(patient=patient, substance="Amoxicillin"))
     said = await mu.visits.record(patient, packs=(f"(01){gtin}(10)L1(21)A",))
     assert said.packs == ()
-    assert said.allergies[0].startswith("Amoxicillin 250 mg was given. Allergic to Amoxicillin")
+    assert said.stopped["Amoxicillin 250 mg"][0].startswith("Allergic to Amoxicillin")
+    assert [lot.packs for lot in mu.drugs.stock().lots] == [1]
 
 
 async def test_packs_leave_the_shelf_with_the_visit(opened_at):

@@ -242,7 +242,7 @@ def form(kind: str, title: str, path: str, **fixed: dict[str, str]) -> bytes:
         marks.append(
             {"url": f"{sdc}Value", "extension": [element, {"url": "fixed-value", **value}]}
         )
-    what = {"linkId": "what", "type": "string", "definition": f"{base}#{kind}.{path}.text"}
+    what = {"linkId": "what", "type": "string", "definition": f"{base}#{kind}.{path}"}
     members = {"resourceType": "Questionnaire", "url": f"urn:x:{title}", "title": title}
     group = {"linkId": "given", "type": "group", "extension": marks, "item": [what]}
     return json.dumps(members | {"status": "active", "item": [group]}).encode()
@@ -309,7 +309,7 @@ async def test_every_fact_is_heeded_at_every_door(node: Any, door: str) -> None:
             assert ("DetectedIssue" in written) is (door in HAPPENED), (name, medicine, written)
     if door in HAPPENED:
         day = await node.visits.today()
-        assert {each.row.text for each in day.results} == {WARNED}
+        assert {each.text for each in day.results} == {WARNED}
 
 
 @pytest.mark.parametrize("door", DOORS)
