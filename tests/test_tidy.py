@@ -321,7 +321,7 @@ def test_functions_see_each_other_by_what_they_offer() -> None:
             return True
         one = declared[own]
         given = members(one.context) if one.context != "desk" else ()
-        return declared[other].attribute in {*one.needs, *given}
+        return not {*one.needs, *given}.isdisjoint(declared[other].attributes)
 
     for path in modules():
         parts = path.relative_to(PACKAGE).parts

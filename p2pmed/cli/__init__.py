@@ -101,7 +101,9 @@ def _add_names(parser: argparse.ArgumentParser, commands: Any) -> None:
             others.append(name)
             commands.add_parser(name)
         else:
-            commands.add_parser(name, help=row["help"])
+            plurals = (f"{name}s", f"{name[:-1]}ies")  # they work too, and need no mention
+            also = [each for each in row.get("also", ()) if each not in plurals]
+            commands.add_parser(name, help=row["help"], aliases=also)
     if others:
         parser.epilog = (OTHERS if "all" in chosen else NOT_HERE).format(", ".join(others))
 
@@ -198,6 +200,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     words = list(sys.argv[1:] if arguments is None else arguments)
     if not words or words[:1] == ["help"]:
         words = [*words[1:], "--help"]
+    words[0] = _command_of(words[0])
     parsed = build_parser(words[0] if words else "").parse_args(words)
     try:
         return int(parsed.run(parsed))
@@ -224,6 +227,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
         hint = "please report it; P2PMED_DEBUG=1 shows where"
         text = f"p2pmed failed by its own fault ({type(error).__name__})"
         return _fail(text, hint, as_json=getattr(parsed, "json", False))
+
+
+def _command_of(word: str) -> str:
+    """The command that a function's name stands for: ``refer`` for ``referrals``."""
+    from p2pmed.cli.table import read_names
+
+    return next((name for name, row in read_names().items() if word in row.get("also", ())), word)
 
 
 def _is_node_outdated(parsed: argparse.Namespace) -> bool:

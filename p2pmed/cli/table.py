@@ -29,7 +29,7 @@ def read_table() -> dict[str, Any]:
 
 def read_names() -> dict[str, Any]:
     """All that ``p2pmed --help`` tells, without any command's module: what each command does, and
-    the roles of those who work with it, if not everybody.
+    the roles of those who work with it, if not everybody, and the functions whose names call it.
     """
     found: dict[str, Any] = json.loads(NAMES.read_bytes())
     return found
@@ -38,12 +38,22 @@ def read_names() -> dict[str, Any]:
 def names() -> dict[str, Any]:
     """What that file must hold."""
     from p2pmed.cli import add_all
+    from p2pmed.medical.functions import FOLDERS, functions
 
     commands = argparse.ArgumentParser().add_subparsers()
     add_all(commands)
     places = {name: row["places"] for row in read_table().values() for name in names_of(row)}
+    also: dict[str, list[str]] = {}
+    for folder, function in zip(FOLDERS, functions(), strict=True):
+        name = folder.partition(".")[2]
+        if name not in commands.choices:
+            also.setdefault(function.name, []).append(name)
     return {
-        each.dest: {"help": str(each.help), "places": places.get(each.dest, [])}
+        each.dest: {
+            "help": str(each.help),
+            "places": places.get(each.dest, []),
+            **({"also": also[each.dest]} if each.dest in also else {}),
+        }
         for each in commands._get_subactions()
     }
 
@@ -132,8 +142,9 @@ def service_types() -> str:
     """What ``node/service_types.py`` must hold: an annotation for each medical service."""
     from p2pmed.medical.functions import functions
 
-    found = {each.attribute: each.service.split(":") for each in functions()}
-    imports = (f"    from {module} import {name}\n" for module, name in sorted(found.values()))
+    found = {name: each.service.split(":") for each in functions() for name in each.attributes}
+    classes = sorted(set(map(tuple, found.values())))
+    imports = (f"    from {module} import {name}\n" for module, name in classes)
     fields = (f"    {attribute}: {name}\n" for attribute, (_, name) in sorted(found.items()))
     return _TYPES.format("".join(imports), "".join(fields))
 

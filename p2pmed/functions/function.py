@@ -217,6 +217,8 @@ class Function(Value, kw_only=True):
     """The class whose methods are its operations. It is given its ``context``."""
     attribute: str
     """The service's name on the node: ``node.service("claims")``."""
+    aliases: tuple[str, ...] = ()
+    """Earlier names of the service on the node, which keep working."""
     places: tuple[Role, ...] = ()
     """Roles of the facilities that offer it; empty for all."""
     context: Literal["desk", "records", "machine"] = "desk"
@@ -245,6 +247,11 @@ class Function(Value, kw_only=True):
     """Its ``View`` objects: SQL tables that the node derives from records or from the state."""
     erase: str = ""
     """A function that is given an ``Erased``, and deletes what was kept outside the ledger."""
+
+    @property
+    def attributes(self) -> tuple[str, ...]:
+        """All names of the service on the node."""
+        return (self.attribute, *self.aliases)
 
     def is_offered(self, roles: Collection[str], chosen: Collection[str]) -> bool:
         """Whether a facility with ``roles`` offers it, whose settings name ``chosen``."""

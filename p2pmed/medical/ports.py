@@ -22,21 +22,21 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.referrals.service import Referrals
     from p2pmed.medical.care.surgery.service import Surgery
-    from p2pmed.medical.care.terminology.service import Codes
+    from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.resources.index import Index
-    from p2pmed.medical.patient.attachments.service import PatientFiles
-    from p2pmed.medical.patient.audit.service import Reads
-    from p2pmed.medical.patient.cards.service import CardDesk
+    from p2pmed.medical.patient.attachments.service import Attachments
+    from p2pmed.medical.patient.audit.service import Audit
+    from p2pmed.medical.patient.cards.service import Cards
     from p2pmed.medical.patient.chart.service import Charts
-    from p2pmed.medical.patient.consent.service import Sharing
+    from p2pmed.medical.patient.consent.service import Consent
     from p2pmed.medical.patient.emergencies.service import Emergencies
     from p2pmed.medical.patient.erasure.service import Erasure
     from p2pmed.medical.patient.linking.service import Linking
-    from p2pmed.medical.patient.registration.service import Reception
-    from p2pmed.medical.patient.search.service import Finding
-    from p2pmed.medical.patient.timelines.service import Reading
+    from p2pmed.medical.patient.registration.service import Registration
+    from p2pmed.medical.patient.search.service import Search
+    from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.record.access.opening import Opener
     from p2pmed.medical.record.access.people import People
     from p2pmed.medical.record.access.upkeep import Upkeep
@@ -98,9 +98,9 @@ class Records(Writing, Protocol):
 
     sessions: Sessions
     opener: Opener
-    reads: Reads
-    consent: Sharing
-    patients: Reception
+    reads: Audit
+    consent: Consent
+    patients: Registration
     people: People
     views: Views
 
@@ -110,11 +110,11 @@ class Records(Writing, Protocol):
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
         arrivals: Arrivals
-        attachments: PatientFiles
-        cards: CardDesk
+        attachments: Attachments
+        cards: Cards
         certificates: Certificates
         charts: Charts
-        codes: Codes
+        codes: Terminology
         consultations: Consultations
         drugs: Drugs
         emergency: Emergencies
@@ -124,9 +124,9 @@ class Records(Writing, Protocol):
         prescriptions: Prescriptions
         referrals: Referrals
         root_news: Upkeep
-        search: Finding
+        search: Search
         surgery: Surgery
-        timelines: Reading
+        timelines: Timelines
         vaccines: Vaccines
         visits: Visits
         tokens: Tokens

@@ -32,7 +32,7 @@ class Context:
 
     def __getattr__(self, name: str) -> Any:
         function = self.__function
-        if name in function.needs or name == function.attribute:
+        if name in function.needs or name in function.attributes:
             return self.__find(name)
         if name in members(function.context):
             return getattr(self._whole, name)  # its property failed: raise the real error

@@ -153,7 +153,8 @@ class Node(MedicalServices):
         self.desk.shelf = shelf
         self.functions = functions
         self._built_in = {each.attribute: each for each in all_functions()}
-        self._declared = self._built_in | {each.attribute: each for each in self.functions}
+        declared = (*self._built_in.values(), *self.functions)
+        self._declared = {name: each for each in declared for name in each.attributes}
         self._services: dict[Function, Any] = {}
         self.sessions = sessions_of(self)
         self.opener = Opener(self)
@@ -174,7 +175,8 @@ class Node(MedicalServices):
                 text = f"node.{name} is p2pmed's own, and may change: node.inner.{name}"
                 warnings.warn(text, DeprecationWarning, stacklevel=2)
                 return getattr(self.inner, name)
-            function = vars(self).get("_built_in", {}).get(name)
+            built_in = vars(self).get("_built_in", {}).values()
+            function = next((each for each in built_in if name in each.attributes), None)
             if function is None or name not in ATTRIBUTES:
                 raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return self._service_of(function)
@@ -189,6 +191,7 @@ class Node(MedicalServices):
             given = function.needs if function.context == "desk" else ()
             needed = {each: self._needed(function, each) for each in given}
             built[key] = function.load()(self.context_of(function), **needed)
+            built |= dict.fromkeys(function.aliases if is_attribute else (), built[key])
         return built[key]
 
     def context_of(self, function: Function) -> Any:

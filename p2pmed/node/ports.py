@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.genesis import Genesis
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
-    from p2pmed.medical.patient.attachments.service import PatientFiles
+    from p2pmed.medical.patient.attachments.service import Attachments
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.inner import Inner
     from p2pmed.node.neighbours import Neighbours
@@ -31,7 +31,7 @@ class Machine(Writing, Protocol):
     neighbours: Neighbours
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
-        attachments: PatientFiles
+        attachments: Attachments
         updates: Updates
 
     @property

@@ -15,35 +15,35 @@ if TYPE_CHECKING:
     from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.referrals.service import Referrals
     from p2pmed.medical.care.surgery.service import Surgery
-    from p2pmed.medical.care.terminology.service import Codes
+    from p2pmed.medical.care.terminology.service import Terminology
     from p2pmed.medical.care.vaccines.service import Vaccines
     from p2pmed.medical.care.visits.service import Visits
     from p2pmed.medical.exchange.epcis.service import Epcis
     from p2pmed.medical.insurance.claims.service import Claims
     from p2pmed.medical.oversight.cases.service import Cases
-    from p2pmed.medical.oversight.discrepancies.service import Contradictions
+    from p2pmed.medical.oversight.discrepancies.service import Discrepancies
     from p2pmed.medical.oversight.qualifications.service import Qualifications
-    from p2pmed.medical.patient.attachments.service import PatientFiles
-    from p2pmed.medical.patient.audit.service import Reads
-    from p2pmed.medical.patient.cards.service import CardDesk
+    from p2pmed.medical.patient.attachments.service import Attachments
+    from p2pmed.medical.patient.audit.service import Audit
+    from p2pmed.medical.patient.cards.service import Cards
     from p2pmed.medical.patient.chart.service import Charts
     from p2pmed.medical.patient.closing.service import Closing
-    from p2pmed.medical.patient.consent.service import Sharing
+    from p2pmed.medical.patient.consent.service import Consent
     from p2pmed.medical.patient.disputes.service import Disputes
     from p2pmed.medical.patient.emergencies.service import Emergencies
     from p2pmed.medical.patient.erasure.service import Erasure
     from p2pmed.medical.patient.linking.service import Linking
-    from p2pmed.medical.patient.registration.service import Reception
-    from p2pmed.medical.patient.search.service import Finding
+    from p2pmed.medical.patient.registration.service import Registration
+    from p2pmed.medical.patient.search.service import Search
     from p2pmed.medical.patient.summaries.service import Summaries
-    from p2pmed.medical.patient.timelines.service import Reading
+    from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.supply.coldchain.service import ColdChain
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.equipment.service import Equipment
     from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.medical.supply.prices.service import Prices
     from p2pmed.medical.supply.products.service import Products
-    from p2pmed.medical.supply.stockbook.service import Stock
+    from p2pmed.medical.supply.stockbook.service import Stockbook
     from p2pmed.medical.supply.supplies.service import Supplies
     from p2pmed.medical.supply.waste.service import Waste
 
@@ -52,18 +52,20 @@ class MedicalServices:
     """The attributes that ``Node`` has for the medical functions."""
 
     appointments: Appointments
-    attachments: PatientFiles
-    cards: CardDesk
+    attachments: Attachments
+    audit: Audit
+    cards: Cards
     cases: Cases
     certificates: Certificates
     charts: Charts
     claims: Claims
     closing: Closing
-    codes: Codes
+    codes: Terminology
     cold: ColdChain
-    consent: Sharing
+    coldchain: ColdChain
+    consent: Consent
     consultations: Consultations
-    contradictions: Contradictions
+    contradictions: Discrepancies
     disputes: Disputes
     drugs: Drugs
     emergency: Emergencies
@@ -75,20 +77,23 @@ class MedicalServices:
     linking: Linking
     medicines: Medicines
     pathways: Pathways
-    patients: Reception
+    patients: Registration
     phones: Phones
     prescriptions: Prescriptions
     prices: Prices
     products: Products
     qualifications: Qualifications
-    reads: Reads
+    reads: Audit
     referrals: Referrals
-    search: Finding
-    stock: Stock
+    registration: Registration
+    search: Search
+    stock: Stockbook
+    stockbook: Stockbook
     summaries: Summaries
     supplies: Supplies
     surgery: Surgery
-    timelines: Reading
+    terminology: Terminology
+    timelines: Timelines
     vaccines: Vaccines
     visits: Visits
     waste: Waste

@@ -88,7 +88,7 @@ def used_by(function: Function) -> set[str]:
         used |= own
         ahead += called - seen
         seen |= called
-    return used - members(function.context) - {function.attribute}
+    return used - members(function.context) - set(function.attributes)
 
 
 def test_needs_name_exactly_what_is_used() -> None:

@@ -88,10 +88,10 @@ def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[
     told, grave = " ".join(found), any(each.level is Level.STOP for each in checked.found)
     if found and not because.strip():
         hint = "prescribe something else, or say why it is right (--because)"
-        raise Against(f"CHECK FIRST: {told}", hint=hint, grave=grave)
+        raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=grave)
     if grave and not second:
         raise Against(
-            f"DO NOT PRESCRIBE IT ALONE: {told}",
+            say("DO NOT PRESCRIBE IT ALONE: {0}", told),
             grave=True,
             hint="prescribe something else, or let a second person who may prescribe sign too "
             "(--person, in a terminal of this computer)",

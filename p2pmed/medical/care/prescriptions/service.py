@@ -647,7 +647,7 @@ class Prescriptions:
             row.code, count, lot=typed_code(lot), source=store, day=day, days=0
         )
         if told := " ".join(sentences(against)):
-            raise Against(f"DO NOT GIVE IT: {told}", hint="take another one", grave=True)
+            raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
         return [medicines.loose.row(self._booking(found), row.code, lots, source=store, day=day)]
 
     def _booking(self, found: Found, before: int = 2**64) -> bytes:

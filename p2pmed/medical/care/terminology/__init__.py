@@ -37,7 +37,8 @@ __all__ = [
 FUNCTION: Final = Function(
     name="codes",
     help="code systems: find, look up, translate",
-    service="p2pmed.medical.care.terminology.service:Codes",
-    attribute="codes",
+    service="p2pmed.medical.care.terminology.service:Terminology",
+    attribute="terminology",
+    aliases=("codes",),
     pages=("p2pmed.medical.care.terminology.pages:add_codes",),
 )

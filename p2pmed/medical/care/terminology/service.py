@@ -55,7 +55,7 @@ System: TypeAlias = Annotated[str, Says(help="the code system: its address or na
 Set: TypeAlias = Annotated[str, Says(help="a value set or code system: its address or name")]
 
 
-class Codes:
+class Terminology:
     """``node.codes``: load code systems, and search, look up and translate codes."""
 
     def __init__(self, desk: Desk) -> None:
@@ -364,3 +364,7 @@ def _of_set(rows: Rows, name: str, given: Sequence[Resource], seen: set[str]) ->
         for inner in part.value_set:
             yield from _of_set(rows, inner, given, seen)
         yield from _of_concepts(part.system, part.concept, {})
+
+
+Codes = Terminology
+"""Its earlier name."""

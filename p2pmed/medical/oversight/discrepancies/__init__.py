@@ -14,6 +14,6 @@ __all__ = ["FUNCTION"]
 FUNCTION: Final = Function(
     name="discrepancies",
     help="contradictions that people must resolve",
-    service="p2pmed.medical.oversight.discrepancies.service:Contradictions",
-    attribute="contradictions",
+    service="p2pmed.medical.oversight.discrepancies.service:Discrepancies",
+    attribute="contradictions",  # ``Node.discrepancies`` is a released method
 )

@@ -79,7 +79,7 @@ def _place(fact: Fact) -> str:
     return (fact.by.name if fact.by else None) or "the other place"
 
 
-class Contradictions:
+class Discrepancies:
     """``node.contradictions``: list and resolve discrepancies between transactions."""
 
     def __init__(self, desk: Desk) -> None:
@@ -194,3 +194,7 @@ def things_named(body: Any) -> list[str]:
         *([f"item {item}"] if item else []),
         *(f"GTIN {product.gtin}" for product in getattr(body, "products", ())),
     ]
+
+
+Contradictions = Discrepancies
+"""Its earlier name."""

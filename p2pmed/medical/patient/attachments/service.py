@@ -113,7 +113,7 @@ Digits: TypeAlias = Annotated[str, Says(help="its first digits, as `attach list`
 SPREAD_HELP = "no copies but M fragments, each for another node; any K give the file back (4/6)"
 
 
-class PatientFiles:
+class Attachments:
     """``node.attachments``: store and read patients' images and documents."""
 
     def __init__(self, node: Records, shelf: Shelf | None = None) -> None:
@@ -551,3 +551,7 @@ def _named(several: list[Attached], digits: str) -> Attached:
     """The one whose name begins so. Raises ``ConfigError``."""
     found = {each.link.file: each for each in several}
     return found[find_one(found, digits, "attachment", "see `p2pmed attach list`")]
+
+
+PatientFiles = Attachments
+"""Its earlier name."""

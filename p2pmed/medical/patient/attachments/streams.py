@@ -30,7 +30,7 @@ from p2pmed.storage.fragments import FragmentWriter
 from p2pmed.storage.shelf import Incoming
 
 if TYPE_CHECKING:
-    from p2pmed.medical.patient.attachments.service import PatientFiles
+    from p2pmed.medical.patient.attachments.service import Attachments
 
 BATCH_CHUNKS: Final = 16
 """Sealed and written in one go: a mebibyte, one hop to a thread."""
@@ -39,7 +39,7 @@ BATCH_CHUNKS: Final = 16
 class AttachmentReader:
     """An attachment that is open: read ranges, or iterate over all of it."""
 
-    def __init__(self, home: PatientFiles, link: Link, fetching: asyncio.Task[None]) -> None:
+    def __init__(self, home: Attachments, link: Link, fetching: asyncio.Task[None]) -> None:
         self.size = link.size
         self._home, self._link, self._fetching = home, link, fetching
         self._cipher = ChunkCipher(link.secret)

@@ -11,8 +11,9 @@ __all__ = ["FUNCTION"]
 FUNCTION: Final = Function(
     name="audit",
     help="who has read what",
-    service="p2pmed.medical.patient.audit.service:Reads",
-    attribute="reads",
+    service="p2pmed.medical.patient.audit.service:Audit",
+    attribute="audit",
+    aliases=("reads",),
     context="records",
     needs=("cards",),
 )

@@ -88,7 +88,7 @@ class ReadEvent(Discreet, kw_only=True):
     """
 
 
-class Reads:
+class Audit:
     """``node.reads``: the audit trail of who has read which record."""
 
     def __init__(self, node: Records) -> None:
@@ -474,3 +474,7 @@ async def _beside_others(found: Iterable[ReadEvent | None]) -> list[ReadEvent]:
         else:
             events.append(each)
     return _in_order(events)
+
+
+Reads = Audit
+"""Its earlier name."""

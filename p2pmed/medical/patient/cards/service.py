@@ -156,7 +156,7 @@ NewPin: TypeAlias = Annotated[str, Says(form="secret", help="a PIN of the new ca
 Short: TypeAlias = Annotated[str, Says(limit=64)]
 
 
-class CardDesk:
+class Cards:
     """``node.cards``: issue, read, replace and revoke patients' cards."""
 
     def __init__(self, node: Records) -> None:
@@ -731,3 +731,7 @@ def _printed(card: PrintedCard) -> Printed:
 
 def _made(patient: bytes, printed: PrintedCard) -> MadeCard:
     return MadeCard(patient=patient, card=printed.card, text=printed.text, number=printed.number)
+
+
+CardDesk = Cards
+"""Its earlier name."""

@@ -128,7 +128,7 @@ Passphrase: TypeAlias = Annotated[
 ]
 
 
-class Sharing:
+class Consent:
     """``node.consent``: grant and revoke access to a patient's record."""
 
     def __init__(self, node: Records) -> None:
@@ -753,3 +753,7 @@ class Turning:
             await self.run()
             if self._left:
                 self.upkeep.stir()  # ours to turn if whose it is leaves, too
+
+
+Sharing = Consent
+"""Its earlier name."""

@@ -95,7 +95,7 @@ Compared: TypeAlias = Annotated[
 Settled: TypeAlias = Annotated[DisputeId, Says(help="first digits of the dispute it settles")]
 
 
-class Reception:
+class Registration:
     """``node.patients``: register patients, correct their details, add and read records."""
 
     def __init__(self, node: Records) -> None:
@@ -678,3 +678,7 @@ def _resource(record: Any) -> Resource:
             )
         )
     return read_resource(record.to_fhir())
+
+
+Reception = Registration
+"""Its earlier name."""

@@ -101,7 +101,7 @@ Place: TypeAlias = Annotated[
 Linkage: TypeAlias = Annotated[bool, Says(help="for finding duplicates")]
 
 
-class Finding:
+class Search:
     """``node.search``: search encrypted records for people, diagnoses and medicines."""
 
     def __init__(self, node: Records) -> None:
@@ -416,3 +416,7 @@ def _number_note(text: str) -> str:
     looks = len(plain) == RESIDENT_ID_CHARS and plain[:-1].isdigit()
     fault = resident_id_fault(plain) if looks else ""
     return f"identifier: {fault}" if fault else ""
+
+
+Finding = Search
+"""Its earlier name."""

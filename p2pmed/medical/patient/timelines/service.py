@@ -100,7 +100,7 @@ OWN: Final = frozenset({"encounter", "patient", "subject"})
 """References that say where a record belongs; all others may name what it is about."""
 
 
-class Reading:
+class Timelines:
     """``node.timelines``: a patient's records in order, with corrections marked."""
 
     def __init__(self, node: Records) -> None:
@@ -440,3 +440,7 @@ def _pointed(members: Mapping[str, Any]) -> Iterator[str]:
         found = value.get("reference") if isinstance(value, dict) and name not in OWN else None
         if isinstance(found, str) and not found.startswith("#") and "display" not in value:
             yield found
+
+
+Reading = Timelines
+"""Its earlier name."""

@@ -77,7 +77,8 @@ FUNCTION: Final = Function(
     name="cold",
     help="cold chain: readings, what is held, and who releases it",
     service="p2pmed.medical.supply.coldchain.service:ColdChain",
-    attribute="cold",
+    attribute="coldchain",
+    aliases=("cold",),
     places=GOODS,
     kinds=("p2pmed.medical.supply.coldchain.rules", "p2pmed.medical.supply.coldchain.outside"),
 )

@@ -32,6 +32,7 @@ from p2pmed.medical.supply.medicines.tables import Substance, substances
 from p2pmed.medical.supply.products import gtin_in, products
 from p2pmed.medical.supply.stockbook import StockItem, items
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
+from p2pmed.sentences import say
 
 _FORM: Final = re.compile(
     r"\b(?:tablets?|tabs?|capsules?|caps?|suspension|syrup|sachets?|injection|inhaler|comprimes?"
@@ -231,10 +232,10 @@ def row_for(
     """A row; what is not said is read from its name. Raises ``ConfigError`` if the two differ."""
     name, word = " ".join(name.split()), unit.strip().casefold().removesuffix("s")
     if word and word not in tuple(Unit):
-        raise ConfigError(f"{name}: its unit is one of {', '.join(Unit)}")
+        raise ConfigError(say("{0}: its unit is one of {1}", name, ", ".join(Unit)))
     said, named = strength_of(strength), strength_of(name)
     if said and named and said != named:
-        raise ConfigError(f"{name}: its name says another strength than {strength}")
+        raise ConfigError(say("{0}: its name says another strength than {1}", name, strength))
     codes = [] if ingredients else [each.code for each in named_in(name, tables)]
     for text in ingredients:
         codes += [each.code for each in named_in(text, tables)] or [code_for(text)]

@@ -61,6 +61,7 @@ from p2pmed.medical.supply.stockbook import End, find_goods, own_place
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
@@ -201,10 +202,10 @@ class Medicines:
         for row in body.medicines:
             before = known.get(row.code)
             if row.code in official:
-                raise ConfigError(f"{row.name}: an authority has published this row")
+                raise ConfigError(say("{0}: an authority has published this row", row.name))
             if before is not None and listing.differs(before, row):
                 raise ConfigError(
-                    f"{row.name}: its code stands for {before.name}",
+                    say("{0}: its code stands for {1}", row.name, before.name),
                     hint="another strength or unit needs a code of its own",
                 )
         return MedicinesListed(
@@ -491,7 +492,7 @@ class Medicines:
                 raise ConfigError("a second person is needed, and these are your own keys")
             unable = qualified(node.state(), person.person, "prescribe", node.desk.now_ms())
             if unable is not None:
-                raise ConfigError(f"the second person may not prescribe: {unable.meaning}")
+                raise ConfigError(say("the second person may not prescribe: {0}", unable.meaning))
         return tuple(person.countersign(node.network, PURPOSE, message) for person in second)
 
     def seconded(self, second: Sequence[Signer], judged: Judged) -> str:
@@ -610,7 +611,9 @@ class Medicines:
             raise ConfigError("only a clinic or a hospital confirms the starter set")
         unable = qualified(node.state(), node.sessions.actor, "prescribe", node.desk.now_ms())
         if unable is not None:
-            raise ConfigError(f"only somebody who may prescribe confirms it: {unable.meaning}")
+            raise ConfigError(
+                say("only somebody who may prescribe confirms it: {0}", unable.meaning)
+            )
         if not by.strip():
             raise ConfigError("by: who has read it, and answers for it here?")
         return await self._adopt({part: " ".join(by.split())})

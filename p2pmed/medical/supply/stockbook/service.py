@@ -93,7 +93,7 @@ def _step(desk: Desk, text: str) -> bytes:
 Gift = Annotated[bytes | None, Says(help="first digits of its pledge", find=_gift)]
 
 
-class Stock:
+class Stockbook:
     """``node.stock``: receive, move and count goods by item and lot."""
 
     def __init__(self, node: Records) -> None:
@@ -361,3 +361,7 @@ class Stock:
         """What came, went and was counted here, the newest first."""
         code = find_goods(self._desk, item).code if item else ""
         return book_of(self._desk, own_place(self._desk), code, since, steps)
+
+
+Stock = Stockbook
+"""Its earlier name."""
