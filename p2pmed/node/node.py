@@ -368,12 +368,12 @@ class Node(MedicalServices):
         await self.inner.ask(lambda request: node_events.AboutFiles(make(request)))
 
     @cached_property
-    def epcis(self) -> Epcis:
+    def epcis(self) -> Epcis:  # type: ignore[override]
         """Supply events of makers and wholesalers; loaded when first asked for."""
         return cast("Epcis", self._service_of(self._built_in["epcis"]))
 
     @cached_property
-    def pathways(self) -> Pathways:
+    def pathways(self) -> Pathways:  # type: ignore[override]
         """Care pathways, and who is on one; loaded when first asked for."""
         return cast("Pathways", self._service_of(self._built_in["pathways"]))
 
