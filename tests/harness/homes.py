@@ -91,9 +91,9 @@ async def opened_at(care_authority: Path, tmp_path: Path) -> AsyncIterator[Any]:
     """Open a new home of ``name``, role and place; all are closed at the end."""
     async with AsyncExitStack() as stack:
 
-        async def make(name: str, role: str = "clinic", place: str = "shan/mu") -> Node:
-            home = tmp_path / name
-            init_home(home, name=name, roles=[role], place=place, passphrase=PASSPHRASE, cheap=True)
+        async def make(name: str, role: Any = "clinic", place: str = "shan/mu") -> Node:
+            home, roles = tmp_path / name, [role] if isinstance(role, str) else list(role)
+            init_home(home, name=name, roles=roles, place=place, passphrase=PASSPHRASE, cheap=True)
             self_enrol(care_authority, PASSPHRASE, home, PASSPHRASE)
             return await stack.enter_async_context(
                 open_node(home, passphrase=PASSPHRASE, network=False)

@@ -1,0 +1,199 @@
+"""Every function writes about one patient; after the erasure none of it can be found."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from p2pmed.errors import P2pmedError
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.identity.stretching import CHEAP
+from p2pmed.medical import Demographics, PatientName, Reason, ShredReason
+from p2pmed.medical.functions import FOLDERS, functions
+from tests.medical.care.pathways.test_pathways import PLAN
+from tests.medical.insurance.claims.test_operations_claims import TERMS, VISIT
+from tests.medical.patient.emergencies.test_emergency import holders
+from tests.medical.test_who_got_what import entries
+
+from .test_erasure import answered
+
+WORD = "Quetzal"
+"""In the patient's name, and in every text about her."""
+GTIN = "09506000134352"
+WHY = f"{WORD} leaves tomorrow."
+
+
+def resource(kind: str, **fields: Any) -> bytes:
+    about = {"subject": {"display": "she"}, "code": {"text": f"{WORD} {kind}"}}
+    return json.dumps({"resourceType": kind, **about, **fields}).encode()
+
+
+async def story(
+    node: Any, other: Any, meet: Any, ask: Any, enrolled: Any, folder: Path
+) -> AsyncIterator[str]:
+    """Yields each function's folder after it has written. ``other`` is hospital and insurer."""
+    patient, today = enrolled.patient, node.desk.days.this_day()
+    yield "patient.cards"  # she was registered with one
+    record = await node.patients.add(resource("Condition"), patient=patient)
+    yield "patient.registration"
+    await node.consent.grant(patient, other.keys.box_public)
+    yield "patient.consent"
+    async with node.cards.present(enrolled.card.text) as hand:
+        dispute = await node.disputes.dispute(record.id, WHY, by=hand)
+    await node.disputes.answer(dispute.id, WHY)
+    yield "patient.disputes"
+    (folder / "wound.txt").write_text(WHY)
+    await node.attachments.attach_file(patient, folder / "wound.txt", title=WORD)
+    (folder / "wound.txt").unlink()
+    yield "patient.attachments"
+    secret = await node.patients.add(resource("Condition", id="2"), patient=patient)
+    await ask(node, "patient.close", patient=patient.hex(), record=secret.id.hex())
+    yield "patient.closing"
+    await node.visits.record(patient, reasons=(WORD,), diagnoses=(f"{WORD} fever",), note=WHY)
+    yield "care.visits"
+    await node.episodes.cure(patient, f"{WORD} fever")
+    yield "care.episodes"
+    dose = await node.vaccines.give(patient, "penta", lot="L42", because=WHY)
+    await node.vaccines.reaction(dose.receipt.id, WHY)
+    yield "care.vaccines"
+    await node.certificates.fit(patient, f"work at {WORD}")
+    yield "care.certificates"
+    await node.forms.fill(patient, "Antenatal contact", {"danger": ["Fever"]})
+    yield "care.forms"
+    await node.pathways.begin(patient, "diabetes, first year", today)
+    yield "care.pathways"
+    issued = await node.prescriptions.issue(patient, f"{WORD} 5 mg", "1", times=1, days=5)
+    await node.prescriptions.give(issued.code, 5, box_empty=True)
+    yield "care.prescriptions"
+    await node.drugs.dispense(GTIN, "A0001", patient, because=WHY)
+    await node.drugs.dispense(GTIN, "A0002", patient, quantity=20, because=WHY)
+    yield "supply.drugs"
+    await node.medicines.give(patient, f"{WORD} 20 mg", "1", times=1, days=2, because=WHY)
+    yield "supply.medicines"
+    await node.stock.move("net", "2", patient=patient)
+    yield "supply.stockbook"
+    await node.appointments.book(patient, node.appointments.free().times[0].slot, why=WHY)
+    yield "care.appointments"
+    sent = await node.referrals.send(patient, "shan/county", reason="E11", text=WHY)
+    await meet(node, other)
+    await other.referrals.return_result(sent.receipt.id, resource("Observation", status="final"))
+    yield "care.referrals"
+    asked = await node.consultations.ask(patient, other.keys.box_public, WHY)
+    await meet(node, other)
+    await other.consultations.reply(asked.id, WHY)
+    yield "care.consultations"
+    planned = await other.surgery.plan(patient, resource("Procedure", status="preparation"))
+    await other.surgery.note(planned.id, WHY)
+    yield "care.surgery"
+    await node.cases.open(
+        reviewers=[other.keys.box_public], reason="complaint", records=[record.id]
+    )
+    yield "oversight.cases"
+    encounter = await other.patients.add(VISIT.encode(), patient=patient)
+    product = (await ask(other, "claim.product", terms=TERMS))["product"]
+    await ask(other, "claim.approve", product=product)
+    term = {"start": "2020-01-01", "end": "2099-12-31"}
+    policy = await ask(other, "claim.policy", product=product, members=[patient.hex()], **term)
+    of = {"patient": patient.hex(), "policy": policy["policy"], "encounters": [encounter.id.hex()]}
+    await ask(other, "claim.submit", **of, lines=["consult:1:1000"])
+    yield "insurance.claims"
+    staff = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+    await node.emergency.publish(holders(staff))
+    await node.emergency.open(patient, staff, reason=Reason.UNCONSCIOUS)
+    yield "patient.emergencies"
+    twin, _ = await node.patients.register(named(node, "Li"))
+    link = await node.linking.link(patient, twin, reason="same-card")
+    await node.linking.undo(patient, link.id.hex(), reason="mistake")
+    yield "patient.linking"
+    await node.search.index()
+    await node.phones.lend((patient,), pin="314159")
+
+
+def named(node: Any, family: str) -> Demographics:
+    return Demographics(
+        patient=node.patients.new_pseudonym(),
+        names=(PatientName(family=family),),
+        birth_date="1990-01-01",
+        gender="female",
+    )
+
+
+async def prepare(node: Any, folder: Path) -> None:
+    """What knows no patient: tables, stock, and a time at the clinic."""
+    await node.vaccines.publish(since=0)
+    await node.products.publish(f"gtin,name,unit,units\n{GTIN},Zinc 20 mg,tablet,100\n")
+    await node.drugs.commission(GTIN, "L1", "2090-03", count=2, prefix="A")
+    await node.stock.item("net", "Bed net")
+    await node.stock.receive("net", "10")
+    await node.appointments.offer(node.key, "Eyes", node.desk.days.this_day() + 7, at=(540,))
+    (folder / "plan.json").write_text(json.dumps(PLAN))
+    await node.pathways.load(str(folder / "plan.json"))
+
+
+async def telling(node: Any, ask: Any, patient: bytes) -> set[str]:
+    """Operations that tell the word, of all that only read and need no more than a patient."""
+    found = set()
+    for act in (act for function in functions() for act in function.acts()):
+        names = {each.name for each in act.parameters}
+        needed = {each.name for each in act.parameters if each.needed}
+        if act.writes or act.does or not needed <= {"patient"}:
+            continue
+        for given in ({}, {"patient": patient.hex()})[len(needed) : 1 + ("patient" in names)]:
+            with suppress(P2pmedError):
+                if WORD in repr(await ask(node, act.operation, **given)):
+                    found.add(act.operation)
+    return found
+
+
+async def test_nothing_is_found_of_a_patient_about_whom_every_function_wrote(
+    opened_at: Any, meet: Any, ask: Any, tmp_path: Path
+) -> None:
+    """At the clinic and at the hospital: no entry keeps its key, no key is in any file, and no
+    operation tells a word of it. A new function that writes about patients must join the story.
+    """
+    clinic = await opened_at("clinic", ("clinic", "county"), "shan/mu")
+    hospital = await opened_at("County hospital", ("hospital", "insurer"), "shan/county")
+    nodes = (clinic, hospital)
+    await prepare(clinic, tmp_path)
+    await meet(*nodes)
+    before = {entry.id for entry in entries(clinic)}
+    enrolled = await clinic.cards.enrol(named(clinic, WORD), cost=CHEAP)
+    patient, wrote, count = enrolled.patient, set(), len(before)
+    async for folder in story(clinic, hospital, meet, ask, enrolled, tmp_path):
+        await meet(*nodes)
+        assert len(entries(clinic)) > count, f"{folder} wrote nothing"
+        count = len(entries(clinic))
+        wrote.add(folder)
+    assert wrote >= {
+        folder
+        for folder, function in zip(FOLDERS, functions(), strict=True)
+        for act in function.acts()
+        if act.writes and any(each.name == "patient" for each in act.parameters)
+    }
+    await meet(*nodes)
+    others = set(clinic.patients.known()) - {patient}
+    hers = [
+        entry
+        for entry in entries(clinic)
+        if entry.loose and entry.id not in before and entry.envelope.subject not in others
+    ]
+    assert len(hers) > len(wrote)
+    for node in nodes:
+        assert {"patient.timeline", "refer.list"} <= await telling(node, ask, patient)
+
+    staff = [PersonKeys.generate(clinic.desk.entropy) for _ in range(2)]
+    await clinic.erasure.shred(patient, reason=ShredReason.PATIENT_WISH, staff=staff)
+    for node in nodes:
+        await meet(*nodes)
+        await answered(node, patient)
+    await meet(*nodes)
+
+    for node in nodes:
+        assert [each.kind for each in hers if not node.find(each.id).is_blank] == []
+        assert await telling(node, ask, patient) == set()
+    files = b"".join(file.read_bytes() for file in tmp_path.rglob("*") if file.is_file())
+    assert [each.kind for each in hers if each.loose in files] == []
+    assert WORD.encode() not in files
