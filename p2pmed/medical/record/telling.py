@@ -36,10 +36,13 @@ class Use(StrEnum):
     PACK = "p2pmed/1 pack"
     PRESCRIPTION = "p2pmed/1 prescription"
     APPOINTMENT = "p2pmed/1 appointment"
+    REACTION = "p2pmed/1 reaction"
 
     @property
     def category(self) -> Category:
         """Of the patient's keys that give the names."""
+        if self is Use.REACTION:
+            return Category.IMMUNIZATION
         return Category.GENERAL if self is Use.APPOINTMENT else Category.MEDICATION
 
 

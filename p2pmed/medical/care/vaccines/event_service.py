@@ -15,6 +15,7 @@ from p2pmed.kinds.roles import SUPERVISORS
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
 from p2pmed.medical.care.vaccines.events import (
+    ErasableEvent,
     EventRow,
     Reaction,
     VaccineEvent,
@@ -77,16 +78,22 @@ class EventDesk:
         body = VaccineFinding(event=event, classified=True, result=result, usable=usable)
         return await self._desk.submit(built(lambda: body))
 
-    async def report(self, reaction: Reaction, vaccine: str, day: int, serious: str) -> Receipt:
-        """Report an adverse event to this facility and its county; a serious one holds the lot."""
+    async def report(
+        self, reaction: Reaction, vaccine: str, day: int, serious: str, under: bytes = b""
+    ) -> Receipt:
+        """Report an adverse event to this facility and its county; a serious one holds the lot.
+
+        ``under`` is a name that the patient's keys gave, by which an erasure finds the report.
+        """
         desk = self._desk
+        under = under if desk.knows("vaccine.event", 2) else b""
         place, county = own_place(desk), self._county()
         key, name = desk.entropy.token(32), desk.entropy.token(16)
         own = [row.box_key for device, row in MEMBERS.scan(desk.state()) if device == desk.key]
         readers = [*own, *county.values(), *desk.readers_at(place)][:READERS_MAX]
         if not readers:
             raise ConfigError("nobody here could read it later", hint="enrol this device first")
-        body = VaccineEvent(
+        body = (ErasableEvent if under else VaccineEvent)(
             vaccine=vaccine,
             lot=reaction.lot,
             day=day,
@@ -102,7 +109,7 @@ class EventDesk:
                 entropy=desk.entropy,
             ).named(),
         )
-        receipt = await desk.submit(built(lambda: body))
+        receipt = await desk.submit(built(lambda: body), patient=under)
         if serious:
             await self._hold(reaction.lot)
         return receipt

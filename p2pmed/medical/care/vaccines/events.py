@@ -22,8 +22,10 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.care.vaccines.vials import LotText
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.record.telling import Told
+from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 
+NAME_BYTES: Final = 16
 Line = Annotated[str, msgspec.Meta(max_length=400)]
 Short = Annotated[str, msgspec.Meta(max_length=80)]
 
@@ -83,6 +85,10 @@ class VaccineEvent(Wire):
     """Random; what is sealed is bound to it."""
     told: Told
     sealed: Sealed
+
+
+class ErasableEvent(VaccineEvent):
+    """``vaccine.event``, version 2: its subject is a name that the patient's keys give."""
 
 
 class VaccineFinding(Wire):
@@ -196,18 +202,32 @@ def _is_serious(body: VaccineEvent) -> bool:
     return bool(body.serious)
 
 
+def _check_erasable(act: Act[VaccineEvent], view: View) -> Checked:
+    return None if len(act.entry.envelope.subject) == NAME_BYTES else Rejection.MALFORMED
+
+
+_EVENT: Final[Kind[Any]] = Kind(
+    name="vaccine.event",
+    body=VaccineEvent,
+    check=_check_event,
+    apply=_apply_event,
+    everywhere=True,
+    urgent=_is_serious,
+    calls=_county,
+    roles=STAFF | OVERSEERS,
+    since=5,
+    rules="It names no patient. A serious one holds the lot at its place.",
+)
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
-    Kind(
-        name="vaccine.event",
-        body=VaccineEvent,
-        check=_check_event,
-        apply=_apply_event,
-        everywhere=True,
-        urgent=_is_serious,
-        calls=_county,
-        roles=STAFF | OVERSEERS,
-        since=5,
-        rules="It names no patient. A serious one holds the lot at its place.",
+    _EVENT,
+    replace(
+        _EVENT,
+        version=2,
+        body=ErasableEvent,
+        check=_check_erasable,
+        since=6,
+        rules="As version 1, with a name as its subject, so that it is erased with its patient.",
     ),
     Kind(
         name="vaccine.finding",

@@ -7,6 +7,7 @@ import contextlib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import date, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
@@ -52,6 +53,8 @@ from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.parts import delegate
+from p2pmed.medical.record.access.medicine_names import free_name, open_keys
+from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.medicines.asked import Happened
@@ -344,8 +347,11 @@ class Vaccines:
             _adverse(child.patient, told, dose, serious), patient=child.patient
         )
         day_number = (day - EPOCH).days
+        key = next(open_keys(self._node, child.patient, Use.REACTION.category), None)
+        names = partial(names_for, Use.REACTION)
+        under = free_name(self._node, key, child.patient, names) if key else b""
         receipt = await self.report(
-            told, vaccine.code, day_number, serious.value if serious else ""
+            told, vaccine.code, day_number, serious.value if serious else "", under
         )
         return Reported(receipt=receipt, held=given.lot if serious else "", county=self.overseer())
 

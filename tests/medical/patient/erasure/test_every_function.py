@@ -197,3 +197,15 @@ async def test_nothing_is_found_of_a_patient_about_whom_every_function_wrote(
     files = b"".join(file.read_bytes() for file in tmp_path.rglob("*") if file.is_file())
     assert [each.kind for each in hers if each.loose in files] == []
     assert WORD.encode() not in files
+
+
+async def test_a_reaction_is_still_reported_under_older_rules(opened_at: Any) -> None:
+    """In version 1, which has no subject and cannot be erased."""
+    clinic = await opened_at("clinic", ("clinic", "county"))
+    await clinic.vaccines.publish(since=0)
+    patient, _ = await clinic.patients.register(named(clinic, WORD))
+    dose = await clinic.vaccines.give(patient, "penta", lot="L42", because=WHY)
+    clinic.desk.knows = lambda kind, version: (kind, version) != ("vaccine.event", 2)
+    receipt = (await clinic.vaccines.reaction(dose.receipt.id, "fever")).receipt
+    envelope = receipt.entry.envelope
+    assert (receipt.verdict.code, envelope.kind_version, envelope.subject) == ("applied", 1, b"")
