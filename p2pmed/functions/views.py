@@ -15,6 +15,7 @@ from p2pmed.values import Discreet, Value
 
 if TYPE_CHECKING:
     from p2pmed.kinds.tables import Table
+    from p2pmed.ledger.transaction import Entry
 
 Row: TypeAlias = tuple[Any, ...]
 """From a mapping: the table's name, then a value for each column. From a query: the values."""
@@ -42,11 +43,12 @@ class OpenedRecord(Discreet, kw_only=True):
 
 
 class View(Value, kw_only=True, eq=False):
-    """SQL tables that are derived from patients' records, or from a table of the ledger's state.
+    """SQL tables that are derived from patients' records, or from what is public in the ledger.
 
-    Give one of ``record``, ``patient`` and ``state``. A mapping yields ``("table", value, ...)``.
+    Give one mapping: ``record``, ``patient``, ``state`` or ``transaction``. It yields rows as
+    ``("table", value, ...)``.
     Tables of records are encrypted and get the columns ``patient``, ``record`` and ``category``;
-    tables of the state are not encrypted, and get the column ``key``.
+    the others are not encrypted, and get the column ``key``.
     """
 
     name: str
@@ -70,14 +72,25 @@ class View(Value, kw_only=True, eq=False):
     """The table of the ledger's state that ``state`` maps."""
     state: Callable[[Any, bytes, Any], Iterable[Row]] | None = None
     """Maps the ``Desk``, a row's key and the row. It is called again only when that row changes."""
+    kinds: Collection[str] = ()
+    """The names of the types that ``transaction`` maps."""
+    transaction: Callable[[Any, Entry], Iterable[Row]] | None = None
+    """Maps the ``Desk`` and a transaction, once, whatever its verdict; ``key`` is its id. The rows
+    stay, so they must hold nothing that an erasure should delete."""
+
+    @property
+    def is_public(self) -> bool:
+        """Whether it is derived from what every member can read, and so is not encrypted."""
+        return not (self.record or self.patient)
 
     def __post_init__(self) -> None:
-        forms = [each for each in (self.record, self.patient, self.state) if each]
+        forms = [each for each in (self.record, self.patient, self.state, self.transaction) if each]
         is_paired = (self.source is None) == (self.state is None)
+        is_paired &= bool(self.kinds) == bool(self.transaction)
         if len(forms) != 1 or not is_paired or (self.summary and not self.record):
             raise ConfigError(
                 "a view needs exactly one mapping",
-                hint="give `record` (perhaps with `summary`), `patient`, or `state` with `source`",
+                hint="see `help(p2pmed.functions.View)`",
             )
 
 
@@ -99,7 +112,7 @@ class Views(Protocol):
     def query(self, view: View, sql: str, values: Sequence[Any] = ()) -> list[Row]:
         """Run a ``SELECT``. Rows that this device may no longer read are deleted first.
 
-        A view of the state is always complete; one of records is after ``refresh``. Views of
+        A public view is always complete; one of records is after ``refresh``. Views of
         records can be joined with each other and with ``registration (patient, person, ours)``,
         where linked registrations have the same ``person``.
         """

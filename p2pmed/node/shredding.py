@@ -61,6 +61,8 @@ ANSWERED: Final = b"\x01"
 IN_VIEWS: Final = b"in views "
 """Row of ``Space.LOCAL``, before pseudonym and id of a shred that came while the views were locked:
 the receipt to sign once the patient is deleted from them."""
+VIEWED: Final = b"viewed "
+"""Row of ``Space.LOCAL``, before a log's key: no gap of it was filled since the views began it."""
 HEARD_MAX: Final = 1_000_000
 
 
@@ -73,7 +75,7 @@ def medical_rules(
         erasures=partial(Shredding, forget=forget, views=views),
         must_keep=leads_on,
         facility_of=facility_of,
-        cursors=(CURSOR,),
+        cursors=(CURSOR, VIEWED),
     )
 
 

@@ -2,5 +2,5 @@
 
 ``service`` is ``node.views``. ``store`` holds the tables. For views of records, ``following``
 deletes what no longer holds and queues what is new, and ``feeding`` opens and maps what is queued.
-``state`` keeps the views of the ledger's state.
+``state`` and ``transactions`` keep the public views.
 """

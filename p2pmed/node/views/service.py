@@ -3,7 +3,7 @@
 ``views.db`` has the views of records. It is encrypted by SQLCipher under a key that is wrapped to
 the device, so it opens in any staff member's session and never while the node is locked. Without
 SQLCipher its tables are in memory until the session ends. ``public-views.db`` has the views of the
-ledger's state, in clear.
+ledger's state and of transactions, in clear.
 """
 
 from __future__ import annotations
@@ -27,11 +27,12 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import ShredReceipt
 from p2pmed.node.functions import all_functions
 from p2pmed.node.shredding import IN_VIEWS
-from p2pmed.node.views import following, state
+from p2pmed.node.views import following, state, transactions
 from p2pmed.node.views.feeding import PATIENTS_MAX, Batch
 from p2pmed.node.views.following import Follower
 from p2pmed.node.views.state import StateView
 from p2pmed.node.views.store import ERRORS, Store, delete_files, is_damage, sqlcipher
+from p2pmed.node.views.transactions import TransactionView
 from p2pmed.storage.files import replace_file
 from p2pmed.wire import codec
 from p2pmed.world import Space, rows_under
@@ -59,7 +60,7 @@ class Views:
         self._node = node
         self._follower: Follower | None = None
         self._public: Store | None = None
-        self._of_state: dict[View, StateView] = {}
+        self._kept: dict[View, StateView | TransactionView] = {}
         self._awaited: Counter[View] = Counter()
         self._background: dict[View, None] = {}
         self._feeding: asyncio.Task[None] | None = None
@@ -81,9 +82,11 @@ class Views:
         await self._node.catch_up()
         with self._guarded():
             for view in views:
-                while view.state and self._state_view(view).step():  # noqa: ASYNC110 (it works)
+                while view.is_public and self._public_view(view).step():  # noqa: ASYNC110 (it works)
                     await asyncio.sleep(0)
-            if not (sealed := [view for view in views if not view.state]):
+            if self._public is not None:
+                self._public.commit()
+            if not (sealed := [view for view in views if not view.is_public]):
                 return 0
             follower = self._opened(*sealed)
             await follower.catch_up()
@@ -101,11 +104,11 @@ class Views:
     def query(self, view: View, sql: str, values: Sequence[Any] = ()) -> list[Row]:
         """Run a ``SELECT``. Rows that this device may no longer read are deleted first."""
         with self._guarded():
-            if not view.state:
+            if not view.is_public:
                 follower = self._opened(view)
                 follower.follow()
                 return follower.store.sql.execute(sql, values).fetchall()
-            kept = self._state_view(view)
+            kept = self._public_view(view)
             while kept.step():
                 pass
             assert self._public is not None
@@ -115,7 +118,9 @@ class Views:
     def closed(self, view: View, *, since_ms: int = 0, ours: bool = False) -> int:
         """Count the records that a view lacks because they do not open here."""
         sql = "SELECT count(*) FROM closed WHERE view = ? AND written_ms >= ? AND ours >= ?"
-        return 0 if view.state else int(self.query(view, sql, (view.name, since_ms, ours))[0][0])
+        return (
+            0 if view.is_public else int(self.query(view, sql, (view.name, since_ms, ours))[0][0])
+        )
 
     def declared(self) -> list[View]:
         """The views that the node's functions name."""
@@ -126,7 +131,7 @@ class Views:
         """Start to feed all declared views of records in the background, each record opened once
         for all of them. Raises ``Locked``.
         """
-        sealed = [view for view in self.declared() if not view.state]
+        sealed = [view for view in self.declared() if not view.is_public]
         with self._guarded():
             self._background |= dict.fromkeys(sealed)
             self._start(self._opened(*sealed))
@@ -269,14 +274,18 @@ class Views:
         replace_file(file, wrap(box, key, domain=DOMAIN, context=context))
         return key
 
-    def _state_view(self, view: View) -> StateView:
+    def _public_view(self, view: View) -> StateView | TransactionView:
         if self._public is None:
             self._public = Store(
-                self._path(PUBLIC), schema=state.SCHEMA, columns=state.COLUMNS, indexed=1
+                self._path(PUBLIC),
+                schema=(*state.SCHEMA, *transactions.SCHEMA),
+                columns=state.COLUMNS,
+                indexed=1,
             )
-        if view not in self._of_state:
-            self._of_state[view] = StateView(self._node, self._public, view)
-        return self._of_state[view]
+        if view not in self._kept:
+            keeper = StateView if view.state else TransactionView
+            self._kept[view] = keeper(self._node, self._public, view)
+        return self._kept[view]
 
     @contextlib.contextmanager
     def _guarded(self) -> Iterator[None]:
@@ -289,7 +298,7 @@ class Views:
             for store in (self._follower and self._follower.store, self._public):
                 if store:
                     store.discard()
-            self._follower, self._public, self._of_state = None, None, {}
+            self._follower, self._public, self._kept = None, None, {}
             raise StorageError(
                 "the device's lists could not be read or written, and are made again",
                 hint="ask again; if it recurs, look whether the disk is full",
@@ -313,7 +322,7 @@ class Views:
             with contextlib.suppress(*ERRORS):
                 self._public.commit()
             self._public.close()
-        self._public, self._of_state = None, {}
+        self._public, self._kept = None, {}
 
 
 def _deleted(row: bytes, ids: Sequence[bytes]) -> list[tuple[bytes, None]]:

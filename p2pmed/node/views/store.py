@@ -24,7 +24,7 @@ except ImportError:  # the extra ``index`` is not installed
     sqlcipher = None
 
 ERRORS: Final = (sqlite3.Error, *([sqlcipher.Error] if sqlcipher else []))
-LAYOUT: Final = 1
+LAYOUT: Final = 2
 """Of the frame's own tables. A file with another one is built again."""
 SETTINGS: Final = (
     "locking_mode = EXCLUSIVE",

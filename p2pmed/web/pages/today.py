@@ -98,7 +98,7 @@ def add_today(site: Site, saved: Saved) -> None:
     visits = site.node.visits
 
     async def shown(request: web.Request) -> web.StreamResponse:
-        site.node.search.learning.begin()  # so that the first search does not wait for it
+        site.node.views.begin()  # so that the first search does not wait for it
         day = await visits.today(limit=SHOWN_MAX if "all" in request.query else SHOWN)
         news, unfinished = saved.news(), visits.unfinished.all()
         withheld = dict.fromkeys(each.patient for each in visits.withheld().entries)

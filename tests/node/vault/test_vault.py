@@ -21,7 +21,6 @@ from p2pmed.identity import sealing
 from p2pmed.identity.persons import check_countersignature
 from p2pmed.identity.staff import make_staff, open_staff, read_staff
 from p2pmed.identity.stretching import CHEAP
-from p2pmed.medical.care.visits import day_key
 from p2pmed.medical.record.blind_index import INDEX_PURPOSE
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.locks import Lock
@@ -222,11 +221,11 @@ def test_a_ring_in_use_stays_whole(monkeypatch: pytest.MonkeyPatch) -> None:
     assert unused.mac(b"another")
 
 
-@pytest.mark.parametrize("purpose", [INDEX_PURPOSE, day_key.PURPOSE])
+@pytest.mark.parametrize("purpose", [INDEX_PURPOSE])
 def test_a_node_s_own_keys_outlast_those_of_many_patients(
     monkeypatch: pytest.MonkeyPatch, purpose: str
 ) -> None:
-    """Though they are not used meanwhile: after 22,000 names, no list of the day could be made."""
+    """Though they are not used meanwhile: after 22,000 names, nobody could be found."""
     monkeypatch.setattr(vault_core, "KEYS_MAX", 40)
     made = inside(ENTROPY)
     begin(made)

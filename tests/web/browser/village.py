@@ -7,7 +7,6 @@ from __future__ import annotations
 import shutil
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
-from datetime import date
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -106,13 +105,10 @@ async def read_all(nodes: list[Any]) -> None:
     """As on the morning after an import: names and the lists of a day were worked out."""
     treating = nodes[0], nodes[-1]
     for node in treating:
-        await node.visits.agenda.vaccinated_since(0)  # it waits until all is read
-        await node.search.born_since(date.min)
-        await node.search.learning.begin()
+        await node.views.refresh(*node.views.declared())
     await _in_step(nodes)
     for node in treating:  # and what each has told of its reading
-        await node.visits.agenda.vaccinated_since(0)
-        await node.search.born_since(date.min)
+        await node.views.refresh(*node.views.declared())
         await node.search.table.refresh()
 
 

@@ -111,7 +111,6 @@ async def test_who_saw_nothing_of_a_record_is_not_said_to_have_opened_it(clinic:
     await clinic.post("/signin", person="Ma Aye", words="seven other words", to="/today")
     assert "Wang Mei" not in await clinic.get("/today")
     await clinic.post("/find", who="Zaw")
-    await node.search.learning.done()
     await node.search.born_since(date(2000, 1, 1))
     await node.resources.filled()
     events = await node.reads.readers(made.patient)

@@ -19,5 +19,6 @@ FUNCTION: Final = Function(
     attribute="certificates",
     context="records",
     needs=("cards", "vaccines", "visits"),
+    views=("p2pmed.medical.care.certificates.withdrawals:WITHDRAWALS",),
     pages=("p2pmed.medical.care.certificates.pages:add_certificates",),
 )

@@ -30,7 +30,7 @@ from p2pmed.medical.care.certificates.papers import (
     sick_note,
     vaccination,
 )
-from p2pmed.medical.care.visits.agenda import WITHDRAWN
+from p2pmed.medical.care.certificates.withdrawals import WITHDRAWN, withdrawn_by
 from p2pmed.medical.care.visits.answers import Person
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -201,15 +201,17 @@ class Certificates:
         except DecodeError:
             empty: Any = {"number": "", "title": "", "lines": (), "ended": False}
             return Read(standing=Standing.CHANGED, signer=None, news=None, **empty)
-        await node.visits.agenda.refresh()
+        withdrawn = await withdrawn_by(node.desk, found.certificate.number)
         certificate, state = found.certificate, node.state()
         signer = member(state, found.signer)
         standing = Standing.GENUINE
         if signer is None or signer.revoked or certificate.network != node.network:
             standing = Standing.UNKNOWN_SIGNER
-        elif (by := node.visits.agenda.withdrawn(certificate.number)) is not None:
+        for by in withdrawn if signer and standing is Standing.GENUINE else ():
             other = member(state, by)
-            same = by == found.signer or (other and signer.place and other.place == signer.place)
+            same = by == found.signer or (
+                other and signer and signer.place and other.place == signer.place
+            )
             standing = Standing.WITHDRAWN if same else standing
         news = node.desk.news_ms()
         return Read(

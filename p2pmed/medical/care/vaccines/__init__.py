@@ -22,6 +22,7 @@ FUNCTION: Final = Function(
     help="vaccinations: who is due, doses given, vials, a signed card",
     service="p2pmed.medical.care.vaccines.service:Vaccines",
     attribute="vaccines",
+    views=("p2pmed.medical.care.vaccines.book:DOSES",),
     places=MEDICINES,
     context="records",
     needs=("certificates", "erasure", "medicines", "search", "visits"),

@@ -1,198 +1,137 @@
-"""Vaccinated people of this place, kept in memory while the session is open.
+"""The view of vaccinations: who was born when, and each dose that stands.
 
-Rule of this file: nothing of it is on the disk. A question reads the doses of those it is about
-(small children, and patients with a recent dose), and afterwards only changed records: nothing is
-opened of the many adults. Patients that were never registered or seen here are left out.
+Lists come from the view. One person's card is read from the record itself, and audited so.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
-from datetime import date
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from p2pmed.errors import Denied
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.doses import Child, Dose, dose_of
-from p2pmed.medical.care.visits import NEW_DOSE_DAYS
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.record.access.bodies import open_all
-from p2pmed.medical.record.access.people import Life, entries_in
-from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.shredding import shreds
+from p2pmed.medical.record.terms import birth_as_written
+from p2pmed.medical.record.timeline import rivals_of
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 RECORDS: Final = frozenset({"record.add", "record.amend"})
-TELLING: Final = ("record.", "patient.", "access.", "facility.", "shred.", "emergency.")
-"""Kinds after which a record says more or less, or opens."""
-LINKING: Final = frozenset({"patient.link", "patient.unlink"})
-LOOKED_BACK: Final = 5_000
-"""Entries of each device of this place in which visitors are looked for."""
-READ_TOGETHER: Final = 16
-"""Patients whose readings are announced in one go."""
-PAGE: Final = 256
-AT_ONCE: Final = 8
-"""Patients read before other tasks get their turn."""
+NEW_DOSE_DAYS: Final = 60
+"""A dose that is written down later than that is history. No vial is open for half as long."""
+AT_ONCE: Final = 16
+"""People put together before other tasks get their turn."""
+_DOSE: Final = msgspec.msgpack.Decoder(Dose)
+
+
+def _rows(record: OpenedRecord) -> Iterator[Row]:
+    told = record.written_ms
+    if record.type == "Patient":
+        yield "vaccine_person", birth_as_written(record.raw) or None, record.raw
+    elif dose := dose_of(record.raw, record=record.id, by_device=record.author, told=told):
+        first = EPOCH + timedelta(days=told // DAY_MS - NEW_DOSE_DAYS - 2)  # in any time zone
+        is_new = dose.day is not None and dose.day >= first
+        spelled: Any = replace(dose, products=sorted(dose.products))  # equal in every process
+        yield "vaccine_dose", told, is_new, msgspec.msgpack.encode(spelled)
+
+
+DOSES: Final = View(
+    name="doses",
+    tables={
+        "vaccine_person": "birth TEXT, resource BLOB",
+        "vaccine_dose": "written_ms INT, is_new INT, dose BLOB",
+    },
+    indexes=("vaccine_person (birth)", "vaccine_dose (is_new, written_ms)"),
+    record=_rows,
+    categories=(Category.IMMUNIZATION,),
+)
 
 
 class VaccineBook:
-    """For ``node.vaccines``."""
+    """For ``node.vaccines``. People who were never registered or seen here are on no list."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._reading = asyncio.Lock()
-        self.forget()
+        self._known: dict[bytes, tuple[object, Child]] = {}
+        """By person: the rows that a ``Child`` was made of, and that child."""
 
     def forget(self) -> None:
-        """The session is over."""
-        self._known: dict[bytes, Child | None] = {}
-        """Who was read, and has not changed since; ``None`` where who it is is closed here."""
-        self._linked: dict[bytes, tuple[bytes, ...]] = {}
-        """Of those who are registered several times, all registrations."""
-        self._ends: dict[bytes, int] = {}
-        """Of those who were read under a leave that ends, when it does."""
-        self._followed: dict[Any, int] = {}
-        """By author log, the first seq not looked at."""
-        self._visitors: set[bytes] = set()
-        """Of whom somebody here wrote a record, though they are registered elsewhere."""
+        """Drop what is in memory: the session is over, or something was erased."""
+        self._known.clear()
 
     async def born_since(self, day: date) -> Sequence[Child]:
         """Everybody of this place who was born then or later, and whose name may be read here."""
-        self._node.sessions.must_be_open()
-        found = await self._node.search.born_since(day)
-        return await self._those(found, of_all=False)
+        born = (
+            "vaccine_person",
+            "birth >= substr(?1, 1, 4) AND birth >= substr(?1, 1, length(birth))",
+        )
+        return await self._those(*born, day.isoformat())
 
     async def vaccinated_since(self, since_ms: int) -> Sequence[Child]:
-        """This place's patients who got a dose since then; may include others."""
-        logs, agenda = self._node.desk.logs, self._node.visits.agenda
-        if since_ms >= self._node.desk.now_ms() - NEW_DOSE_DAYS * DAY_MS:
-            return await self._those(await agenda.vaccinated_since(since_ms), of_all=True)
-        await self._node.catch_up()  # long ago: every patient with a new record
-        found: dict[bytes, None] = {}
-        for lane in list(logs):
-            ours = agenda.is_ours(lane.key.author)
-            for entry in _newest(logs, lane.key, lane.durable_next):
-                if entry.envelope.hlc >> 16 < since_ms:
-                    break
-                if entry.kind in RECORDS and (ours or agenda.is_known(entry.envelope.subject)):
-                    found[entry.envelope.subject] = None
-        return await self._those(found, of_all=True)
+        """This place's patients for whom a dose was recorded since then; of the last weeks, without
+        old doses that were copied or imported.
+        """
+        is_recent = since_ms >= self._node.desk.now_ms() - NEW_DOSE_DAYS * DAY_MS
+        which = "is_new = 1" if is_recent else "is_new IN (0, 1)"
+        return await self._those("vaccine_dose", f"{which} AND written_ms >= ?", since_ms)
 
-    async def _those(self, patients: Iterable[bytes], *, of_all: bool) -> Sequence[Child]:
-        """These people, each once; ``of_all``: also whom nobody registered or saw here."""
-        await self._node.catch_up()
-        async with self._reading:
-            self._follow()
-            state = self._node.state()
-            wanted = dict[bytes, None]()
-            async for each in _in_turns(patients):
-                if each in self._known or of_all or self._is_ours(each):
-                    wanted |= dict.fromkeys(self._linked.get(each) or person_of(state, each))
-        while missing := [each for each in wanted if each not in self._known]:
-            for at in range(0, len(missing), READ_TOGETHER):
-                await self._know(missing[at : at + READ_TOGETHER])
-                if len(missing) > READ_TOGETHER:
-                    await self._node.sessions.give_way()
-        known, day = self._known.get, today(self._node)
-        return [
-            child.seen_on(day) for each in wanted if (child := known(each)) and self._is_one(each)
-        ]
+    async def _those(self, table: str, where: str, value: object) -> Sequence[Child]:
+        views, day = self._node.views, today(self._node)
+        await views.refresh(DOSES)
+        sql = f"""SELECT DISTINCT person FROM {table} CROSS JOIN registration USING (patient)
+            WHERE ours AND {where}"""
+        found = []
+        for number, (person,) in enumerate(sorted(views.query(DOSES, sql, (value,))), 1):
+            found.append(self._stored(person, day))
+            if number % AT_ONCE == 0:
+                await asyncio.sleep(0)
+        return [child.seen_on(day) for child in found if child]
 
-    async def _know(self, patients: Sequence[bytes]) -> None:
-        """Read a few; whoever asks about one child need not wait for all the others."""
-        async with self._reading:
-            some = [each for each in patients if each not in self._known]
-            found = await self._taken(some)
-            for each in some:
-                self._known[each] = found.get(each)
-                if ends := [g.row.until for g in self._node.opener.grants(each) if g.row.until]:
-                    self._ends[each] = min(ends)
-                if len(group := person_of(self._node.state(), each)) > 1:
-                    self._linked[each] = group
-
-    def _is_one(self, patient: bytes) -> bool:
-        """Whether this is the first registration of the person, of those that open here."""
-        others = self._linked.get(patient, ())
-        return not any(each < patient and self._known.get(each) for each in others)
+    def _stored(self, person: bytes, day: date) -> Child | None:
+        """A person with the doses of all registrations, under the first that opens here."""
+        sql = """SELECT patient, {} FROM registration CROSS JOIN {} USING (patient)
+            WHERE person = ? ORDER BY patient, {}"""
+        query = self._node.views.query
+        who = query(DOSES, sql.format("resource", "vaccine_person", "record"), (person,))
+        doses = query(DOSES, sql.format("dose", "vaccine_dose", "written_ms, record"), (person,))
+        if not who:
+            return None
+        rows, held = (who[0], doses, day), self._known.get(person)
+        if held is None or held[0] != rows:
+            child = self._child(*who[0], tuple(_DOSE.decode(raw) for _, raw in doses))
+            held = self._known[person] = rows, child
+        return held[1]
 
     async def child(self, patient: bytes) -> Child | None:
         """One person, whose record somebody here looks at; ``None`` if who it is is closed here."""
-        await self._node.catch_up()
-        found = (await self._opened([patient], Purpose.TREATMENT)).get(patient)
-        return found.seen_on(today(self._node)) if found else None
-
-    def forget_erased(self) -> None:
-        """Something is erased: nothing stays in memory of whom it may be."""
-        state = self._node.state()
-        for patient in self._known:
-            if any(shreds(state, each) for each in self._linked.get(patient, (patient,))):
-                self._known[patient], self._ends[patient] = None, 0
-
-    def _follow(self) -> None:
-        """Forget of whom something came since last time, or whose leave has ended: they are read
-        again when asked for.
-        """
-        now = self._node.opener.now_ms()
-        for patient in [each for each, end in self._ends.items() if end <= now]:
-            del self._ends[patient]
-            self._known.pop(patient, None)
-        logs, agenda, first = self._node.desk.logs, self._node.visits.agenda, not self._followed
-        for lane in list(logs):
-            end, ours = lane.durable_next, agenda.is_ours(lane.key.author)
-            at = self._followed.get(lane.key, max(0, end - LOOKED_BACK))
-            self._followed[lane.key] = end
-            for entry in logs.entries(lane.key, at, end) if ours or not first else ():
-                subject = entry.envelope.subject
-                if ours and entry.kind in RECORDS:
-                    self._visitors.add(subject)
-                if not entry.kind.startswith(TELLING):
-                    continue
-                if not subject or entry.kind in LINKING:  # a facility's key, say, opens many
-                    self._known.clear()
-                    self._linked.clear()
-                for each in self._linked.get(subject, (subject,)):
-                    self._known.pop(each, None)
-
-    def _is_ours(self, patient: bytes) -> bool:
-        return patient in self._visitors or self._node.visits.agenda.is_known(patient)
-
-    async def _taken(self, patients: Sequence[bytes]) -> dict[bytes, Child]:
-        with self._node.sessions.unattended():  # nobody asked to read these
-            purpose = Purpose.UPKEEP if len(patients) <= AT_ONCE else None
-            return await self._opened(patients, purpose)
-
-    async def _opened(
-        self, patients: Sequence[bytes], purpose: Purpose | None
-    ) -> dict[bytes, Child]:
-        """Those whose name may be read here; no ``purpose``: a search."""
-        node, state, found = self._node, self._node.state(), dict[bytes, Child]()
-        lives, doses = dict[bytes, Life](), dict[bytes, list[Entry]]()
-        async for patient in _in_turns(patients):
-            if patient_row(state, patient) is not None:
-                lives[patient] = node.people.versions(patient)
-                doses[patient] = self._doses_of(state, patient)
-        every = [*entries_in(lives), *(entry for several in doses.values() for entry in several)]
-        reads = node.reads
-        told = reads.announced(every, purpose=purpose) if purpose else reads.searched(every)
-        async with told:
-            async for patient in _in_turns(lives):
-                raw = node.people.read(lives[patient])
-                if raw is not None and not is_directory(raw):
-                    found[patient] = self._child(patient, raw, self._read(doses[patient]))
-        return found
+        node = self._node
+        await node.catch_up()
+        life, doses = node.people.versions(patient), self._doses_of(node.state(), patient)
+        async with node.reads.announced([*(entry for _, entry in life), *doses]):
+            raw = node.people.read(life)
+            if raw is None or is_directory(raw):
+                return None
+            return self._child(patient, raw, self._read(doses)).seen_on(today(node))
 
     def _doses_of(self, state: Readable, patient: bytes) -> list[Entry]:
         """Records of doses that stand, under all registrations of the person."""
@@ -206,7 +145,7 @@ class VaccineBook:
                 if entry.kind not in RECORDS or entry.is_blank:
                     continue
                 row = record_row(state, entry.id)
-                stands = row is not None and not row.retracted and not row.superseded_by
+                stands = row is not None and not row.retracted and not rivals_of(state, entry.id)
                 if stands and opener.category_of(entry, ring) is Category.IMMUNIZATION:
                     found.append(entry)
         return found
@@ -254,17 +193,3 @@ class VaccineBook:
 def born_within(years: int, day: date) -> date:
     """The earliest birth date of somebody who is at most that old on ``day``."""
     return date(max(1, day.year - years), day.month, 1)
-
-
-def _newest(logs: Any, lane: Any, end: int) -> Iterator[Entry]:
-    """The entries of an author log, the newest first."""
-    for last in range(end, 0, -PAGE):
-        yield from reversed(list(logs.entries(lane, max(0, last - PAGE), last)))
-
-
-async def _in_turns(patients: Iterable[bytes]) -> AsyncIterator[bytes]:
-    """Each of them, with other tasks in between."""
-    for number, patient in enumerate(patients, 1):
-        yield patient
-        if number % AT_ONCE == 0:
-            await asyncio.sleep(0)

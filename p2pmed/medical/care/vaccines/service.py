@@ -29,7 +29,7 @@ from p2pmed.medical.care.vaccines.answers import (
     VaccineCard,
     VaccineDay,
 )
-from p2pmed.medical.care.vaccines.book import VaccineBook, born_within
+from p2pmed.medical.care.vaccines.book import DOSES, VaccineBook, born_within
 from p2pmed.medical.care.vaccines.doses import (
     Child,
     Dose,
@@ -138,7 +138,7 @@ class Vaccines:
 
     def _erased(self) -> None:
         self._today = Judged((), self._today.day)
-        self.book.forget_erased()
+        self.book.forget()
 
     def _forget(self) -> None:
         """The session is over."""
@@ -239,7 +239,7 @@ class Vaccines:
         """The last lot of each vaccine that this device recorded today; none is offered while
         an import is still being read.
         """
-        if await self._node.visits.agenda.refresh():
+        if await self._node.views.refresh(DOSES, patience_s=0):
             return {}
         now, found = today(self._node), dict[str, str]()
         doses = [

@@ -13,10 +13,7 @@ from typing import Final
 
 from p2pmed.functions.function import CLINICS, Function
 
-__all__ = ["FUNCTION", "NEW_DOSE_DAYS"]
-
-NEW_DOSE_DAYS: Final = 60
-"""A dose that is written down later than that is history. No vial is open for half as long."""
+__all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="visits",
@@ -26,6 +23,7 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("charts", "drugs", "erasure", "linking", "medicines", "referrals", "timelines"),
+    views=("p2pmed.medical.care.visits.agenda:DAYS",),
     erase="p2pmed.medical.care.visits.agenda:erase",
     pages=(
         "p2pmed.medical.care.visits.pages:add_visit",

@@ -182,7 +182,7 @@ class ClinicDay(Discreet, kw_only=True):
     counts: Mapping[str, int]
     """How many there are on each list, of which only the first are shown."""
     unread: int
-    """Entries that are still being read: the lists may lack something."""
+    """Patients whose records are still being read: the lists may lack something."""
 
 
 class BeforeVisit(Person, kw_only=True):

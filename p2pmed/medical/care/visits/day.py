@@ -27,7 +27,6 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.people import entries_in
-from p2pmed.medical.record.consent import grants
 from p2pmed.mesh.membership import member
 from p2pmed.values import Moment, asdict, replace
 
@@ -55,7 +54,7 @@ class DayLists:
         self._people: dict[bytes, tuple[object, Person | None]] = {}
         """By patient: the leave under which the person was read, and who it is."""
         node.erasure.at_erasure.append(self._people.clear)
-        node.erasure.at_erasure.append(self.agenda.forget_rows)
+        node.erasure.at_erasure.append(self.agenda.forget)
 
     def forget(self) -> None:
         """Drop the decrypted data of the day's lists, when the session ends."""
@@ -72,9 +71,7 @@ class DayLists:
         unread = await self.agenda.refresh()
         today = self._node.desk.days.this_day()
         lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
-        for patient, rows in self.agenda.rows(today).items():
-            if unread and any(each.row.revoked for each in grants(self._node.state(), patient)):
-                continue  # the revocation may be among what is not read yet
+        for patient, rows in (await self.agenda.rows(today)).items():
             for row in rows:
                 lists[row.on].append((patient, row))
         lists["came"], lists["sent"], answered = self._referred(today)
@@ -113,15 +110,12 @@ class DayLists:
 
     async def people(self, patients: Iterable[bytes]) -> Mapping[bytes, Person]:
         """Who they are, as far as this device may read it."""
-        for changed in self.agenda.changed:
-            self._people.pop(changed, None)
-        if b"" in self.agenda.changed or len(self._people) > PEOPLE_KEPT:
-            self._people.clear()  # a facility's key, say, which is about nobody
-        self.agenda.changed.clear()
+        if len(self._people) > PEOPLE_KEPT:
+            self._people.clear()
         leaves = {each: self._leave(each) for each in patients}
         found: dict[bytes, Person | None] = {}
         for patient, leave in leaves.items():
-            if (held := self._people.get(patient)) and held[0] == leave:
+            if (held := self._people.get(patient)) and held[0] == leave and held[1]:
                 found[patient] = held[1]
         lives = self._node.people.lives(each for each in leaves if each not in found)
         if lives:
@@ -134,10 +128,11 @@ class DayLists:
         return {patient: person for patient in leaves if (person := found.get(patient))}
 
     def _leave(self, patient: bytes) -> object:
-        """By what a patient may be read now: grants, referrals and a card, which all end."""
+        """By what a patient may be read now: grants, referrals and a card; and the corrections."""
         opener = self._node.opener
         grants = [grant.id for grant in opener.grants(patient)]
-        return grants, opener.lent_records.received(patient), opener.hand(patient) is not None
+        versions = [version for version, _ in self._node.people.versions(patient)]
+        return grants, opener.lent_records.received(patient), opener.opens_more(patient), versions
 
     def _today(self) -> Any:
         return EPOCH + timedelta(days=self._node.desk.days.this_day())

@@ -123,6 +123,11 @@ Members: TypeAlias = Mapping[str, Any]
 Make: TypeAlias = Callable[..., Fact]
 
 
+def has_facts(resource_type: str) -> bool:
+    """Whether resources of a type can say anything that matters to a day."""
+    return resource_type in _READERS
+
+
 def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool) -> list[Fact]:
     """What the resource ``raw`` says, written at ``told`` by the transaction ``record``."""
     try:

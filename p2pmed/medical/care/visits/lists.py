@@ -27,7 +27,7 @@ __all__ = [
     "DayList",
     "Row",
     "expected_for",
-    "listed_from",
+    "last_plan",
     "order",
     "rows_of",
 ]
@@ -99,17 +99,6 @@ def rows_of(facts: Sequence[Fact], today: int) -> Iterator[Row]:
     yield from _waiting(facts, today)
     yield from _missed(facts, today)
     yield from _to_call(facts)
-
-
-def listed_from(facts: Sequence[Fact], today: int) -> int | None:
-    """The first day from which the patient may be on a list; ``None``: not as things stand."""
-    if any(True for _ in rows_of(facts, today)):
-        return today
-    plan = _plan(facts)
-    if plan is None or _of(facts, What.DIED) or today - plan.day > LONG_DAYS:
-        return None
-    day = max(plan.day + _grace(plan, facts) + 1, _hidden_until(_calls(facts, plan)), today + 1)
-    return day if any(True for _ in rows_of(facts, day)) else None
 
 
 def order(row: Row) -> tuple[int, ...]:
@@ -198,11 +187,11 @@ def _shown(fact: Fact) -> str:
 
 def expected_for(facts: Sequence[Fact], day: int) -> str | None:
     """Why somebody is to come on a day; ``None`` if the last plan is for another."""
-    plan = _plan(facts)
+    plan = last_plan(facts)
     return _shown(plan) if plan is not None and plan.day == day else None
 
 
-def _plan(facts: Sequence[Fact]) -> Fact | None:
+def last_plan(facts: Sequence[Fact]) -> Fact | None:
     """The visit that this place planned last."""
     return next((each for each in _of(facts, What.PLANNED) if each.mine and each.day), None)
 
@@ -232,7 +221,7 @@ def _hidden_until(calls: Sequence[Fact]) -> int:
 
 
 def _missed(facts: Sequence[Fact], today: int) -> Iterator[Row]:
-    plan = _plan(facts)
+    plan = last_plan(facts)
     if plan is None or not _grace(plan, facts) < today - plan.day <= LONG_DAYS:
         return
     needs, since = plan.code.split(), max(plan.day - EARLY_DAYS, plan.until + 1)

@@ -304,8 +304,7 @@ class Visits:
         moment = at_ms or node.desk.now_ms()
         if moment > node.desk.now_ms() + AHEAD_MS:
             raise ConfigError("at: that is still to come", hint="look at the machine's clock")
-        await self.agenda.refresh()
-        await self.agenda.know(patient)
+        noted = await self.agenda.of(patient)
         person = (await self.people([patient])).get(patient)
         if person is None:
             hint = "ask the patient for a grant"
@@ -313,7 +312,7 @@ class Visits:
         text = local_time(moment)
         day = (date.fromisoformat(text[:10]) - EPOCH).days
         text = text[:10] if at_ms == days.begins_ms(day) else text  # a date was typed, and no hour
-        every = until(self.agenda.facts([patient]).get(patient, ()), days.this_day())
+        every = until(noted, days.this_day())
         facts = tuple(fact for fact in every if fact.record != without)
         mine = [fact for fact in facts if fact.mine]
         came = next((f for f in mine if f.what is What.ARRIVED and f.day == day), None)
@@ -353,7 +352,7 @@ class Visits:
 
     async def _results(self, patient: bytes, record: bytes) -> list[bytes]:
         """All new results of a patient, where ``record`` is one: they are read together."""
-        facts = self.agenda.facts([patient]).get(patient, ())
+        facts = await self.agenda.of(patient)
         seen = {fact.code for fact in facts if fact.what is What.SEEN}
         new = [fact.record for fact in facts if fact.what is What.RESULT]
         for referral in self._node.referrals.all(patient=patient):

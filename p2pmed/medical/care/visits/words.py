@@ -36,7 +36,7 @@ def today(answer: Mapping[str, Any]) -> list[str]:
             "",
             say(
                 "still reading {0}: the lists may lack something",
-                say_count(answer["unread"], "entry", "entries"),
+                say_count(answer["unread"], "patient"),
             ),
         ]
     return lines if len(lines) > 1 else [*lines, say("nobody waits, and nothing is due")]

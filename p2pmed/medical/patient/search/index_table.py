@@ -16,7 +16,6 @@ io    scope (16)                                 epoch (4) + up to which pseudon
 iu    entry id (32)                              nothing: to be looked at, whether it has tokens
 ik    scope (16) + entry id (32)                 nothing: an ``index.key``
 im    pseudonym (16)                             the id of its newest ``match.entry``
-ip    pseudonym (16)                             nothing: who that is may be new here
 ic    author log (48)                            the first seq not read (8)
 ====  =========================================  ===========================================
 """
@@ -24,7 +23,7 @@ ic    author log (48)                            the first seq not read (8)
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Container, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Container, Iterator
 from itertools import islice
 from typing import Any, Final
 
@@ -49,14 +48,9 @@ MOVED: Final = b"io"
 UNINDEXED: Final = b"iu"
 KEYS: Final = b"ik"
 MATCHES: Final = b"im"
-PEOPLE: Final = b"ip"
 CURSOR: Final = b"ic"
 SEALED_KINDS: Final = frozenset({"patient.register", "record.add", "record.amend"})
 READ_KINDS: Final = frozenset({"index.entry", "index.key", "match.entry"})
-PEOPLE_KINDS: Final = frozenset(
-    {"patient.register", "record.amend", "record.retract", "access.grant", "access.rotate"}
-)
-"""After these it may be said again who somebody is, or be open here for the first time."""
 
 SLICE: Final = 64
 """Entries read before other tasks get their turn."""
@@ -116,8 +110,6 @@ class IndexTable:
         if entry.is_blank:
             return  # what it said was erased
         kind = entry.kind
-        if kind in PEOPLE_KINDS:
-            self._disk.stage(Space.LOCAL, PEOPLE + entry.envelope.subject, b"")
         if kind in SEALED_KINDS:
             self._disk.stage(Space.LOCAL, UNINDEXED + entry.id, b"")
         elif kind == "record.retract":
@@ -201,19 +193,6 @@ class IndexTable:
     def settle(self, entry_id: bytes) -> None:
         """An entry is indexed, or cannot be: it is not looked at again."""
         self._disk.stage(Space.LOCAL, UNINDEXED + entry_id, None)
-
-    def new_people(self, everybody: Iterable[bytes], limit: int) -> list[bytes]:
-        """Some patients not read since they were registered or corrected; at first, all."""
-        if self._disk.get(Space.LOCAL, PEOPLE) is None:
-            for patient in everybody:
-                self._disk.stage(Space.LOCAL, PEOPLE + patient, b"")
-            self._disk.stage(Space.LOCAL, PEOPLE, b"")
-        rows = self._disk.scan(Space.LOCAL, PEOPLE + b"\x00", PEOPLE + LAST, limit=limit)
-        return [key[2:] for key, _ in rows]
-
-    def settle_person(self, patient: bytes) -> None:
-        """Somebody was looked at."""
-        self._disk.stage(Space.LOCAL, PEOPLE + patient, None)
 
     def outdated(self, scope: bytes, epoch: int, rows_max: int) -> Iterator[bytes]:
         """People and records of ``scope`` that are indexed under an epoch before ``epoch``, among

@@ -15,18 +15,16 @@ from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, counted
+from p2pmed.errors import ConfigError, DecodeError, counted
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.display.names import name_text
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.search.names import NAMES, joined, names_in, words_of
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
-from p2pmed.wire.text import composed
 from p2pmed.wire.typed_codes import read_digits, read_hex
 
 if TYPE_CHECKING:
@@ -36,11 +34,9 @@ HEX: Final = frozenset("0123456789abcdef")
 SHOWN_MAX: Final = 5
 LISTED_MAX: Final = 20
 """Of those who fit, by name: for the person who has to choose."""
-OPENED_AT_ONCE: Final = 64
-"""Of so few patients all names are compared; of more, those that the list of names proposes."""
 LOOKED_THROUGH_MAX: Final = 5_000
-"""Patients of a village, for all of whose names a command waits: the mesh's index may lack the
-newest. In a larger place that index proposes them, or says that there is none.
+"""Unread patients for whose names a command waits: the mesh's index may lack the newest. While
+more are unread, that index proposes them, or says that there is none.
 """
 INDEXED_MAX: Final = 100
 WORD_CHARS_MAX: Final = 7
@@ -136,19 +132,15 @@ def _by_card(node: Records, text: str) -> list[bytes]:
 
 async def _by_name(node: Records, text: str) -> dict[bytes, _Named]:
     """Patients whose name has all these words, in any order."""
-    known = node.patients.known()
-    if len(known) > LOOKED_THROUGH_MAX:
+    if await node.views.refresh(NAMES, patience_s=0) > LOOKED_THROUGH_MAX:
         searched = await node.search.patients(name=text, limit=INDEXED_MAX, beginnings=False)
-        if searched.more:
-            raise ConfigError("too many patients are called so", hint=HINT)
-        known = [each.patient for each in searched.patients]
-    elif len(known) > OPENED_AT_ONCE:
-        proposed = set(await node.search.called(text))
-        known = [patient for patient in known if patient in proposed]
-    found: dict[bytes, _Named] = {}
-    for at in range(0, len(known), OPENED_AT_ONCE):
-        found |= await _fitting(node, known[at : at + OPENED_AT_ONCE], text)
-    return found
+        known, more = [each.patient for each in searched.patients], searched.more
+    else:
+        known = await node.search.called(text)
+        more = len(known) > INDEXED_MAX
+    if more:
+        raise ConfigError("too many patients are called so", hint=HINT)
+    return await _fitting(node, known, text)
 
 
 async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[bytes, _Named]:
@@ -158,7 +150,7 @@ async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[
         for patient, life in lives.items():
             await asyncio.sleep(0)  # votes must not wait for a name
             raw = node.people.read(life)
-            for name in _names(raw):
+            for name in names_in(raw):
                 whole = _is_whole(name, text)
                 if raw and has_words(name, text):
                     before = patient in found and found[patient].whole
@@ -166,34 +158,15 @@ async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[
     return found
 
 
-def _names(raw: bytes | None) -> Iterable[str]:
-    try:
-        known = parse(raw or b"{}", "Patient")
-    except InvalidTransaction:
-        return
-    names = known.get("name") if isinstance(known, dict) else None
-    yield from map(name_text, names if isinstance(names, list) else ())
-
-
 def has_words(name: str, text: str) -> bool:
     """Whether ``text`` is ``name`` or some of its words, as they are written."""
-    return _is_whole(name, text) or _words(text) <= _words(name)
+    return _is_whole(name, text) or words_of(text) <= words_of(name)
 
 
 def begins_so(name: str, text: str) -> bool:
     """Whether each word of ``text`` begins one of ``name``, as they are written."""
-    return all(any(word.startswith(each) for word in _words(name)) for each in _words(text))
+    return all(any(word.startswith(each) for word in words_of(name)) for each in words_of(text))
 
 
 def _is_whole(name: str, text: str) -> bool:
-    return _words(text) == _words(name) or _joined(text) == _joined(name)
-
-
-def _words(name: str) -> frozenset[str]:
-    """In any order: some write the family's name first."""
-    return frozenset(composed(name).casefold().split())
-
-
-def _joined(name: str) -> str:
-    """Without spaces, which Chinese names have in no record and some keyboards type."""
-    return "".join(composed(name).casefold().split())
+    return words_of(text) == words_of(name) or joined(text) == joined(name)

@@ -29,11 +29,11 @@ from p2pmed.medical.patient.search.answers import (
     RecordFound,
     RecordsFound,
 )
-from p2pmed.medical.patient.search.first_letters import FirstLetters
 from p2pmed.medical.patient.search.index_keys import IndexKeys
 from p2pmed.medical.patient.search.index_table import IndexTable
 from p2pmed.medical.patient.search.indexing import INDEX_BY_THE_WAY, Indexing
-from p2pmed.medical.patient.search.namesakes import FoundPatient, Learning, namesakes
+from p2pmed.medical.patient.search.names import NAMES, beginning_so, born_since, called
+from p2pmed.medical.patient.search.namesakes import FoundPatient, namesakes
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.asking import PersonQuery
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
@@ -59,6 +59,10 @@ ENOUGH: Final = 5
 SUBMIT_AT_ONCE: Final = 128
 EPOCHS_ASKED: Final = 4
 """Newest epochs that a search asks for; what is older has been indexed again, or will be."""
+PATIENCE_S: Final = 2.0
+"""For names that were not read yet; after that the reading goes on beside other work."""
+MOMENT_S: Final = 0.1
+"""The same, for a search that has found somebody without them."""
 SLICE: Final = 16
 WEIGHT: Final = {
     Field.IDENTIFIER: 12,
@@ -114,8 +118,6 @@ class Search:
         )
         self.keys = IndexKeys(node, self.table)
         self.indexing = Indexing(node, self.table, self.keys)
-        self._letters = FirstLetters(node)
-        self.learning = Learning(node)
 
     # --- asking -------------------------------------------------------------------------------
 
@@ -147,8 +149,10 @@ class Search:
         room = min(OPENED_MAX, strong + WEAK_OPENED_MAX)
         begun, unread = [], 0
         if beginnings and asked.is_name and self._is_admitted():
-            unread = await self._letters.refresh(found=bool(ranked))
-            begun = list(islice(self._letters.proposed(asked.begun), room + limit + 1))
+            views = self._node.views
+            unread = await views.refresh(NAMES, patience_s=MOMENT_S if ranked else PATIENCE_S)
+            begun = self._node.opener.beyond_views()
+            begun += islice(beginning_so(views, asked.begun), room + limit + 1)
             if len(begun) > room + limit:  # a common name: the page is full anyway
                 room = min(room, strong + limit)
         opened = ranked[:room]
@@ -164,7 +168,8 @@ class Search:
 
     async def called(self, text: str) -> list[bytes]:
         """Who may be called so, of all whom this session may read: only a record can tell."""
-        return await self._letters.called(text)
+        await self._node.views.refresh(NAMES)
+        return [*called(self._node.views, text), *self._node.opener.beyond_views()]
 
     def _is_admitted(self) -> bool:
         """Whether this device holds newest keys of any index, and was not put out."""
@@ -234,7 +239,8 @@ class Search:
         """People born on a day or later, of those whose name may be read here; the first question
         of all reads everybody's.
         """
-        return await self._letters.born_since(day)
+        await self._node.views.refresh(NAMES)
+        return born_since(self._node.views, day.isoformat())
 
     async def _prepare(self) -> None:
         self._node.sessions.must_be_open()
@@ -296,8 +302,6 @@ class Search:
     def forget_keys(self) -> None:
         """Drop all decrypted search keys from memory, when the session ends."""
         self.keys.forget()
-        self._letters.forget()
-        self.learning.forget()
 
     @act(name="patient", example="王小明", words=told.people)
     async def find_people(

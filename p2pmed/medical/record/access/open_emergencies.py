@@ -61,6 +61,10 @@ class Glass:
         """Forget all: the session is over, and the vault with it."""
         self._broken.clear()
 
+    def patients(self) -> list[bytes]:
+        """Those for whom shares are here."""
+        return list(self._broken)
+
     def opening(self, patient: bytes) -> bytes:
         """The opening whose keys are here, or empty."""
         held = self._broken.get(patient)

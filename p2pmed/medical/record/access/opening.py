@@ -135,6 +135,11 @@ class Opener:
         """Whether a card, an emergency or a passphrase opens a patient's record for this task."""
         return bool(self.hand(patient) or self.glass.row(patient) or self._passphrases(patient))
 
+    def beyond_views(self) -> list[bytes]:
+        """The patients of whom ``opens_more`` is true."""
+        known = (*self._lent, *self.glass.patients(), *(who for who, _ in self._unlocked))
+        return list(filter(self.opens_more, dict.fromkeys(known)))
+
     def _passphrases(self, patient: bytes) -> list[tuple[Category, bytes]]:
         said = () if LASTING.get() else self._unlocked.items()
         return [

@@ -42,7 +42,7 @@ from p2pmed.wire.hashing import digest
 
 KEYS_MAX: Final = 262_144
 """Keys open in one session; beyond it, rings of which no key was used for longest are dropped."""
-OWN_PURPOSES: Final = (INDEX_PURPOSE, "p2pmed/day")
+OWN_PURPOSES: Final = (INDEX_PURPOSE,)
 """Purpose prefixes of the node's own keys, which it holds for the whole session."""
 OWN_MAX: Final = 65_536
 BOXES_MAX: Final = 4_096

@@ -238,7 +238,6 @@ async def test_among_many_only_those_with_the_name_are_opened(
     opened: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The list of names proposes them, in any script and spacing, and knows the newest."""
-    monkeypatch.setattr("p2pmed.medical.patient.search.naming.OPENED_AT_ONCE", 1)
     node = await opened()
 
     async def register(name: str) -> Any:

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from itertools import count
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Correction, Demographics, PatientName
-from p2pmed.medical.patient.search import first_letters, namesakes
+from p2pmed.medical.patient.search import namesakes
 from p2pmed.medical.patient.search import words as told
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import Node, open_node
+from p2pmed.node.views import feeding
+from p2pmed.node.views import service as views
 from p2pmed.testing.homes import local_network, until
 
 PASSPHRASE = "for these tests only"
@@ -79,19 +78,11 @@ async def test_whole_names_stand_first_and_nobody_twice(clinic: Node) -> None:
     assert lines[-1] == "there are more: type more letters, or add a birth date"
 
 
-async def test_a_corrected_and_an_erased_name_find_nobody(
-    clinic: Node, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    """The copy is sealed, opens in the next session, and is gone with the first who is erased."""
-    monkeypatch.setattr(first_letters, "KEPT_FROM", 1)
+async def test_a_corrected_and_an_erased_name_find_nobody(clinic: Node, tmp_path: Path) -> None:
+    """Names are not read again in the next session."""
     patient, other = await register(clinic, "Wnagxiu"), await register(clinic, "Htunxiu")
     assert await found(clinic, "wnag") == [patient]
     home = tmp_path / "clinic"
-
-    def copies() -> list[Path]:
-        return list(home.glob("names-*.index"))
-
-    assert len(copies()) == 1
     assert not [f for f in home.rglob("*") if f.is_file() and b"htunxiu" in f.read_bytes().lower()]
     clinic.sessions.lock("a test")
     await clinic.sessions.unlock(PASSPHRASE)
@@ -104,31 +95,7 @@ async def test_a_corrected_and_an_erased_name_find_nobody(
     assert await found(clinic, "zhangx") == [patient]
     staff = [PersonKeys.generate(clinic.inner.world.entropy) for _ in range(2)]
     await clinic.erasure.shred(other, reason=ShredReason.COURT_ORDER, staff=staff)
-    assert copies() == []
     assert await found(clinic, "htunx") == []
-
-
-async def test_what_was_read_is_kept_when_patience_ends(
-    clinic: Node, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    """Commands on a stopped home read the names of many people bit by bit."""
-    for name in ("KEPT_FROM", "AT_ONCE"):
-        monkeypatch.setattr(first_letters, name, 1)
-    monkeypatch.setattr(first_letters, "PATIENCE_S", 0.2)
-    for name in ("Wnagxiu", "Htunxiu"):
-        await register(clinic, name)
-    searched, batches, asking = clinic.reads.searched, count(), asyncio.current_task()
-
-    @asynccontextmanager
-    async def once(entries: Any) -> AsyncIterator[None]:
-        if asyncio.current_task() is not asking and next(batches):
-            await asyncio.Event().wait()  # a slow machine
-        async with searched(entries):
-            yield
-
-    monkeypatch.setattr(clinic.reads, "searched", once)
-    assert (await clinic.search.patients(name="zzzz")).unread
-    assert len(list((tmp_path / "clinic").glob("names-*.index"))) == 1
 
 
 async def test_who_may_not_read_a_patient_any_more_finds_nobody() -> None:
@@ -148,18 +115,17 @@ async def test_who_may_not_read_a_patient_any_more_finds_nobody() -> None:
         assert await found(ward, "wanga") == []
 
 
+def _never_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(feeding.Batch, "read", lambda *_: asyncio.Event().wait())
+    monkeypatch.setattr(views, "FEW", 0)
+
+
 async def test_whom_the_index_finds_is_told_before_all_names_are_read(
     clinic: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Where many are registered, reading their names takes minutes."""
     wang = await register(clinic, "Wang", "Mei")
-
-    async def read(letters: first_letters.FirstLetters) -> None:
-        await asyncio.Event().wait()
-
-    monkeypatch.setattr(first_letters.FirstLetters, "_read", read)
-    monkeypatch.setattr(first_letters, "MANY", 0)
-    monkeypatch.setattr(first_letters, "PATIENCE_S", 3_600)
+    _never_read(monkeypatch)
     people = await clinic.search.patients(name="Wang Mei")
     assert [each.patient for each in people.patients] == [wang]
     assert people.unread
@@ -169,22 +135,18 @@ async def test_a_namesake_is_found_while_many_are_still_to_be_read(
     clinic: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """By the search index, without a wait; the reading goes on beside other work."""
-    monkeypatch.setattr(namesakes, "FEW", 0)
-    monkeypatch.setattr(namesakes, "LEARNED_AT_ONCE", 1)
     names = (PatientName(family="Wang", given=("Mei",)),)
     who = Demographics(
         patient=clinic.patients.new_pseudonym(), names=names, birth_date="1968-03-01"
     )
     await clinic.patients.register(who)
     await clinic.search.index()
-    never = asyncio.create_task(asyncio.Event().wait())
     with monkeypatch.context() as patched, clinic.sessions.hurrying():
-        patched.setattr(clinic.search.learning, "begin", lambda: never)
+        _never_read(patched)
         found = await namesakes.namesakes(clinic, who.to_fhir())
-    never.cancel()
     assert [each.patient for each in found] == [who.patient]
-    await clinic.search.learning.begin()
-    assert await clinic.search.learning.done()
+    clinic.sessions.lock()
+    await clinic.sessions.unlock(PASSPHRASE)
     assert len(await namesakes.namesakes(clinic, who.to_fhir())) == 1
 
 

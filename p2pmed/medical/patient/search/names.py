@@ -1,0 +1,123 @@
+"""The view of patients' names and birth dates: for first letters, whole names and namesakes.
+
+It only proposes. Whoever is shown is opened, and audited, by the search itself.
+
+======  ==========================================================================
+key     is followed by
+======  ==========================================================================
+``^``   a word as ``beginnings.py`` spells it, or the end of a name in characters
+``w``   a word as it is written
+``j``   the whole name without spaces
+``~``   what two writings of one person probably share (``matching.blocks_of``)
+======  ==========================================================================
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from p2pmed.errors import InvalidTransaction
+from p2pmed.functions.views import OpenedRecord, Row, View, Views
+from p2pmed.medical.fhir.display.names import name_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.beginnings import begins
+from p2pmed.medical.record.matching import BLOCK_MAX, Person, blocks_of
+from p2pmed.medical.record.romanise import is_han
+from p2pmed.medical.record.terms import birth_as_written, names_as_written, person_of_resource
+from p2pmed.wire.text import composed
+
+PAGE: Final = 128
+COUNTED_MAX: Final = 1_000
+LAST: Final = "\U0010ffff"
+
+
+def names_in(raw: bytes | None) -> Iterable[str]:
+    """The names of a FHIR Patient, as people read them."""
+    try:
+        known = parse(raw or b"{}", "Patient")
+    except InvalidTransaction:
+        return
+    names = known.get("name") if isinstance(known, dict) else None
+    yield from map(name_text, names if isinstance(names, list) else ())
+
+
+def words_of(name: str) -> frozenset[str]:
+    """In any order: some write the family's name first."""
+    return frozenset(composed(name).casefold().split())
+
+
+def joined(name: str) -> str:
+    """Without spaces, which Chinese names have in no record and some keyboards type."""
+    return "".join(composed(name).casefold().split())
+
+
+def _rows(records: Sequence[OpenedRecord]) -> Iterator[Row]:
+    raw = records[0].raw
+    written, names = names_as_written(raw), list(names_in(raw))
+    keys = [
+        *(f"^{word[at:]}" for word in written.split() for at in _starts(word)),
+        *(f"w{word}" for name in names for word in sorted(words_of(name))),
+        *(f"j{joined(name)}" for name in names),
+        *(f"~{block}" for block in blocks_of(person_of_resource(raw))),
+    ]
+    yield "name_written", written, birth_as_written(raw)
+    yield from (("name_key", key) for key in dict.fromkeys(keys))
+
+
+def _starts(word: str) -> range:
+    """A Chinese character is found wherever it stands in a name."""
+    return range(len(word) if is_han(word[0]) else 1)
+
+
+NAMES: Final = View(
+    name="names",
+    tables={"name_written": "written TEXT, birth TEXT", "name_key": "key TEXT"},
+    indexes=("name_key (key, patient)",),
+    patient=_rows,
+    categories=(),
+)
+
+
+def beginning_so(views: Views, asked: tuple[str, ...]) -> Iterator[bytes]:
+    """Patients of whom a name has all the beginnings of ``asked_beginnings``, each once."""
+    count = f"""SELECT count(*) FROM (SELECT 1 FROM name_key WHERE key BETWEEN ? AND ?
+        LIMIT {COUNTED_MAX})"""
+    starts = [f"^{each.strip()}" for each in asked]
+    rarest = min(starts, key=lambda key: views.query(NAMES, count, (key, key + LAST)), default="")
+    page = f"""SELECT key, patient, written FROM name_key CROSS JOIN name_written USING (patient)
+        WHERE (key, patient) > (?, ?) AND key < ? ORDER BY key, patient LIMIT {PAGE}"""
+    after, seen = (rarest, b""), set[bytes]()
+    while rarest and (rows := views.query(NAMES, page, (*after, rarest + LAST))):
+        for _, patient, written in rows:
+            if patient not in seen and begins(asked, written):
+                seen.add(patient)
+                yield patient
+        after = rows[-1][:2]
+
+
+def called(views: Views, text: str) -> list[bytes]:
+    """Patients whose names have all words of ``text``, or all of it however it is spaced."""
+    keys = [f"w{word}" for word in sorted(words_of(text))][:PAGE]
+    one = "SELECT patient FROM name_key WHERE key = ?"
+    sql = " INTERSECT ".join([one] * len(keys)) + f" UNION {one}"
+    rows = views.query(NAMES, sql, (*keys, f"j{joined(text)}")) if keys else []
+    return [patient for (patient,) in rows]
+
+
+def born_since(views: Views, day: str) -> list[bytes]:
+    """Patients who can be born on a day (``YYYY-MM-DD``) or later."""
+    sql = """SELECT patient FROM name_written
+        WHERE birth != '' AND birth >= substr(?, 1, length(birth))"""
+    return [patient for (patient,) in views.query(NAMES, sql, (day,))]
+
+
+def sharing_most(views: Views, person: Person) -> list[bytes]:
+    """Patients who may be ``person``, by how much they share with it."""
+    votes: Counter[bytes] = Counter()
+    sql = "SELECT patient FROM name_key WHERE key = ? LIMIT ?"
+    for block in blocks_of(person):
+        people = views.query(NAMES, sql, (f"~{block}", BLOCK_MAX + 1))
+        votes.update(patient for (patient,) in people if len(people) <= BLOCK_MAX)
+    return sorted(votes, key=lambda patient: (-votes[patient], patient))

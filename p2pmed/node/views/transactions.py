@@ -1,0 +1,66 @@
+"""Keeps the views of transactions that are not sealed: each is mapped once, when it is durable."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.functions.views import View
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.node.shredding import VIEWED
+from p2pmed.node.views.store import Store
+from p2pmed.world import Space
+
+if TYPE_CHECKING:
+    from p2pmed.node.ports import Viewed
+
+SCHEMA: Final = (
+    """CREATE TABLE followed (log BLOB, view TEXT, next INT, last BLOB, PRIMARY KEY (log, view))
+        WITHOUT ROWID""",
+)
+LOOKED_AT_ONCE: Final = 256
+MAPPED_AT_ONCE: Final = 16
+
+
+class TransactionView:
+    """Keeps one view of transactions."""
+
+    def __init__(self, node: Viewed, store: Store, view: View) -> None:
+        self._node, self._store, self._view = node, store, view
+        is_new, logs = store.declare(view), node.desk.logs
+        sql = "SELECT log, next, last FROM followed WHERE view = ?"
+        if is_new or any(
+            logs.id_at(LaneKey.from_bytes(log), seq - 1) != last
+            for log, seq, last in store.sql.execute(sql, (view.name,)).fetchall()
+        ):
+            store.delete(view.name, "true", ())
+            store.sql.execute("DELETE FROM followed WHERE view = ?", (view.name,))
+
+    def step(self) -> bool:
+        """Do a few milliseconds of the work; whether there may be more."""
+        desk, store = self._node.desk, self._store
+        for lane, end in desk.logs.frontier():
+            log = lane.to_bytes()
+            if desk.disk.get(Space.LOCAL, VIEWED + log) is None:  # new, or its gaps were filled
+                store.sql.execute("DELETE FROM followed WHERE log = ?", (log,))
+                desk.disk.stage(Space.LOCAL, VIEWED + log, b"")
+            sql = "SELECT next FROM followed WHERE log = ? AND view = ?"
+            if (at := store.one(sql, log, self._view.name) or 0) < end:
+                at = self._map(lane, at, min(end, at + LOOKED_AT_ONCE))
+                row = log, self._view.name, at, desk.logs.id_at(lane, at - 1)
+                store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
+                return True
+        return False
+
+    def _map(self, lane: LaneKey, start: int, end: int) -> int:
+        """Map entries of a log; returns the first that is left."""
+        desk, view, mapped = self._node.desk, self._view, 0
+        assert view.transaction is not None
+        for entry in desk.logs.entries(lane, start, end):
+            if entry.kind in view.kinds:
+                if mapped == MAPPED_AT_ONCE:
+                    return entry.seq
+                rows = list(view.transaction(desk, entry))
+                self._store.delete(view.name, "key = ?", (entry.id,))
+                self._store.insert(view, (entry.id,), rows)
+                mapped += 1
+        return end
