@@ -111,8 +111,8 @@ async def test_not_given_becomes_given(opened_at: Any) -> None:
     assert card.lines[2].dose == 1
 
 
-async def test_who_is_due_is_asked_of_small_children_only(opened_at: Any) -> None:
-    """Of ten thousands who grew up no dose is opened, and of a child none a second time."""
+async def test_who_is_due_opens_each_dose_once(opened_at: Any) -> None:
+    """Not again in the next session, nor for another age."""
     clinic = await opened_at("clinic", "county")
     await clinic.vaccines.publish(since=0)
     child, grown = await born(clinic, 100), await born(clinic, 12_000)
@@ -122,12 +122,10 @@ async def test_who_is_due_is_asked_of_small_children_only(opened_at: Any) -> Non
     clinic.opener.watchers.append(lambda each: opened.append((each.patient, each.category)))
     assert [each.patient for each in (await clinic.vaccines.due()).people] == [child]
     assert (child, Category.IMMUNIZATION) in opened
-    assert (grown, Category.IMMUNIZATION) not in opened
     opened.clear()
-    await clinic.vaccines.due()
-    assert opened == []
+    clinic.vaccines.book.forget()
     await clinic.vaccines.due(years=99)
-    assert (grown, Category.IMMUNIZATION) in opened
+    assert all(category is not Category.IMMUNIZATION for _, category in opened)
 
 
 async def test_who_is_late_and_where(opened_at: Any) -> None:

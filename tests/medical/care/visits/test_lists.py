@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import random
 from datetime import date, timedelta
 from decimal import Decimal
 
+import msgspec
 import pytest
 
 from p2pmed.functions.calendars import EPOCH
+from p2pmed.medical.care.visits.agenda import DAYS
 from p2pmed.medical.care.visits.facts import Fact, What, kept
 from p2pmed.medical.care.visits.follow_up import (
     contacts,
@@ -16,7 +19,7 @@ from p2pmed.medical.care.visits.follow_up import (
     next_contact,
     offered,
 )
-from p2pmed.medical.care.visits.lists import DayList, listed_from, rows_of
+from p2pmed.medical.care.visits.lists import DayList, rows_of
 from p2pmed.medical.care.visits.usual import usual
 
 TODAY = 20_800
@@ -138,12 +141,27 @@ def test_a_danger_sign_ends_by_nobody_s_clock():
 
 def test_a_patient_is_looked_at_from_the_day_on_which_a_list_may_have_them():
     """The index must not leave out who is late, nor look at everybody each day."""
-    plan = planned(TODAY + 20)
-    day = listed_from([plan], TODAY)
-    assert day == TODAY + 24
-    assert not list(rows_of([plan], day - 1))
-    assert list(rows_of([plan], day))
-    assert listed_from([fact(What.VISIT, TODAY)], TODAY) is None
+
+    def is_looked_at(facts, day):
+        rows = DAYS.summary({"day_fact": [(msgspec.msgpack.encode(each),) for each in facts]})
+        return any(row[0] == "day_listed" and row[1] <= day <= row[2] for row in rows)
+
+    assert not is_looked_at([planned(TODAY + 20), fact(What.VISIT, TODAY)], TODAY)
+    assert not is_looked_at([planned(TODAY - 20), fact(What.VISIT, TODAY - 19)], TODAY)
+    dice, codes = random.Random(1), ("", "upper", "comes", "moved", "died", "first")
+    for _ in range(2_000):
+        facts = [
+            fact(
+                dice.choice([*What, What.PLANNED, What.PLANNED, What.VISIT]),
+                TODAY + dice.randint(-15, 15),
+                told=TODAY + dice.randint(-15, 15),
+                code=dice.choice(codes),
+                text=dice.choice(("call", "Fever")),
+            )
+            for _ in range(dice.randint(1, 5))
+        ]
+        day = TODAY + dice.randint(-20, 30)
+        assert is_looked_at(facts, day) or not any(rows_of(kept(facts, day), day))
 
 
 def test_of_many_facts_the_newest_are_kept():
