@@ -338,8 +338,8 @@ class Logs:
         self.note_revised(entry)
 
     def note_revised(self, entry: Entry) -> None:
-        """Note for those who follow the logs that an entry behind their cursor came, went, or
-        lost or regained its key.
+        """Note for those who follow the logs that an entry behind their cursor came, went, lost or
+        regained its key, or got another verdict.
         """
         if entry.envelope.subject:
             self.revisions += 1

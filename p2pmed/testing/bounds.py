@@ -297,7 +297,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (LACKING_MAX + REFS_MAX, "ledger.overlay.Overlay _lacking"),
     (REFUSALS_KEPT_MAX, "ledger.overlay.Overlay _refused"),
     (GIVEN_UP_MAX, "ledger.deferring.Patience _given_up"),
-    (ROWS_CACHED_MAX, "ledger.stored.DurableState _cache"),
+    (ROWS_CACHED_MAX, "ledger.stored.DurableState _cache watched[]"),
+    (256, "ledger.stored.DurableState watched"),  # one for each view that the functions declare
     (MEMBERS_CACHED_MAX, "mesh.machine.MedicalMachine _members"),
     (CHAINS_CACHED_MAX, "mesh.membership.CredentialOpener _known"),
     # The node.

@@ -389,6 +389,8 @@ class Ledgers:
             tuple(decided.verdicts),
             resumed_by(decided.entries, self._logs, home),
         )
+        for entry, _ in final.resumed:
+            self._logs.note_revised(entry)
         registry = self._anchoring.registry
         alarms = contradictions_in(decided, home.chain.state, registry.contradicting)
 
