@@ -66,7 +66,6 @@ from p2pmed.node.progress import progress_text
 from p2pmed.node.repeats import noting
 from p2pmed.node.service_types import MedicalServices
 from p2pmed.node.sessions import Sessions
-from p2pmed.node.views.leftovers import delete_leftovers
 from p2pmed.sentences import say
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -147,6 +146,7 @@ class Node(MedicalServices):
         from p2pmed.medical.record.access.opening import Opener
         from p2pmed.medical.record.access.people import People
         from p2pmed.medical.record.access.upkeep import Upkeep
+        from p2pmed.node.views.service import Views
 
         self.desk = NodeDesk(self)
         self.inner = inner = Inner(self, shell_of, replica, world)
@@ -774,6 +774,8 @@ async def open_node(
     passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
     """
     from p2pmed.medical.record.vault.face import inside
+    from p2pmed.node.vault.child import spawn
+    from p2pmed.node.views.leftovers import delete_leftovers
 
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)

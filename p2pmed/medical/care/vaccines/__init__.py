@@ -25,7 +25,7 @@ FUNCTION: Final = Function(
     views=("p2pmed.medical.care.vaccines.book:DOSES",),
     places=MEDICINES,
     context="records",
-    needs=("certificates", "erasure", "medicines", "search", "visits"),
+    needs=("certificates", "erasure", "medicines", "visits"),
     kinds=(
         "p2pmed.medical.care.vaccines.schedule",
         "p2pmed.medical.care.vaccines.vials",
