@@ -21,7 +21,7 @@ from p2pmed.identity.roles import Role
 from p2pmed.medical.care.appointments import words as appointments
 from p2pmed.medical.care.certificates import words as certificates
 from p2pmed.medical.care.surgery.checklist import QUESTIONS, STEPS
-from p2pmed.medical.care.visits.danger import OUTCOME, THIN
+from p2pmed.medical.care.visits.danger import MODERATE, OUTCOME, REMEASURE, THIN
 from p2pmed.medical.care.visits.lists import IN_THE_RECORD, PLANNED
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import standing
@@ -176,7 +176,13 @@ def template(*, pages_only: bool = False) -> Catalog:
             found.add(message)
     for message in (values.note, *(text for signs in values.signs for text in signs.words)):
         found.add(message, context=None if message == values.note else CARE)
-    for message in (OUTCOME, THIN):
+    for message in (
+        OUTCOME,
+        THIN,
+        MODERATE,
+        REMEASURE,
+        *(e.again for e in values.values if e.again),
+    ):
         found.add(message, context=CARE)
     matched = {*finished(), *warnings(), *shapes(), *slips(), *decided(), *told_by_functions}
     for message in () if pages_only else set(errors(telling=False)) - matched:

@@ -230,9 +230,12 @@ class Site:
         handle = request.match_info["handle"]
         return await person_of(self.node, self.handles.patient(handle), handle, strip=strip)
 
+    def language(self, request: web.Request) -> str:
+        """The code of the language in which a request is answered."""
+        return chosen(request.cookies.get(LANGUAGE, ""), request.headers.get("Accept-Language", ""))
+
     def _templates(self, request: web.Request) -> Environment:
-        accepted = request.headers.get("Accept-Language", "")
-        code = chosen(request.cookies.get(LANGUAGE, ""), accepted)
+        code = self.language(request)
         return _templates(code, self.node.desk.settings.calendar, self._folders)
 
     def _clinic(self) -> str:

@@ -50,7 +50,7 @@ async def test_a_follow_up_visit_takes_eight_keys(browser: Any, served: Any, siz
     node, url = served
     patient, card = await known(node)
     await open_day(browser, url, size)
-    keys = [ENTER, ENTER, TAB, TAB, SPACE, ENTER]
+    keys = [ENTER, ENTER, *[TAB] * 4, SPACE, ENTER]
     await browser.keys(card)
     async with browser.next_page():
         await browser.keys(keys[0])

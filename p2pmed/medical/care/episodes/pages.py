@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import AsyncExitStack
 from typing import Any
 
 from aiohttp import web
@@ -25,11 +26,15 @@ def add_episodes(site: Site) -> None:
     async def ended(request: web.Request) -> web.StreamResponse:
         handle = request.match_info["handle"]
         typed = {name: str(value).strip() for name, value in (await request.post()).items()}
+        patient = site.handles.patient(handle)
         try:
-            answer = await _end(site, site.handles.patient(handle), typed)
+            if typed.get("to") and "change" in typed and typed["to"] != typed.get("shown"):
+                judged = await site.node.episodes.preview(patient, typed["change"], typed["to"])
+                return await _page(site, request, typed, judged=judged)
+            answer = await _end(site, patient, typed)
         except P2pmedError as error:
             return await _page(site, request, typed, fault=error)
-        if answer is not None and (answer.still_open or answer.unchecked):
+        if answer is not None and answer.still_open:
             return await _page(site, request, {}, answer=answer)
         raise web.HTTPSeeOther(f"/p/{handle}")
 
@@ -42,6 +47,16 @@ async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeE
         return await episodes.cure(patient, get("cure"))
     if "stop" in typed:
         return await episodes.stop(patient, get("stop"), why=get("why"))
+    if "change" in typed:
+        async with AsyncExitStack() as stack:
+            signing = site.node.sessions.signing
+            second = (
+                [await stack.enter_async_context(signing(get("words"), get("second")))]
+                if get("second")
+                else []
+            )
+            told = {"why": get("why"), "because": get("because")}
+            return await episodes.change(patient, get("change"), get("to"), second=second, **told)
     day = picked_day(get("day"))
     if day is None:
         raise ConfigError("that is no date", hint="write it as 2027-03-31")
@@ -69,5 +84,7 @@ async def _page(
         bears=could_bear(person.gender, chart.age),
         today=today(site.node).isoformat(),
         typed=typed,
-        **{"fault": None, "answer": None} | told,
+        signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
+        listed=site.node.medicines.find(language=site.language(request)).medicines,
+        **{"fault": None, "answer": None, "judged": None} | told,
     )

@@ -69,6 +69,18 @@ def stopped(patient: bytes, medicine: Item, at: str, why: str) -> bytes:
     )
 
 
+def taken(patient: bytes, text: str, at: str, note: str) -> bytes:
+    """The medicine that is taken from now on; ``note`` answers for what speaks against it."""
+    return fhir_json(
+        resourceType="MedicationStatement",
+        status="active",
+        medicationCodeableConcept={"text": text},
+        subject=reference(patient),
+        effectiveDateTime=at,
+        note=[{"text": note}] if note else None,
+    )
+
+
 def outcome(mother: bytes, day: str, loss: Loss | None = None) -> bytes:
     """How a pregnancy ended: by a birth, or by a ``loss``."""
     text, code = OUTCOMES[loss]

@@ -29,6 +29,10 @@ from p2pmed.medical.patient.chart.medicines import medicine_of
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed import Demographics, PatientName
+from p2pmed.medical.supply.medicines.asked import Because, Second
+from p2pmed.medical.supply.medicines.gate import Judged, sentences
+from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -63,6 +67,45 @@ class Episodes:
         ends = {fhir.stopped(patient, each, self._moment(at), why.strip()): each for each in found}
         written = self._ending(patient, opened, ends, lambda chart: chart.medicines)
         return await self._stopped(written, opened, list(ends))
+
+    @act(example="3f2a amlodipine 'Amlodipine 10 mg, 1 a day'", words=words.ended)
+    async def change(
+        self,
+        patient: Patient,
+        medicine: Named,
+        to: Annotated[str, Says(help="what is taken instead, with its dose", limit=200)],
+        *,
+        why: Why = "",
+        because: Because = "",
+        second: Second = (),
+    ) -> EpisodeEnded:
+        """Stop a medicine, and record what is taken instead; nothing is handed out.
+
+        Raises ``Against``, and stops nothing, until what speaks against the new one is answered.
+        """
+        node, moment, to = self._node, self._moment(None), " ".join(to.split())
+        opened = await node.charts.open(patient)
+        found = self._taken(opened, medicine)
+        if not to or to in _names(found):
+            raise ConfigError(say("to: name the new medicine, or its new dose"))
+        ends = {fhir.stopped(patient, each, moment, why.strip()): each for each in found}
+        written = self._ending(patient, opened, ends, lambda chart: chart.medicines)
+        judged = await node.medicines.screen(patient, to, extra=list(ends))
+        if not judged.passes(because, seconded=bool(second)):
+            raise judged.refusal(because)
+        note = " ".join((*sentences(judged.shared.found), f"Reason: {because.strip()}"))
+        note += node.medicines.seconded(second, judged) if judged.grave else ""
+        is_same = medicine_of(found[0]) == medicine_of(replace(found[0], name=to))
+        raw = fhir.taken(patient, to, moment, note if judged.against else "")
+        written.add(raw, about=found[0].record if is_same else b"")
+        stopped = await self._stopped(written, opened, list(ends))
+        return replace(stopped, takes=to, unchecked=judged.unchecked)
+
+    async def preview(self, patient: bytes, medicine: str, to: str) -> Judged:
+        """What the gate says of a ``change``; nothing is written."""
+        found = self._taken(await self._node.charts.open(patient), medicine)
+        stops = [fhir.stopped(patient, each, self._moment(None), "") for each in found]
+        return await self._node.medicines.screen(patient, to, extra=stops)
 
     @act(example="3f2a 2027-03-04 --sex female --weight 3.1", words=words.born)
     async def birth(

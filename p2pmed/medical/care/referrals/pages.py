@@ -6,7 +6,7 @@ Rule: what goes along is chosen already by what the receiver needs; the question
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from aiohttp import web
@@ -20,6 +20,7 @@ from p2pmed.medical.care.referrals.service import Referral
 from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, is_certificate, section_of
+from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import GONE, chart_of
 from p2pmed.medical.patient.timelines.wording import describe_together
@@ -158,6 +159,7 @@ def _letter(
         400 if fault else 200,
         person=person,
         places=places_of(site.node, roles(Role.CLINIC, Role.HOSPITAL)),
+        has_closed=any(_is_closed(site.node, *each) for each in person.opened.records),
         special=_special(site.node, person),
         handle=site.handles.handle,
         typed=typed,
@@ -183,20 +185,24 @@ def _along(node: Node, person: Person, wanted: frozenset[str]) -> list[bytes]:
     now_ms, standing = node.opener.now_ms(), list(person.standing())
     pregnancy = person.chart.pregnancy.records if person.chart.pregnancy.alarms else ()
     for item, (_, members) in standing:
+        if "closed" not in wanted and _is_closed(node, item.id, members):
+            continue
         section = section_of(members)
         moment = moment_of(item)
-        if section in NEEDED and "needed" in wanted and person.chart.holds(members):
-            needed.append(item.id)
-        elif (
+        if (section in NEEDED and "needed" in wanted and person.chart.holds(members)) or (
             "needed" in wanted
             and item.id in pregnancy
             and item.kind in ("Observation", "Condition")
         ):
-            is_open = node.patients.category_of(node.find(item.id)) not in SENSITIVE
-            needed += [item.id] if is_open else []
+            needed.append(item.id)
         elif section in RESULTS and "results" in wanted and moment > now_ms - YEAR_MS:
             results.append((moment, item.id))
     return [*needed, *(name for _, name in sorted(results, reverse=True))]
+
+
+def _is_closed(node: Node, record: bytes, members: Mapping[str, Any]) -> bool:
+    is_labelled = labelled_category(labels_in(members)) is not None
+    return is_labelled or node.patients.category_of(node.find(record)) in SENSITIVE
 
 
 async def _send(site: Site, request: web.Request) -> web.StreamResponse:

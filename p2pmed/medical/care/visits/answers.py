@@ -9,6 +9,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.care.visits.usual import Level
+from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.values import Discreet, Moment
 
 __all__ = [
@@ -98,6 +99,10 @@ class Recorded(Written, Discreet, kw_only=True):
     """Medicines that were not written, each with what speaks against it."""
     unchecked: tuple[str, ...] = ()
     """What the gate could not check of those that were given, and what to ask."""
+    held: tuple[Wish, ...] = ()
+    """Those of ``stopped`` that are no packs, as ``node.medicines`` takes them."""
+    encounter: str = ""
+    """The id of the visit's FHIR Encounter."""
 
 
 class VisitEntry(Discreet, kw_only=True):

@@ -1,31 +1,36 @@
-"""A visit in one screen, and who has come.
+"""A visit in one screen, in clinical order; and who has come.
 
-Rule: saving is never refused for what was typed; an allergy asks once. A form that cannot be saved
-now, because its session has ended meanwhile, is kept sealed, and ``/today`` offers it again.
+Saving is never refused for what the gate says: the medicine is held, all else is saved, and the
+next page asks. So no danger sign waits for a medicine.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.errors import ConfigError, Denied, InvalidTransaction
+from p2pmed.errors import ConfigError, Denied, InvalidTransaction, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
-from p2pmed.medical.care.visits.danger import signs_for
+from p2pmed.medical.care.visits.danger import CHILD_MONTHS, signs_for
+from p2pmed.medical.care.visits.follow_up import next_contact
+from p2pmed.medical.care.visits.medicine_fields import picked, repeated
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.medical.supply.medicines.checks import COMPARE
+from p2pmed.medical.patient.chart import could_bear
+from p2pmed.medical.supply.medicines.starter import illnesses
 from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.values import replace
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment
 
 NUMBERS: Final = tuple(each.name for each in usual().measurements)
+BEARING_MONTHS: Final = (10 * 12, 60 * 12)
+"""At these ages the form offers an antenatal contact."""
 Typed = Mapping[str, Sequence[str]]
 
 
@@ -41,25 +46,49 @@ def add_visit(site: Site) -> None:
     async def recorded(request: web.Request) -> web.StreamResponse:
         handle, typed = request.match_info["handle"], await typed_form(request)
         patient = site.handles.patient(handle)
-        if against := await _allergies(site, patient, typed):
-            await visits.unfinished.keep(patient, typed)
-            return await _form(site, request, typed, 400, against=against)
+        # A form of this site always has the field; it lists what the gate said it cannot check.
+        seen = frozenset(typed["seen"]) if "seen" in typed else None
         try:  # what was typed comes back with the reason
-            because = "compared" if texts_of(typed, "compared") else ""
-            visit = await visits.record(patient, **_said(typed), because=because, happened=True)
+            wishes, said = await _wishes(site, patient, typed), _said(site, typed)
+            visit = await visits.record(patient, **said, wishes=wishes, seen=seen)
         except (ConfigError, Denied, InvalidTransaction) as error:
+            if signs := texts_of(typed, "sign"):  # the patient is seen first meanwhile
+                with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
+                    await visits.arrive(
+                        patient,
+                        reasons=texts_of(typed, "reason"),
+                        signs=signs,
+                        pregnant="pregnant" in typed,
+                    )
             return await _form(site, request, typed, 400, error.with_hint)
         await visits.unfinished.drop(patient)
-        compared = tuple(f"{name} was given." for name in texts_of(typed, "compared"))
-        seen = {each for each in visit.allergies if each.startswith(compared) and COMPARE in each}
-        visit = replace(visit, allergies=tuple(one for one in visit.allergies if one not in seen))
         danger = visit.danger.level or visit.danger.again
-        warned = visit.packs or visit.short or visit.allergies or visit.withheld
-        checks = bool(visit.questions or danger or warned or _must_be_told(visit))
+        waits = visit.stopped or visit.packs or visit.allergies or visit.withheld
+        checks = bool(visit.questions or danger or waits or visit.short or _must_be_told(visit))
         saved.keep(patient, visit, news=not checks)
-        if typed.get("then") == ["refer"] and not (visit.allergies or visit.withheld):
+        if typed.get("then") == ["refer"] and not waits:
             raise web.HTTPSeeOther(f"/refer?for={handle}")
+        if "vaccinate" in typed and not checks:
+            raise web.HTTPSeeOther(f"/p/{handle}/vaccines")
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved" if checks else "/today")
+
+    async def checked(request: web.Request) -> web.StreamResponse:
+        patient, typed = (
+            site.handles.patient(request.match_info["handle"]),
+            await typed_form(request),
+        )
+        wishes = await _wishes(site, patient, typed)
+        said = _said(site, {**typed, "next": ()})
+        judged = await visits.preview(
+            patient,
+            wishes,
+            words=(*said["reasons"], *said["diagnoses"]),
+            tests=(*said["tests"], *said["closed"]),
+            takes=said["takes"],
+            last_period=said["last_period"],
+            weight=said["weight"],
+        )
+        return site.show(request, "judged.html", judged=judged)
 
     async def arrived(request: web.Request) -> web.StreamResponse:
         typed = await typed_form(request)
@@ -70,47 +99,49 @@ def add_visit(site: Site) -> None:
         raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/visit" if at_once else "/today")
 
     site.add("/p/{handle}/arrive", asked, changes=arrived, of="visits")
+    site.add("/p/{handle}/visit/check", asked, changes=checked, of="visits")
     site.add("/p/{handle}/visit", asked, changes=recorded, shared=lambda request: b"", of="visits")
 
 
-async def _allergies(site: Site, patient: bytes, typed: Typed) -> Mapping[str, Sequence[str]]:
-    """By medicine, the allergies that somebody must look at before it is given and written.
-
-    Nothing holds up a danger sign or a referral, and a visit that is entered later has happened.
-    """
-    given = texts_of(typed, "give")
-    if texts_of(typed, "sign", "then", "at") or set(given) <= set(texts_of(typed, "compared")):
-        return {}
-    judged = await site.node.medicines.judge(patient, [Wish(medicine=name) for name in given])
-    found = {each.text: each.against for each in judged}
-    return found if any(found.values()) else {}
+async def _wishes(site: Site, patient: bytes, typed: Typed) -> list[Wish]:
+    """The medicines that are ticked, and then those that are picked."""
+    ticked = texts_of(typed, "give")
+    chart = await site.node.charts.read(patient) if ticked else None
+    return [*(repeated(chart, name) for name in ticked if chart), *picked(typed)]
 
 
 async def _form(
-    site: Site,
-    request: web.Request,
-    typed: Typed,
-    status: int = 200,
-    fault: str = "",
-    *,
-    against: Mapping[str, Sequence[str]] | None = None,
+    site: Site, request: web.Request, typed: Typed, status: int = 200, fault: str = ""
 ) -> web.StreamResponse:
     """The form of a visit, or of who has come, with what was typed already."""
     person = await site.person(request)
-    before = await before_visit(site, person)
+    before, age = await before_visit(site, person), person.chart.age
+    at_door, medicines = request.path.endswith("/arrive"), site.node.medicines
+    again = {
+        name: (
+            await medicines.judge(
+                person.patient, [repeated(person.chart, name)], opened=person.opened
+            )
+        )[0]
+        for name in (() if at_door else before.medicines)
+    }
     return site.show(
         request,
-        "arrive.html" if request.path.endswith("/arrive") else "visit.html",
+        "arrive.html" if at_door else "visit.html",
         status,
         person=person,
         before=before,
         usual=usual(),
+        illnesses=illnesses(),
+        is_child=age.is_known and age.may_be(0, CHILD_MONTHS),
+        bears=before.pregnant or (could_bear(person.gender, age) and age.may_be(*BEARING_MONTHS)),
         signs_for=signs_for,
         last={each.name: each.text for each in before.measured},
         offers=_next_days(site, before),
         typed=typed,
         fault=fault,
-        against=against or {},
+        again=again,
+        listed=medicines.find(language=site.language(request)).medicines,
     )
 
 
@@ -128,7 +159,7 @@ def texts_of(typed: Typed, *names: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(filter(None, lines)))
 
 
-def _said(typed: Typed) -> dict[str, Any]:
+def _said(site: Site, typed: Typed) -> dict[str, Any]:
     """The form as ``node.visits.record`` takes it."""
 
     def one(name: str) -> str:
@@ -137,6 +168,15 @@ def _said(typed: Typed) -> dict[str, Any]:
     results = [f"{test}: {one(f'test {test}')}" for test in usual().tests if one(f"test {test}")]
     numbers: Numbers = {name: one(name) for name in NUMBERS}  # type: ignore[assignment]
     others = texts_of(typed, "test")
+    period = picked_day(one("last_period"))
+    if (coming := one("next_day") or one("next")) != "contact":
+        next_visit = picked_day(coming)
+    elif period is not None:
+        next_visit = next_contact(period, site.node.desk.days.this_day())
+    else:
+        raise ConfigError(
+            "next: the contacts follow from the last period", hint="type its first day"
+        )
     return {
         "reasons": texts_of(typed, "reason"),
         "diagnoses": texts_of(typed, "diagnosis"),
@@ -145,12 +185,12 @@ def _said(typed: Typed) -> dict[str, Any]:
         "tests": (*results, *(() if "closed" in typed else others)),
         "closed": others if "closed" in typed else (),
         "note": one("note"),
-        "gives": texts_of(typed, "give"),
         "packs": texts_of(typed, "pack"),
         "takes": texts_of(typed, "take"),
-        "last_period": picked_day(one("last_period")),
-        "next_visit": picked_day(one("next_day") or one("next")),
+        "last_period": period,
+        "next_visit": next_visit,
         "done": choice(Ended, one("done")) if one("done") else None,
+        "happened": bool(one("at")),
         "at": picked_moment(one("at")),
         **numbers,
     }
@@ -158,7 +198,7 @@ def _said(typed: Typed) -> dict[str, Any]:
 
 async def before_visit(site: Site, person: Person) -> BeforeVisit:
     """What is known of somebody whose record the page has opened."""
-    return await site.node.visits.known_before(person.patient, person.chart)
+    return await site.node.visits.known_before(person.patient, (), chart=person.chart)
 
 
 def _next_days(site: Site, before: BeforeVisit) -> list[tuple[int, str]]:

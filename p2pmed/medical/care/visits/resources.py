@@ -35,6 +35,7 @@ from p2pmed.medical.record.typed_fields import (
     measured,
     reference,
 )
+from p2pmed.medical.supply.medicines.starter import illnesses
 from p2pmed.values import Discreet, Value
 
 PRESSURE: Final = "85354-9"
@@ -76,8 +77,8 @@ class Next(Value, kw_only=True):
 
 
 def problem(text: str) -> dict[str, Any]:
-    """A complaint or diagnosis in words; with the code that the words have in ``usual.toml``, or
-    that stands behind them in brackets.
+    """A complaint or diagnosis in words; with the code that the words have in ``usual.toml`` or
+    among the common illnesses, or that stands behind them in brackets.
     """
     text = " ".join(text.split())
     if match := _WITH_CODE.fullmatch(text):
@@ -86,6 +87,9 @@ def problem(text: str) -> dict[str, Any]:
         for words, _, code in several:
             if words.casefold() == text.casefold():
                 return {**concept(Coding(code, ICD_10)), "text": words}
+    for illness in illnesses():
+        if text.casefold() in (each.casefold() for each in (illness.name, *illness.names.values())):
+            return {**concept(Coding(illness.code, ICD_10)), "text": text}
     return coded(text, ICD_10, "reason")
 
 

@@ -5,14 +5,17 @@ Rule: what was typed stands in the record already. An answer here puts another v
 
 from __future__ import annotations
 
+from contextlib import AsyncExitStack
 from typing import Any
 
 from aiohttp import web
 
+from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.visits.answers import Corrected, Recorded
 from p2pmed.medical.care.visits.pages import NUMBERS, Typed, before_visit, texts_of, typed_form
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.sentences import say
 from p2pmed.values import replace
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, picked_day
@@ -22,7 +25,9 @@ def add_saved_visit(site: Site) -> None:
     """``/p/HANDLE/visit/saved``."""
     saved = site.shared(Saved)
 
-    async def looked_at(request: web.Request) -> web.StreamResponse:
+    async def looked_at(
+        request: web.Request, fault: P2pmedError | None = None
+    ) -> web.StreamResponse:
         person = await site.person(request)
         visit = saved.visit(person.patient)
         before = await before_visit(site, person)
@@ -30,6 +35,12 @@ def add_saved_visit(site: Site) -> None:
         return site.show(
             request,
             "saved.html",
+            400 if fault else 200,
+            fault=fault,
+            held=await site.node.medicines.judge(
+                person.patient, visit.held if visit else (), opened=person.opened
+            ),
+            signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
             person=person,
             visit=visit,
             measured=shown,
@@ -41,6 +52,14 @@ def add_saved_visit(site: Site) -> None:
         typed = await typed_form(request)
         handle = request.match_info["handle"]
         await _correct(site, saved, site.handles.patient(handle), typed)
+        raise web.HTTPSeeOther(f"/p/{handle}/visit/saved")
+
+    async def answered(request: web.Request) -> web.StreamResponse:
+        handle = request.match_info["handle"]
+        try:
+            await _give(site, saved, site.handles.patient(handle), await typed_form(request))
+        except P2pmedError as error:
+            return await looked_at(request, error)
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved")
 
     async def slip(request: web.Request) -> web.StreamResponse:
@@ -63,8 +82,42 @@ def add_saved_visit(site: Site) -> None:
         raise web.HTTPSeeOther("/today")
 
     site.add("/p/{handle}/visit/next", lead, changes=planned, of="visits")
+    site.add("/p/{handle}/visit/give", looked_at, changes=answered, of="visits")
     site.add("/p/{handle}/visit/slip", slip, of="visits")
     site.add("/p/{handle}/visit/saved", looked_at, changes=corrected, of="visits")
+
+
+async def _give(site: Site, saved: Saved, patient: bytes, typed: Typed) -> None:
+    """Give a medicine that the last visit held, as a part of that visit; or leave it out."""
+
+    def one(name: str) -> str:
+        return next(iter(typed.get(name, ())), "")
+
+    visit, name = saved.visit(patient), one("give") or one("drop")
+    wish = next((each for each in visit.held if each.medicine == name), None) if visit else None
+    if visit is None or wish is None:
+        raise ConfigError(say("this medicine no longer waits here"), hint=say("look at the record"))
+    given = visit.given
+    if one("give"):
+        async with AsyncExitStack() as stack:
+            signing = site.node.sessions.signing
+            second = (
+                [await stack.enter_async_context(signing(one("words"), one("second")))]
+                if one("second")
+                else []
+            )
+            await site.node.medicines.give_one(
+                patient,
+                wish,
+                because=one("because"),
+                second=second,
+                happened="happened" in typed,
+                encounter={"reference": f"Encounter/{visit.encounter}"},
+            )
+        given = (*given, name)
+    held = tuple(each for each in visit.held if each is not wish)
+    stopped = {text: against for text, against in visit.stopped.items() if text != name}
+    saved.keep(patient, replace(visit, held=held, stopped=stopped, given=given), news=False)
 
 
 async def _correct(site: Site, saved: Saved, patient: bytes, typed: Typed) -> None:

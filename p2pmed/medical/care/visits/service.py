@@ -6,7 +6,7 @@ of it. Nothing that somebody typed stops the rest from being saved.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from datetime import date, timedelta
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, Unpack
@@ -88,12 +88,13 @@ from p2pmed.medical.patient.chart import (
     Pregnancy,
     State,
     age_of,
+    chart_of,
     could_bear,
 )
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
-from p2pmed.medical.supply.medicines.gate import Giving
+from p2pmed.medical.supply.medicines.gate import Giving, Judged
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, asdict, replace
@@ -172,6 +173,8 @@ class Numbers(TypedDict, total=False):
     arm: Annotated[str, Says(help="upper arm, round, cm", limit=32)]
     sugar: Annotated[str, Says(help="mmol/L, or Lo or Hi as the meter says", limit=32)]
     hba1c: Annotated[str, Says(help="long-term sugar, %", limit=32)]
+    womb: Annotated[str, Says(help="its height in a pregnancy, cm", limit=32)]
+    heart: Annotated[str, Says(help="the unborn baby's, a minute", limit=32)]
 
 
 class _Said(Discreet):
@@ -200,6 +203,7 @@ class _Answer(Discreet, kw_only=True):
     because: str
     second: Sequence[Signer]
     happened: bool
+    seen: Container[str] | None
 
 
 class Visits:
@@ -224,11 +228,16 @@ class Visits:
     @act(example="3f2a", words=words.before)
     async def before(self, patient: Patient) -> BeforeVisit:
         """What to know before a visit: last numbers, illnesses, medicines, signs to ask about."""
-        return await self.known_before(patient, await self._node.charts.read(patient))
+        return await self.known_before(patient, (), chart=await self._node.charts.read(patient))
 
-    async def known_before(self, patient: bytes, chart: Chart) -> BeforeVisit:
-        """The same from today's ``chart``, for callers that have opened the record."""
+    async def known_before(
+        self, patient: bytes, record: Sequence[Mapping[str, Any]], *, chart: Chart | None = None
+    ) -> BeforeVisit:
+        """The same from today's ``chart``, or from a ``record`` of FHIR resources that stand."""
         now = await self._standing(patient, None)
+        if chart is None:
+            who = {"gender": now.person.gender, "birthDate": now.person.birth_date}
+            chart = chart_of(who, ((b"", e) for e in record), EPOCH + timedelta(days=now.day))
         known = known_of(chart, EPOCH + timedelta(days=now.day))
         plans = [f for f in now.facts if f.what is What.PLANNED and f.mine and f.day > now.day]
         came = next((fact for fact in now.facts if fact.record == now.arrived), None)
@@ -514,6 +523,8 @@ class Visits:
         because: Because = "",
         second: Second = (),
         happened: Happened = False,
+        wishes: Annotated[Sequence[Wish], Says(hidden=True)] = (),
+        seen: Annotated[Container[str] | None, Says(hidden=True)] = None,
         at: When = None,
         **numbers: Unpack[Numbers],
     ) -> Recorded:
@@ -522,7 +533,11 @@ class Visits:
         A number that cannot be, or is unusual, becomes a question; all else is saved. So does
         a medicine that something speaks against: it is not written until that is answered. Raises
         ``ConfigError`` if nothing was said, or the next visit is no later day.
+
+        ``wishes`` are further medicines with their dose in fields. Given ``seen``, a medicine is
+        also held if the gate cannot check something of it that is not among these sentences.
         """
+        wanted = [*(Wish(medicine=text) for text in gives), *wishes]
         now = await self._standing(patient, self._undoubted(at))
         if isinstance(next_visit, After):
             next_visit += now.day - self._node.desk.days.this_day()
@@ -534,14 +549,14 @@ class Visits:
         _offer_words(written, now, said, danger)
         if next_visit is not None:
             written.add(self._planned(now, next_visit, [*reasons, *diagnoses], pregnant=expects))
-        if not (written or written.withheld or reasons or danger.level or gives or packs or done):
+        if not (written or written.withheld or reasons or danger.level or wanted or packs or done):
             raise ConfigError("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
-        answer = _Answer(because=because, second=second, happened=happened)
-        giving, refused = await self._hand_out(written, now, said, gives, packs, answer)
-        given = _given(gives, giving, refused)
+        answer = _Answer(because=because, second=second, happened=happened, seen=seen)
+        giving, held, refused = await self._hand_out(written, now, said, wanted, packs, answer)
+        given = _given(tuple(each.medicine for each in wanted), giving, refused)
         receipts = await self._finish(written, now, reasons)
-        secret, left_open = closed_and_open(said.texts, said.signs, (*gives, *takes), closed)
+        secret, left_open = closed_and_open(said.texts, said.signs, (*given, *takes), closed)
         return Recorded(
             receipt=receipts[-1],
             measured=_told(saved, measured, receipts, self._date(now.day)),
@@ -550,8 +565,10 @@ class Visits:
             planned=self._date(next_visit) if next_visit is not None else "",
             given=given,
             stopped={each.text: each.against for each in giving.stopped},
+            held=held,
+            encounter=now.about.visit,
             unchecked=giving.unchecked,
-            short=self._short(now, given, next_visit),
+            short=self._short(now, giving.given, next_visit),
             again=days_until_again(readings) if next_visit is None else 0,
             packs=refused,
             allergies=giving.despite,
@@ -561,6 +578,31 @@ class Visits:
             died=now.person.died,
             note=usual().note,
         )
+
+    async def preview(
+        self,
+        patient: bytes,
+        wishes: Sequence[Wish],
+        *,
+        words: Texts = (),
+        tests: Texts = (),
+        takes: Texts = (),
+        last_period: int | None = None,
+        weight: str = "",
+    ) -> tuple[Judged, ...]:
+        """What the gate says of medicines, given a visit that is being typed; nothing is written.
+
+        ``words`` are its reasons and diagnoses.
+        """
+        now = await self._standing(patient, None)
+        period = self._date(last_period) if last_period is not None else ""
+        extra = _findings(now, _Said(words, tests=tests, period=period))
+        extra += [
+            raw
+            for _, raw in fhir.numbers(now.about, self._read({"weight": weight}, now, sure=False))
+        ]
+        extra += [fhir.taken(now.about, text) for text in takes]
+        return await self._node.medicines.judge(patient, wishes, extra=extra)
 
     async def _judge(
         self, now: Standing, said: _Said, readings: Sequence[Reading]
@@ -574,9 +616,15 @@ class Visits:
         danger = _danger(now, pregnancy, signs, readings, pregnant=said.pregnant)
         return replace(said, signs=signs), danger, expects
 
-    def _short(self, now: Standing, gives: Texts, next_visit: int | None) -> dict[str, str]:
+    def _short(
+        self, now: Standing, given: Sequence[Judged], next_visit: int | None
+    ) -> dict[str, str]:
         """Medicines given that do not last until the next visit."""
-        ends = {drug: now.day + days for drug in gives if (days := days_of_supply(drug))}
+        ends = {
+            e.text: now.day + days
+            for e in given
+            if (days := e.amounts.days or days_of_supply(e.text))
+        }
         return {drug: self._date(day) for drug, day in ends.items() if day < (next_visit or 0)}
 
     async def _finish(self, written: VisitRecords, now: Standing, reasons: Texts) -> list[Receipt]:
@@ -593,20 +641,30 @@ class Visits:
         written: VisitRecords,
         now: Standing,
         said: _Said,
-        gives: Texts,
+        wishes: Sequence[Wish],
         packs: Texts,
         answer: _Answer,
-    ) -> tuple[Giving, Texts]:
+    ) -> tuple[Giving, tuple[Wish, ...], Texts]:
         """Medicines go through the gate, and packs then through ``node.drugs``: what became of
-        each, and the packs that the ledger refused, with the reason.
+        each, the loose ones that are held, and the packs that the ledger refused, with the reason.
         """
         medicines, drugs, about = self._node.medicines, self._node.drugs, now.about
         packs, extra = tuple(filter(str.strip, packs)), _findings(now, said)
+        gives = [each.medicine for each in wishes]
         named = bool(packs) and len(packs) == len(gives)
+        happened = answer.happened or now.day < self._node.desk.days.this_day()
+        wishes, unseen = () if named else wishes, list[Judged]()
+        if answer.seen is not None and not happened:
+            wishes = list(dict.fromkeys(each for each in wishes if each.medicine.strip()))
+            told = await medicines.judge(about.patient, wishes, extra=(*written.resources, *extra))
+            unseen = [e for e in told if any(gap not in answer.seen for gap in e.unchecked)]
+            passing = [w for w, one in zip(wishes, told, strict=True) if one not in unseen]
+        else:
+            passing = list(wishes)
         loose = await medicines.hand_out(
             written,
             about.patient,
-            [Wish(medicine=text) for text in (() if named else gives)],
+            passing,
             at=about.at,
             encounter=about.encounter,
             extra=extra,
@@ -614,8 +672,8 @@ class Visits:
             second=answer.second,
             happened=answer.happened,
         )
-        given, stopped, refused = list(loose.given), list(loose.stopped), []
-        happened = answer.happened or now.day < self._node.desk.days.this_day()
+        given, stopped, refused = list(loose.given), [*loose.stopped, *unseen], []
+        held = tuple(e.wish if not e.is_typed else Wish(medicine=e.text) for e in stopped)
         for code, drug in zip(packs, gives if named else [""] * len(packs), strict=True):
             try:
                 checked = drugs.verify(code, patient=about.patient)
@@ -643,7 +701,7 @@ class Visits:
                     refused.append(f"{drug or code}: {handed.receipt.meaning}")
             except P2pmedError as error:
                 refused.append(f"{drug or code}: {error}")
-        return Giving(given=tuple(given), stopped=tuple(stopped)), tuple(refused)
+        return Giving(given=tuple(given), stopped=tuple(stopped)), held, tuple(refused)
 
     def _planned(
         self, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool

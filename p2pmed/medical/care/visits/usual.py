@@ -107,6 +107,17 @@ class Pregnancy(Value, kw_only=True):
     """From that week on."""
 
 
+class Flow(Value, kw_only=True):
+    """What the form of one kind of visit shows at once."""
+
+    reasons: tuple[str, ...] = ()
+    measurements: tuple[str, ...] = ()
+    """Those that nobody else is asked for."""
+    tests: tuple[str, ...] = ()
+    illnesses: tuple[str, ...] = ()
+    """By ICD-10."""
+
+
 class Usual(Value, kw_only=True):
     """The whole file."""
 
@@ -117,6 +128,7 @@ class Usual(Value, kw_only=True):
     """How codes begin whose words stand on no list."""
     private_words: tuple[str, ...]
     measurements: tuple[Measurement, ...]
+    flows: dict[str, Flow]
     signs: tuple[Signs, ...]
     values: tuple[Alarm, ...]
     thin: tuple[tuple[Decimal, Decimal], ...]

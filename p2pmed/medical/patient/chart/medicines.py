@@ -91,7 +91,7 @@ def medicines_of(
         same.setdefault(medicine_of(each), []).append((begun, each))
     kept = [item for group in same.values() for item in _not_replaced(group, today)]
     ends = [end for end in (_stop(*each) for each in stops) if "" < end.day <= str(today)]
-    kept = [_after(each, ends, [one for one in barred if bars(one, each)]) for each in kept]
+    kept = [_after(each, ends, (one for one in barred if bars(one, each))) for each in kept]
     return listed(
         (each for each in kept if each.state is not State.NONE),
         (each for each in kept if each.state is State.NONE),
@@ -139,13 +139,13 @@ def _stop(record: bytes, members: Mapping[str, Any]) -> Item:
     return replace(item, day=next(ends, "") or item.day)
 
 
-def _after(item: Item, stops: Sequence[Item], barred: Sequence[Item]) -> Item:
+def _after(item: Item, stops: Sequence[Item], bars: Iterable[Item]) -> Item:
     """A medicine after its ``stops``, and after what bars it. One that was given although the
     allergy was known is taken, and in conflict.
     """
     if any(_is_stopped_by(item, each) for each in stops):
         return replace(item, state=State.NONE, ended=Ended.RECORD)
-    if item.state is State.NONE or not barred:
+    if item.state is State.NONE or not (barred := list(bars)):
         return item
     if any(each.day and item.is_before(each, if_unsure=True) for each in barred):
         return replace(item, state=State.NONE, ended=Ended.ALLERGY)

@@ -13,6 +13,7 @@ from p2pmed.medical.fhir.display import Described, describe
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import (
+    ALLERGY,
     GONE,
     Chart,
     Ended,
@@ -25,7 +26,7 @@ from p2pmed.medical.patient.chart import (
     words,
 )
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
-from p2pmed.medical.patient.chart.medicines import dose_text
+from p2pmed.medical.patient.chart.medicines import bars_by_name, dose_text
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import describe_items
 from p2pmed.medical.record.timeline import Mark
@@ -126,7 +127,14 @@ class Charts:
             day or today(self._node),
             closed=opened.closed,
             died=opened.died,
+            bars=self.bars,
         )
+
+    def bars(self, barred: Item, medicine: Item) -> bool:
+        """Whether something that must not be given bars a medicine, by its name or its group."""
+        is_allergy = barred.resource.get("resourceType") == ALLERGY
+        by_group = is_allergy and self._node.medicines.bars(barred.name, medicine.name)
+        return by_group or bars_by_name(barred, medicine)
 
     async def died(self, patient: bytes, *, unnamed: bool = False) -> str:
         """The chart's ``died`` alone, by any of the person's registrations; no record is opened.

@@ -128,7 +128,15 @@ class Summaries:
         kept = list(self._kept(items, opened))
         named = await with_shared_drugs(self._node, {each.record: each.members for each in kept})
         kept = [replace(each, members=named[each.record]) for each in kept]
-        return assemble(patient, kept, maker=self.maker(), closed=closed, made_ms=made_ms, who=who)
+        return assemble(
+            patient,
+            kept,
+            maker=self.maker(),
+            closed=closed,
+            made_ms=made_ms,
+            who=who,
+            bars=self._node.charts.bars,
+        )
 
     async def printed(
         self, patient: bytes, *, items: Sequence[TimelineItem] = ()

@@ -27,6 +27,7 @@ from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day, read_skeleton
 from p2pmed.medical.patient.chart import MEDICINES, chart_of
+from p2pmed.medical.patient.chart.medicines import Bars, bars_by_name
 from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
 from p2pmed.values import Discreet, Mutable, field, replace
@@ -90,6 +91,7 @@ def assemble(
     closed: int = 0,
     made_ms: int | None = None,
     who: bytes = b"",
+    bars: Bars = bars_by_name,
 ) -> Summary:
     """The summary of a person: ``kept`` in causal order, with a Patient among them.
 
@@ -102,7 +104,7 @@ def assemble(
             "a summary needs the patient's demographics", hint="ask the patient for a grant of them"
         )
     patient = next((each for each in patients if each.record == who), patients[-1])
-    document = _Document(pseudonym, patient, kept, maker, closed, References(kept))
+    document = _Document(pseudonym, patient, kept, maker, closed, References(kept), bars)
     newest = max(each.recorded_ms for each in kept)
     made = newest if made_ms is None else made_ms
     headings = tuple(document.headings(EPOCH + timedelta(milliseconds=made + LAST_ZONE_MS)))
@@ -124,12 +126,13 @@ class _Document(Mutable):
     maker: Maker
     closed: int
     references: References[Kept]
+    bars: Bars
     told: dict[bytes, Described] = field(default_factory=dict)
 
     def _placed(self, day: date) -> dict[str, list[Kept]]:
         """Records by their section, as the chart of ``day`` has them."""
         named = [(each.record, self.references.named(each)) for each in self.kept]
-        chart = chart_of(self.patient.members, named, day)
+        chart = chart_of(self.patient.members, named, day, bars=self.bars)
         medicines = (*chart.medicines.items, *(e for e in chart.medicines.past if not e.ended))
         listed = {each.record for each in medicines}
         past = {each.record for each in chart.problems.past}

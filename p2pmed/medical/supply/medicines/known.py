@@ -17,7 +17,7 @@ from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Item, Source, State
+from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
 from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.values import Discreet
@@ -103,7 +103,11 @@ def known_of(chart: Chart, records: Iterable[Source], today: date, *, closed: bo
     """What ``chart`` says for the gate; of its ``records`` only the kidneys' value is read here."""
     barred = chart.must_not_have
     allergies, taken = list[Allergy](), list[Taken]()
-    for item in sorted((*barred.items, *chart.medicines.items), key=lambda each: each.record):
+    # Nobody has recorded yet that these were stopped, so they may still be taken.
+    unsure = (each for each in chart.medicines.past if each.ended is Ended.ALLERGY)
+    for item in sorted(
+        (*barred.items, *chart.medicines.items, *unsure), key=lambda each: each.record
+    ):
         kind = item.resource.get("resourceType")
         if kind == ALLERGY:
             allergies.append(_allergy(item.name, item.resource))

@@ -24,6 +24,7 @@ from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.record.access.medicine_names import with_card
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
@@ -42,7 +43,7 @@ from p2pmed.medical.supply.medicines.answers import (
 )
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lots
-from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, check, named_in
+from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, bars, check, named_in
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, for_others, is_delicate
 from p2pmed.medical.supply.medicines.known import Known, Taken, known_of
 from p2pmed.medical.supply.medicines.quantities import Unit, unit_in
@@ -67,6 +68,7 @@ from p2pmed.wire import cbor
 from p2pmed.wire.hashing import digest
 
 if TYPE_CHECKING:
+    from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.ports import Records
 
 BOOK_S: Final = 3_600
@@ -99,6 +101,10 @@ class Medicines:
         return listing.tables_at(self._node.state(), self._place)
 
     # --- the list ---------------------------------------------------------------------------
+
+    def bars(self, allergy: str, medicine: str) -> bool:
+        """Whether a medicine contains what an allergy names, or belongs to its group."""
+        return bars(allergy, medicine)
 
     def rows(self) -> dict[str, Medicine]:
         """The whole list by code, withdrawn rows too."""
@@ -350,16 +356,18 @@ class Medicines:
         extra: Sequence[bytes] = (),
         day: date | None = None,
         source: End | None = None,
+        opened: Opened | None = None,
     ) -> tuple[Judged, ...]:
         """Check medicines that are given together, against the chart and each other.
 
-        ``extra`` are FHIR resources that are written with them, such as today's weight.
+        ``extra`` are FHIR resources that are written with them, such as today's weight;
+        ``opened`` is the record, if the caller has it.
         """
         wishes = [each for each in dict.fromkeys(wishes) if each.medicine.strip()]
         if not wishes:
             return ()
         day = day or today(self._node)
-        known, found = await self._known(patient, day, extra), list[Judged]()
+        known, found = await self._known(patient, day, extra, opened), list[Judged]()
         for wish in wishes:
             one, order = self._planned(wish)
             lots, of_lots, gaps = self.lots_for(one, day, source)
@@ -447,7 +455,7 @@ class Medicines:
         return whole, for_others(whole, check(order, known[1], tables).plus(more, gaps))
 
     async def _known(
-        self, patient: bytes, day: date, extra: Sequence[bytes]
+        self, patient: bytes, day: date, extra: Sequence[bytes], opened: Opened | None = None
     ) -> tuple[Known, Known]:
         """By all that opens here, and by those records alone that tell no secret.
 
@@ -455,12 +463,13 @@ class Medicines:
         """
         node = self._node
         with node.reads.unnamed():
-            opened = await node.charts.open(patient)
+            opened = opened or await node.charts.open(patient)
         closed, records = opened.closed or opened.registration == b"{}", opened.records
         chart = node.charts.of(opened, day=day, unwritten=extra)
         whole = known_of(chart, records, day, closed=closed)
         lists = chart.must_not_have, chart.medicines
         used = {item.record for each in lists for item in each.items}
+        used |= {item.record for item in chart.medicines.past if item.ended is Ended.ALLERGY}
         used |= {*chart.pregnancy.records, *chart.weight.records, *whole.filtration_from}
         secret = {
             record

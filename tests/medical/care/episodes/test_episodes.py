@@ -59,6 +59,22 @@ async def test_a_stop_ends_a_medicine_and_its_prescription(opened_at):
     assert [line for line in summary["medications"] if "Metformin" not in line] == []
 
 
+async def test_a_change_is_checked_before_anything_is_stopped(clinic):
+    """The page says first what the gate says; a medicine that it stops changes nothing."""
+    node = clinic.node
+    _, path, _ = await clinic.post("/register", name="Khin Oo", sex="male", years="70")
+    [patient], five, ten = node.patients.known(), "Amlodipine 5 mg", "Amlodipine 10 mg, 1 a day"
+    await node.medicines.adopt()
+    await node.visits.record(patient, takes=(five,), at=ago(node, 9))
+    await clinic.post(f"{path}/allergy", to="penicillin", reaction="swollen face")
+    with pytest.raises(ConfigError, match="penicillin"):
+        await node.episodes.change(patient, "amlodipine", "Amoxicillin 250 mg", because="so")
+    _, _, page = await clinic.post(f"{path}/end", change=five, to=ten)
+    assert ('name="shown"' in page, await names(node, patient, "medicines")) == (True, [five])
+    await clinic.post(f"{path}/end", change=five, to=ten, shown=ten)
+    assert await names(node, patient, "medicines") == [ten]
+
+
 async def test_a_birth_ends_the_pregnancy_and_links_mother_and_twins(opened_at):
     """The same birth is not recorded twice, and the danger limits hold for six weeks."""
     node = await opened_at("clinic")

@@ -95,7 +95,7 @@ async def test_who_waited_was_not_corrected(served: Any) -> None:
     handle = re.search(r'class="name" href="(/p/[\w-]+)"', today)[1]
     await page(client, f"{handle}/arrive", sign=["Bleeds heavily"], pregnant=["1"])
     _, form = await page(client, f"{handle}/visit")
-    assert re.search(r'name="pregnant" value="1" checked', form)
+    assert '<details id="danger" open>' in form
     assert "In labour" in form
     await page(client, f"{handle}/visit", upper=["120"], done=["treated"])
     _, told = await page(client, handle)

@@ -10,6 +10,7 @@ import pytest
 from window import PASSPHRASE
 
 from p2pmed.errors import ConfigError
+from p2pmed.medical.care.visits.medicine_fields import repeated
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.web.pages import visitors
 from p2pmed.web.server import serve_http
@@ -163,3 +164,25 @@ async def test_a_visit_is_moved_whole_and_judged_for_the_right_patient(clinic: A
     await node.visits.withdraw(moved.id, reason="never-happened")
     hers = await node.visits.before(right)
     assert (hers.problems, hers.danger, hers.planned) == ((), (), "")
+
+
+async def test_a_medicine_waits_for_its_answer_and_no_danger_sign_waits_for_it(clinic: Any) -> None:
+    """What the form had not said waits too; given afterwards, it belongs to the visit."""
+    path, patient = await _registered(clinic)
+    node, zinc = clinic.node, {"medicine": "Zinc 20 mg", "dose": "1", "times": "1", "days": "10"}
+    await node.medicines.adopt()
+    await clinic.post(f"{path}/allergy", to="penicillin", reaction="could not breathe")
+    status, _, _ = await clinic.post(f"{path}/visit", sign="Has a fit now", **zinc | {"days": "x"})
+    assert (status, (await node.visits.today()).waiting[0].level) == (400, "first")
+    _, _, page = await clinic.post(f"{path}/visit", medicine="Amoxicillin 250 mg", then="refer")
+    assert "Do not give" in page.partition("Not given")[2]
+    status, _, _ = await clinic.post(f"{path}/visit/give", give="Amoxicillin 250 mg", because="so")
+    assert (status, (await node.charts.read(patient)).medicines.items) == (400, ())
+    _, _, page = await clinic.post(f"{path}/visit", reason="Diarrhoea", seen="", **zinc)
+    assert "Not checked" in page.partition("Not given")[2]
+    _, _, page = await clinic.post(f"{path}/visit/give", give="Zinc 20 mg")
+    assert "Not given" not in page
+    again = repeated(await node.charts.read(patient), "Zinc 20 mg")
+    assert (again.dose, again.times, again.days) == ("1", 1, 10)
+    await clinic.post(await _entry(clinic, path, "Diarrhoea"), act="error", reason="written-twice")
+    assert (await node.charts.read(patient)).medicines.items == ()

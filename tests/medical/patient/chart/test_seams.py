@@ -1,6 +1,6 @@
 """Seams between functions: a fact that is recorded in one place is heeded in another.
 
-The seams are numbered; those at the other doors of a medicine are tested with the gate.
+Each of the 26 is one example of its kind. ``test_doors.py`` crosses all facts with all doors.
 """
 
 from __future__ import annotations
@@ -10,15 +10,24 @@ from datetime import timedelta
 
 import pytest
 
+from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
+from p2pmed.medical.care.referrals.pages import _along
 from p2pmed.medical.care.visits.danger import OUTCOME
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed_fields import reference
+from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.web.pages.person import person_of
+
+VERIFIED = "http://terminology.hl7.org/CodeSystem/allergyintolerance-verification"
 
 
 @pytest.fixture
 async def node(opened_at):
-    return await opened_at("clinic")
+    node = await opened_at("clinic")
+    await node.medicines.adopt()
+    return node
 
 
 async def somebody(node, age="27", gender="female", **more):
@@ -36,6 +45,26 @@ async def add(node, patient, kind, **members):
     return await node.patients.add(raw.encode(), patient=patient)
 
 
+async def stopped(door):
+    """What the gate says where a reason alone would not be enough."""
+    with pytest.raises(Against) as refusal:
+        await door
+    assert refusal.value.grave
+    return str(refusal.value)
+
+
+def prescribed(node, patient, medicine, dose="1", **more):
+    return node.prescriptions.issue(patient, medicine, dose, times=2, days=3, **more)
+
+
+async def held(node, patient, medicine, **more):
+    """What a visit says against a medicine that it does not write, though a reason is given."""
+    visit = await node.visits.record(patient, gives=(medicine,), because="I want to", **more)
+    items = await node.timelines.of(patient)
+    assert "MedicationDispense" not in [each.kind for each in items]
+    return " ".join(visit.stopped[medicine])
+
+
 async def test_seam_01_the_antenatal_form_makes_170_over_115_a_danger_sign(node, opened_at, meet):
     """And a referral is then an emergency, unless somebody says otherwise."""
     patient = await somebody(node)
@@ -46,6 +75,36 @@ async def test_seam_01_the_antenatal_form_makes_170_over_115_a_danger_sign(node,
     await node.referrals.send(patient, "shan/county", reason="Pressure")
     urgencies = [each.row.urgency for each in node.referrals.all()]
     assert urgencies == [Urgency.EMERGENCY, Urgency.ROUTINE]
+
+
+async def test_seam_02_a_positive_test_stops_a_prescription_of_warfarin(node):
+    """The test was done at a visit."""
+    patient = await somebody(node)
+    await node.visits.record(patient, tests=("Pregnancy test: positive",))
+    await stopped(prescribed(node, patient, "Warfarin 5 mg"))
+
+
+async def test_seam_03_a_coded_pregnancy_asks_before_a_measles_vaccine(node):
+    """Nothing is written meanwhile."""
+    patient = await somebody(node)
+    await node.visits.record(patient, diagnoses=("Expecting (Z34.9)",))
+    with pytest.raises(ConfigError, match="pregnan"):
+        await node.vaccines.give(patient, "Measles-rubella")
+    assert "Immunization" not in [each.kind for each in await node.timelines.of(patient)]
+
+
+async def test_seam_04_a_medicine_barred_from_week_20_is_a_note_in_week_10(node):
+    """In week 24 it needs an answer."""
+    early, late, day = await somebody(node), await somebody(node), node.desk.days.this_day()
+    await node.visits.record(early, last_period=day - 70)
+    await node.visits.record(late, last_period=day - 168)
+    first, second = [await node.medicines.check(e, "Ibuprofen 200 mg") for e in (early, late)]
+    assert (first.against, bool(first.notes), bool(second.against)) == ((), True, True)
+
+
+async def test_seam_05_a_coded_pregnancy_stops_warfarin_that_is_typed_in_a_visit(node):
+    """Also if the same visit is the first to say so."""
+    assert await held(node, await somebody(node), "warfarin", diagnoses=("Expecting (Z34.9)",))
 
 
 async def test_seam_06_a_period_45_weeks_ago_makes_the_visit_ask_for_the_outcome(node):
@@ -74,6 +133,12 @@ async def test_seam_08_58_breaths_at_about_three_years_are_a_danger_sign(node):
     assert len((await node.visits.today()).waiting) == 2
 
 
+async def test_seam_09_a_child_of_about_eight_months_is_listed_for_its_vaccines(node):
+    """Nobody knows its day of birth."""
+    patient = await somebody(node, "8m")
+    assert [each.patient for each in (await node.vaccines.due()).people] == [patient]
+
+
 async def test_seam_10_where_the_age_decides_it_is_asked_for(node):
     """45 breaths are fast from 12 months on; a year of birth may mean either side."""
     patient = await somebody(node, birth_date=str(today(node).year - 1))
@@ -81,6 +146,100 @@ async def test_seam_10_where_the_age_decides_it_is_asked_for(node):
     danger = (await node.visits.record(patient, breaths="45", at=at)).danger
     assert danger.again[0].startswith("How old?")
     assert danger.level == "next"
+
+
+async def test_seam_11_without_age_and_weight_a_dose_is_not_called_checked(node):
+    """The gap is named."""
+    patient = await somebody(node, birth_date="unknown")
+    check = await node.medicines.check(patient, "Paracetamol 500 mg", "1", times=3, days=3)
+    assert "dose" not in check.checked
+    assert any(each.startswith("dose") for each in check.unchecked) or check.against
+
+
+async def test_seam_12_a_doubted_weight_is_weighed_again_before_prescribing(node):
+    """42 kg at three years raises no limit."""
+    patient = await somebody(node, "3")
+    assert (await node.visits.record(patient, weight="42")).questions
+    with pytest.raises(Against, match=r"(?i)weigh"):
+        await prescribed(node, patient, "Paracetamol 500 mg")
+
+
+async def test_seam_13_an_overdose_for_12_kg_is_stopped_in_the_visit_that_weighs(node):
+    """The weight is saved."""
+    patient, line = await somebody(node, "3"), "Paracetamol 500 mg, 2 tablets 4 times a day"
+    assert "times the most" in await held(node, patient, line, weight="12")
+    assert (await node.charts.show(patient)).grams == 12_000
+
+
+async def test_seam_14_a_weight_at_two_months_gives_no_dose_at_six(node):
+    """The chart says so too."""
+    patient = await somebody(node, birth_date=str(today(node) - timedelta(days=185)))
+    await node.visits.record(patient, weight="5", at=ago(node, 120))
+    with pytest.raises(Against, match=r"(?i)weigh"):
+        await prescribed(node, patient, "Paracetamol 100 mg", "1/2")
+    assert (await node.charts.show(patient)).weigh_again
+
+
+async def test_seam_15_an_allergy_after_prescribing_stops_the_filling(node):
+    """And the chart no longer has the medicine as one that is taken."""
+    patient = await somebody(node, gender="male")
+    issued = await prescribed(node, patient, "Amoxicillin 250 mg", pharmacy="shan/mu")
+    await add(
+        node,
+        patient,
+        "AllergyIntolerance",
+        code={"text": "Penicillin"},
+        recordedDate=str(today(node)),
+    )
+    assert "Penicillin" in await stopped(node.prescriptions.give(issued.number))
+    medicines = (await node.charts.show(patient)).medicines
+    assert (len(medicines.lines), len(medicines.stopped)) == (0, 1)
+
+
+async def test_seam_16_a_penicillin_allergy_stops_loose_penicillin_v(node):
+    """From the store room."""
+    patient, name = await somebody(node), "Phenoxymethylpenicillin 250 mg"
+    await node.stock.receive(name, "1000", lot="L1", expiry="2099-03")
+    await add(node, patient, "AllergyIntolerance", code={"text": "Penicillin"})
+    await stopped(node.stock.move(name, "20", patient=patient))
+
+
+async def test_seam_17_an_allergy_to_a_vaccine_stops_that_vaccine(node):
+    """Under another of its names."""
+    patient = await somebody(node, "1")
+    await add(node, patient, "AllergyIntolerance", code={"text": "MMR"})
+    with pytest.raises(ConfigError, match="This contains it"):
+        await node.vaccines.give(patient, "Measles-rubella")
+
+
+async def test_seam_18_an_allergy_in_chinese_stops_amoxicillin_in_a_new_clinic(opened_at):
+    """It has adopted no table."""
+    node = await opened_at("new")
+    patient = await somebody(node)
+    await add(node, patient, "AllergyIntolerance", code={"text": "青霉素"})
+    assert "青霉素" in await held(node, patient, "Amoxicillin 250 mg, 21 tablets")
+
+
+async def test_seam_19_a_refuted_allergy_is_silent(node):
+    """At a visit, on a prescription, and on the chart."""
+    patient, refuted = (
+        await somebody(node, gender="male"),
+        {"coding": [{"system": VERIFIED, "code": "refuted"}]},
+    )
+    await add(
+        node, patient, "AllergyIntolerance", code={"text": "Penicillin"}, verificationStatus=refuted
+    )
+    await prescribed(node, patient, "Penicillin V 250 mg")
+    visit = await node.visits.record(patient, gives=("Amoxicillin 250 mg, 21 tablets",))
+    assert "Penicillin." not in str(visit.stopped)
+    assert (await node.charts.show(patient)).must_not_have.lines == ()
+
+
+async def test_seam_20_warfarin_stops_ibuprofen_in_a_visit(node):
+    """She said at an earlier visit that she takes it."""
+    patient = await somebody(node, "70")
+    await node.visits.record(patient, takes=("Warfarin 5 mg",), at=ago(node, 40))
+    assert "bleeding" in await held(node, patient, "Ibuprofen 200 mg, 10 tablets")
 
 
 async def test_seam_21_a_new_dose_replaces_the_old_one_everywhere(node):
@@ -102,6 +261,56 @@ async def test_seam_22_malaria_of_half_a_year_ago_is_past(node):
     assert (await node.visits.before(patient)).problems == ("Asthma",)
     lines = {e.section.name: e.lines for e in (await node.summaries.assemble(patient)).headings}
     assert (len(lines["problems"]), lines["past_problems"][0][11:]) == (1, "Malaria [past]")
+
+
+async def test_seam_23_a_medicine_labelled_hiv_is_named_on_no_sheet_and_in_no_letter(
+    node, opened_at, meet
+):
+    """The letter is one for which nobody chose that record."""
+    patient, county = (
+        await somebody(node, "70"),
+        await opened_at("county", "hospital", "shan/county"),
+    )
+    label = {"system": "http://terminology.hl7.org/CodeSystem/v3-ActCode", "code": "HIV"}
+    drug = {"medicationCodeableConcept": {"text": "Dolutegravir 50 mg"}, "status": "active"}
+    await add(node, patient, "MedicationStatement", meta={"security": [label]}, **drug)
+    await node.visits.record(patient, takes=("Metformin 500 mg",))
+    issued = await prescribed(node, patient, "Paracetamol 500 mg", because="pain")
+    assert "Dolutegravir" not in str(plain(node.prescriptions.sheet(issued.number)))
+    await meet(node, county)
+    along = _along(node, await person_of(node, patient, ""), frozenset({"needed", "results"}))
+    sent = await node.referrals.send(patient, "shan/county", reason="Hip", records=along)
+    await meet(node, county)
+    letter = str(plain(await county.referrals.show(sent.receipt.id)))
+    assert ("Metformin" in letter, "Dolutegravir" in letter) == (True, False)
+
+
+async def test_seam_24_a_recalled_lot_of_loose_tablets_is_stopped_in_a_visit(node):
+    """It is the only tin."""
+    await node.stock.receive("Zinc 20 mg", "100", lot="L1", expiry="2099-03")
+    await node.medicines.recall("Zinc 20 mg", "L1", "contamination")
+    assert "recall" in await held(node, await somebody(node), "Zinc 20 mg, 10 tablets")
+
+
+async def test_seam_25_tetanus_on_the_antenatal_form_is_one_dose_on_the_card(node):
+    """As if it had been given on the vaccines' page."""
+    patient = await somebody(node)
+    await node.forms.fill(
+        patient, "Antenatal contact", {"danger": ["None"], "given": ["Tetanus vaccine"]}
+    )
+    card = await node.vaccines.show(patient)
+    assert len([*card.others, *(dose for line in card.lines for dose in line.doses)]) == 1
+
+
+async def test_seam_26_twenty_tablets_of_a_visit_count_once(node):
+    """On the shelf, in the stock book that an order rests on, and for a claim."""
+    patient = await somebody(node)
+    await node.stock.receive("Zinc 20 mg", "100", lot="L1", expiry="2099-03")
+    await node.visits.record(patient, gives=("Zinc 20 mg, 20 tablets",))
+    assert node.medicines.find("Zinc 20").medicines[0].stock == 80
+    await node.medicines.book()
+    await node.medicines.book()
+    assert node.medicines.find("Zinc 20").medicines[0].stock == 80
 
 
 async def test_the_emergency_card_has_the_chart_s_allergies_and_no_secret(node):

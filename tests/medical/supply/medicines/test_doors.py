@@ -197,6 +197,13 @@ async def by_moving(case: Case) -> str:
     return " ".join((await case.node.visits.move(said.receipt.id, case.patient)).against)
 
 
+async def by_changing(case: Case) -> str:
+    await case.node.visits.record(case.patient, takes=("Zinc 20 mg",))
+    await case.record()
+    await case.node.episodes.change(case.patient, "zinc", f"{case.medicine}, {DOSE}")
+    return ""
+
+
 def happened(door: Any) -> Any:
     return lambda case: door(case, happened=True)
 
@@ -209,6 +216,7 @@ PLANNED = {
     "drugs.dispense": by_counter,
     "drugs.dispense, for a paper prescription": lambda c: by_counter(c, prescription=bytes(32)),
     "medicines.give": by_list,
+    "episodes.change": by_changing,
     "stock.move": by_store,
     "vaccines.give": by_vaccinating,
 }
@@ -319,7 +327,7 @@ async def test_without_the_fact_every_door_gives(node: Any, door: str) -> None:
     said, case = await attempt(node, door, allergy("sulfa"), medicine, child=False)
     written = await case.written()
     assert not said
-    assert {*written} & {*GIVEN, "MedicationRequest"}
+    assert {*written} & {*GIVEN, "MedicationRequest", "MedicationStatement"}
     assert "DetectedIssue" not in written
 
 
@@ -350,7 +358,7 @@ BODIES = {
 }
 NOT_GIVING = {
     *("medicines.check", "vaccines.elsewhere", "vaccines.skip", "drugs.verify"),
-    *("episodes.stop", "chart.stop"),
+    *("episodes.stop",),
 }
 """Acts that name a patient and a medicine, and hand out nothing."""
 

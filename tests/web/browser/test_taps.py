@@ -1,0 +1,148 @@
+"""How many taps a visit takes in a real browser on a phone, from *Today* until it is saved.
+
+A tap is a press on a button, link or choice, on a field that does not have the cursor, or on a
+suggestion; so is the Enter that sends a search. Typing and scrolling are not counted.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+from window import PASSPHRASE, PHONE
+
+from p2pmed.medical.clinic_time import today
+
+
+class Thumb:
+    """Counts what it presses."""
+
+    def __init__(self, browser: Any) -> None:
+        self.browser, self.taps = browser, 0
+
+    async def begin(self, url: str, name: str) -> None:
+        """Open the visit's form, in which no medicine and no finding is chosen."""
+        await self.browser.size(*PHONE)
+        await self.browser.go(f"{url}/today")
+        await self.browser.enter("[name=words]", PASSPHRASE)
+        await self.find(name)
+        await self.press("[href$='/visit']")
+        chosen = "[name=give], [name=sign], [name=diagnosis], [name^='test ']:not([value=''])"
+        assert await self.browser.count(f":is({chosen}):checked") == 0
+        assert await self.browser.run("return document.documentElement.scrollWidth") <= PHONE[0]
+
+    async def find(self, name: str) -> None:
+        self.taps += not await self._has_cursor("#who")
+        await self.browser.enter("#who", name)
+        self.taps += 1
+
+    async def tap(self, css: str) -> None:
+        """What is folded away cannot be tapped."""
+        await self.browser.run(
+            f"document.querySelector({css!r}).scrollIntoView({{block: 'center'}})"
+        )
+        await self.browser.click(css)
+        self.taps += 1
+
+    async def press(self, css: str) -> None:
+        async with self.browser.next_page():
+            await self.tap(css)
+
+    async def choose(self, name: str, value: str) -> None:
+        await self.tap(f"label:has(> [name='{name}'][value='{value}'])")
+
+    async def type(self, name: str, text: str) -> None:
+        if not await self._has_cursor(f"[name={name}]"):
+            await self.tap(f"[name={name}]")
+        await self.browser.keys(text)
+
+    async def give(self, typed: str, dose: str, times: str, days: str) -> None:
+        """WebDriver cannot reach the browser's own list of suggestions: this does what it does."""
+        await self.type("medicine", typed)
+        await self.browser.run(
+            "const field = document.activeElement, inputType = 'insertReplacementText';"
+            "field.value = [...field.list.options]"
+            "  .find(e => e.value.startsWith(field.value)).value;"
+            "field.dispatchEvent(new InputEvent('input', {bubbles: true, inputType}))"
+        )
+        self.taps += 1
+        for name, text in (("dose", dose), ("times", times), ("days", days)):
+            await self.type(name, text)
+
+    async def _has_cursor(self, css: str) -> bool:
+        return await self.browser.run(f"return document.activeElement.matches({css!r})")
+
+
+async def patient_of(node: Any, days: int) -> bytes:
+    await node.medicines.adopt()
+    born = (today(node) - timedelta(days=days)).isoformat()
+    return (await node.patients.receive(family="Mei", gender="female", birth_date=born)).patient
+
+
+async def test_a_sick_child_takes_twelve_taps(browser: Any, served: Any) -> None:
+    """Complaint, sign, two numbers, test, illness and a medicine with its dose."""
+    (node, url), thumb = served, Thumb(browser)
+    child = await patient_of(node, 900)
+    await thumb.begin(url, "Mei")
+    headings = await browser.run("return [...document.querySelectorAll('form h2')].map(e => e.id)")
+    assert headings[:6] == ["why", "signs", "tests", "found", "drugs", "next"]
+    await thumb.choose("reason", "Fever")
+    await thumb.choose("sign", "Had fits")
+    await thumb.type("temperature", "39.1")
+    await thumb.type("weight", "12")
+    await thumb.choose("test Malaria test", "positive")
+    await thumb.choose("diagnosis", "Malaria")
+    await thumb.give("Paracetamol 500", "1/4", "3", "4")
+    await browser.find("#judged [data-amount='3']")
+    await thumb.press(".save [value=refer]")
+    assert thumb.taps <= 12
+    chart = await node.charts.read(child)
+    assert (chart.weight.grams, chart.problems.items[0].name) == (12_000, "Malaria")
+    assert chart.medicines.items[0].name.startswith("Paracetamol 500")
+    assert (await node.visits.today()).waiting[0].danger == ("Had fits",)
+    assert "/refer?for=" in await browser.address()
+
+
+async def test_an_antenatal_contact_takes_twelve_taps(browser: Any, served: Any) -> None:
+    """Pressure, weight, womb, the baby's heart, urine and iron; the next contact is planned."""
+    (node, url), thumb = served, Thumb(browser)
+    woman, days = await patient_of(node, 9_000), node.desk.days
+    begun = days.this_day() - 30 * 7
+    await node.visits.record(woman, last_period=begun, at=days.begins_ms(begun + 140))
+    await thumb.begin(url, "Mei")
+    await thumb.choose("reason", "Pregnancy check")
+    await thumb.type("upper", "11874")
+    for name, number in (("weight", "61"), ("womb", "29"), ("heart", "140")):
+        await thumb.type(name, number)
+    await thumb.choose("test Urine strip, protein", "negative")
+    await thumb.give("Iron", "1", "1", "30")
+    await browser.find("#judged [data-amount='30']")
+    await thumb.press(".save .go")
+    assert (thumb.taps <= 12, await browser.address()) == (True, f"{url}/today")
+    saved = await node.visits.before(woman)
+    assert [each.name for each in saved.measured] == ["upper", "lower", "weight", "womb", "heart"]
+    assert (len(saved.medicines), saved.planned) == (1, str(today(node) + timedelta(weeks=4)))
+
+
+async def test_a_follow_up_takes_five_taps_and_undoing_it_three(browser: Any, served: Any) -> None:
+    """The undoing is counted from the patient's page."""
+    (node, url), thumb = served, Thumb(browser)
+    patient, days = await patient_of(node, 21_000), node.desk.days
+    gives, at = ("Amlodipine 5 mg, 30 tablets",), days.begins_ms(days.this_day() - 28)
+    await node.visits.record(patient, diagnoses=("Hypertension",), gives=gives, at=at)
+    before = await node.visits.before(patient)
+    await thumb.begin(url, "Mei")
+    await thumb.type("upper", "13884")
+    await thumb.choose("give", gives[0])
+    await thumb.press(".save .go")
+    assert (thumb.taps <= 5, await browser.address()) == (True, f"{url}/today")
+    assert (await node.visits.before(patient)).planned
+    await thumb.find("Mei")
+    thumb.taps = 0
+    lines = "[...document.querySelectorAll('.log p')]"
+    await browser.run(f"{lines}.find(e => /^Visit/.test(e.innerText)).id = 'visit'")
+    await thumb.press("#visit a")
+    await thumb.tap("[aria-labelledby=wrong] summary")
+    await thumb.press("[name=reason][value=written-twice]")
+    assert thumb.taps <= 3
+    assert await node.visits.before(patient) == before
