@@ -231,6 +231,9 @@ def _clock(patient: Patient) -> Iterator[Line]:
     now = _now_ms()
     if apart := list(clocks_apart(patient.told, now)):
         yield from apart
+    elif patient.status and (since := ask_node(patient.parsed, "clock.show")["unconfirmed_since"]):
+        what = f"the clock says {utc_text(now)}, and this node was last in use on {since}"
+        yield Line("clock", WARN, what, "if the date is right: p2pmed clock confirm DATE")
     elif newest is None:
         yield Line("clock", OK, f"{utc_text(now)}; there is no ledger to compare it with")
     elif now + CLOCK_BEHIND_MS < newest:
@@ -247,7 +250,7 @@ def _way_back(lead_ms: int) -> str:
         return "if this clock is wrong, set it; if it is right, leave it: the ledger waits for it"
     return (
         "if this date is wrong, set it; if it is right, leave it: a wrong clock pushed the ledger"
-        " ahead, so found a successor: p2pmed mesh found --successor-of LEDGER"
+        " ahead, so take it back: p2pmed clock confirm DATE"
     )
 
 

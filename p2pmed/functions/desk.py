@@ -149,6 +149,9 @@ class Desk(Protocol):
     def news_ms(self) -> int | None:
         """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
 
+    def unconfirmed_since_ms(self) -> int | None:
+        """The last believed time, if the clock has leapt weeks ahead and nobody confirmed that."""
+
     def neighbours_ms(self) -> int | None:
         """The time of most neighbours, if this machine's clock is more than a day from it."""
 

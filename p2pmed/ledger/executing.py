@@ -5,6 +5,7 @@ The epoch is an argument: whoever calls knows which epoch a block on that parent
 
 What the ledger itself keeps in the state begins with a zero byte: ``00 74 lane`` (the next seq
 that is not ordered yet, and the last id), ``00 63 node`` (a validator's newest clock reading),
+``00 6b`` (the time to which the next block goes back),
 and who decides (``epochs.py``). Byte-exact: ``spec/block.md``, sections 4 to 6.
 """
 
@@ -28,7 +29,7 @@ from p2pmed.ledger.block import (
 from p2pmed.ledger.epochs import begin, next_epoch_of, note_block, rules_of
 from p2pmed.ledger.genesis import Genesis, ledger_id
 from p2pmed.ledger.merkle import merkle_root
-from p2pmed.ledger.state import BlockContext, Layer, Readable, StateMachine, Verdict
+from p2pmed.ledger.state import BlockContext, Layer, Readable, StateMachine, Verdict, View
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.quorum.certificate import Epoch, epoch_digest
@@ -36,6 +37,7 @@ from p2pmed.values import Mutable, Value
 
 TIP_ROWS: Final = b"\x00t"
 _CLOCK: Final = b"\x00c"
+_BACK: Final = b"\x00k"
 REFERENCE_MISSING: Final = "reference_missing"
 
 
@@ -101,7 +103,11 @@ class Executor:
             layer.put(TIP_ROWS + tip.lane.to_bytes(), (tip.seq + 1).to_bytes(8, "big") + tip.id)
         ordered = order_entries(entries)
         self._read_clocks(layer, epoch, ordered)
-        time_ms = self._block_time(layer, epoch, seat, clock, below.time_ms)
+        parent_ms = below.time_ms
+        if not tail and (back := layer.get(_BACK)) is not None:
+            parent_ms = int.from_bytes(back, "big", signed=True)
+            layer.delete(_BACK)
+        time_ms = self._block_time(layer, epoch, seat, clock, parent_ms)
         context = BlockContext(
             network=self._genesis.network,
             ledger=self._ledger,
@@ -172,6 +178,16 @@ class Executor:
             wall = walls.get(validator.node)
             if wall is not None:
                 layer.put(_CLOCK + validator.node, wall.to_bytes(8, "big", signed=True))
+
+
+def set_time_back(view: View, epoch: Epoch, time_ms: int) -> None:
+    """Let the next block follow ``time_ms`` instead of this one's time, with new clock readings."""
+    raw = time_ms.to_bytes(8, "big", signed=True)
+    for key, _ in list(view.scan(_CLOCK)):
+        view.put(key, raw)
+    for validator in epoch.validators:
+        view.put(_CLOCK + validator.node, raw)
+    view.put(_BACK, raw)
 
 
 def clock_in(state: Readable, node: bytes) -> int | None:

@@ -222,6 +222,7 @@ _KINDS_IN: Final = (
     "p2pmed.mesh.held_logs",
     "p2pmed.mesh.late_machine",
     "p2pmed.mesh.merging",
+    "p2pmed.mesh.time_reset",
     "p2pmed.medical.record.records",
     "p2pmed.mesh.files",
     "p2pmed.medical.record.disputes",

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.kinds.fields import DAY_MS
+from p2pmed.sentences import say
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -23,8 +24,15 @@ def today(node: Records) -> date:
 
 
 def doubts_of_today(node: Records) -> Iterator[str]:
-    """A sentence if most neighbours say that today is quite another day; else nothing."""
+    """A sentence if the clock has leapt, or most neighbours say that today is another day."""
     theirs = node.desk.neighbours_ms()
+    if theirs is None and (since := node.desk.unconfirmed_since_ms()) is not None:
+        yield say(
+            "This machine says that today is {0}, and was last in use on {1}. If the date is "
+            "right, confirm it: p2pmed clock confirm DATE",
+            today(node).isoformat(),
+            _date(max(0, since)).isoformat(),
+        )
     if theirs is None or abs(theirs - node.desk.now_ms()) <= DAY_MS:
         return  # a clock that is behind does no harm while the ledger knows the day
     ours, other = today(node), _date(max(0, theirs))

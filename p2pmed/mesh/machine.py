@@ -34,6 +34,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.competence import flag_act, refuse_act
 from p2pmed.mesh.discrepancies import record_discrepancy
 from p2pmed.mesh.membership import MEMBERS, LogOpen
+from p2pmed.mesh.time_reset import TIME_SET
 from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
@@ -168,7 +169,7 @@ def _unheard(kind: Kind[Any], member: Member, context: BlockContext) -> Rejectio
     """Why this author is not heard, in the order of rank."""
     if member.revoked:
         return Rejection.AUTHOR_REVOKED
-    if kind.ordered and context.time_ms >= member.not_after:
+    if kind.ordered and context.time_ms >= member.not_after and kind.name != TIME_SET:
         return Rejection.AUTHOR_EXPIRED
     if kind.roles and kind.roles.isdisjoint(member.roles):
         return Rejection.ROLE_MISSING

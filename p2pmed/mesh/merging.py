@@ -24,20 +24,15 @@ from p2pmed.kinds.registry import Act, Checked, Kind
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import APPLIED, Readable, Verdict, View
 from p2pmed.limits import BLOCK_ENTRIES_MAX
+from p2pmed.mesh.agreements import is_agreed
 from p2pmed.mesh.county import BLOCKS_PER_ANCHOR_MAX, anchored_height, closing_epoch, is_closed
-from p2pmed.mesh.motions import voices_missing
 from p2pmed.mesh.seats import (
     epoch_for,
-    is_barred,
-    nodes_of,
     seal_with,
     speaks_for_others,
-    supervises,
 )
 from p2pmed.quorum.certificate import Epoch
-from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes32, Count, OptionalId, Wire
-from p2pmed.wire.hashing import digest
 
 ADMIT: Final = "mesh.admit"
 IMPORT: Final = "mesh.import"
@@ -137,16 +132,8 @@ class Admission(Wire):
     """Its predecessor, which is imported first."""
 
 
-class _Agreement(Wire):
-    """The last step of a merge that a seat agreed to."""
-
-    step: Bytes32
-
-
 _ADMISSIONS: Final = Table("admission", Admission, b"ad")
 """Key: ledger (32)."""
-_AGREEMENTS: Final = Table("merge_agreement", _Agreement, b"mg")
-"""Key: device (32)."""
 
 
 def admissions(state: Readable) -> dict[bytes, Admission]:
@@ -159,28 +146,6 @@ def awaited(state: Readable) -> list[bytes]:
     return [
         name for name, row in _ADMISSIONS.scan(state) if row.closes and not is_closed(state, name)
     ]
-
-
-def _step(body: MeshAdmit | MeshClose) -> bytes:
-    return digest("merge step", codec.encode(body))
-
-
-def agreeing(state: Readable, epoch: Epoch, body: MeshAdmit | MeshClose) -> list[bytes]:
-    """The seats that ask for this step."""
-    rows = ((node, _AGREEMENTS.get(state, node)) for node in nodes_of(epoch))
-    step = _step(body)
-    return [node for node, row in rows if row and row.step == step and not is_barred(state, node)]
-
-
-def _is_agreed(act: Act[Any], view: View, epoch: Epoch) -> bool:
-    """Count the author's voice; whether one seat more than may be faulty has now asked."""
-    _AGREEMENTS.put(view, _Agreement(_step(act.body)), act.entry.author)
-    voices = agreeing(view, epoch, act.body)
-    if not supervises(act.member) and voices_missing(epoch, voices):
-        return False
-    for node in voices:
-        _AGREEMENTS.delete(view, node)
-    return True
 
 
 def _epoch(act: Act[Any], view: View, named: Sequence[bytes]) -> Epoch | Rejection:
@@ -203,7 +168,7 @@ def _check_admit(act: Act[MeshAdmit], view: View) -> Checked:
 def _apply_admit(act: Act[MeshAdmit], view: View) -> None:
     epoch, after = epoch_for(act, view), b""
     assert isinstance(epoch, Epoch)  # checked just now
-    if not _is_agreed(act, view, epoch):
+    if not is_agreed(act, view, epoch):
         return
     for each in act.body.predecessors:
         if each.height:
@@ -222,7 +187,7 @@ def _check_close(act: Act[MeshClose], view: View) -> Checked:
 def _apply_close(act: Act[MeshClose], view: View) -> None:
     epoch = epoch_for(act, view)
     assert isinstance(epoch, Epoch)  # checked just now
-    if _is_agreed(act, view, epoch):
+    if is_agreed(act, view, epoch):
         seal_with(view, epoch, closing_epoch(epoch, act.body.into))
 
 

@@ -25,6 +25,7 @@ from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.events import AboutFiles
+from p2pmed.node.core.trusted_time import REST_MS
 from p2pmed.node.lookup import (
     find_device,
     find_entry_id,
@@ -187,6 +188,11 @@ class NodeDesk:
     def neighbours_ms(self) -> int | None:
         """By their last pings."""
         return self._node.inner.replica.spreading.overruling_wall()
+
+    def unconfirmed_since_ms(self) -> int | None:
+        """By the last time that was accepted."""
+        time = self._node.inner.replica.ledgers.time
+        return time.accepted_ms if time.leap_ms > REST_MS else None
 
     def is_judged_elsewhere(self, device: bytes) -> bool:
         """By the last entry of each of its logs."""

@@ -45,6 +45,13 @@ OWN: Final = (
         context="machine",
     ),
     Function(
+        name="clock",
+        help="confirm today's date after the clock has leapt",
+        service="p2pmed.node.clocks:Clocks",
+        attribute="clock",
+        context="machine",
+    ),
+    Function(
         name="import",
         help="take in files",
         service="p2pmed.medical.exchange.fhir_files.exchange:Imports",

@@ -14,9 +14,10 @@ from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.limits import VALIDATORS_MAX
+from p2pmed.mesh.agreements import agreeing
 from p2pmed.mesh.elections import SEATS_DEFAULT, MeshBallot, MeshElect
 from p2pmed.mesh.membership import member
-from p2pmed.mesh.merging import MeshAdmit, MeshClose, agreeing
+from p2pmed.mesh.merging import MeshAdmit, MeshClose
 from p2pmed.mesh.motions import motions, voices_missing
 from p2pmed.mesh.rule_changes import MeshRules, ready_for
 from p2pmed.mesh.seat_changes import MeshChange, MeshJoin, MeshLeave

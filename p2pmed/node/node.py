@@ -80,6 +80,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
     from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.record.typed import Clinical
+    from p2pmed.node.clocks import Clocks
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.evidence import Evidence
     from p2pmed.node.home.updates.service import Updates
@@ -129,6 +130,7 @@ class Node(MedicalServices):
     exports: Exports
     imports: Imports
     mesh: Meshes
+    clock: Clocks
     pages: Pages
     tokens: Tokens
     updates: Updates

@@ -52,7 +52,7 @@ COUNTER: Final = (*CARE, StaffRole.PHARMACIST)
 ALWAYS: Final = "export.* bundle.* backup.* audit.* case.export evidence.export staff.*"
 """Acts that are held against the table though they write no transaction and have no button."""
 TABLE: Final[_Table] = (
-    (ANYBODY, "session.* staff.list staff.pin staff.passwd"),
+    (ANYBODY, "session.* staff.list staff.pin staff.passwd clock.confirm"),
     (PRESCRIBER, "prescription.issue prescription.cancel patient.add patient.amend surgery.plan"),
     (ADMINISTRATOR, "*.load *.remove *.publish vaccines.schedule emergency.key emergency.review"),
     (ADMINISTRATOR, "visits.growth patient.policy patient.facility"),

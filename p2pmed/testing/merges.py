@@ -10,7 +10,8 @@ second and the second into the first, and somebody forges an import. In the end:
 3. what a merged ledger applied is applied or in a discrepancy, and what it refused is not applied;
 4. every acknowledged ticket is judged and anchored, and no receipt has lost its verdict;
 5. no pack that was handed out is on a shelf;
-6. a ticket that only one device took is that device's, in the merged ledger and at the county.
+6. a ticket that only one device took is that device's, in the merged ledger and at the county;
+7. no ledger is ahead, though now and then one device's clock was two years fast.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from functools import cache, partial
 from types import MappingProxyType
 from typing import Any, Final
 
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Refusal, Registry
 from p2pmed.ledger.drafts import Draft
@@ -35,6 +37,7 @@ from p2pmed.medical.supply.drugs.packs import Commission
 from p2pmed.medical.supply.drugs.rows import UNITS, Pack, UnitState
 from p2pmed.mesh.county import closed_into
 from p2pmed.mesh.discrepancies import open_discrepancies
+from p2pmed.mesh.elections import MeshBallot
 from p2pmed.mesh.merging import MeshClose, MeshImport, admissions, awaited
 from p2pmed.mesh.seat_changes import MeshChange, MeshLeave
 from p2pmed.mesh.seats import standing
@@ -54,6 +57,7 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Count, Wire
 
 WAIT_MS: Final = 120_000
+LEAP_MS: Final = 730 * DAY_MS
 PACKS_EACH: Final = 4
 TICKETS: Final = 40
 _TICKET: Final = b"x/ticket/"
@@ -143,6 +147,7 @@ class Merges:
         try:
             self._form()
             self._deliver()
+            self._leap(self.county)
             self._live(8)
             for node in self._dice.sample(self.simulation.nodes, len(self.simulation.nodes)):
                 self._install(node, programs()[1])
@@ -198,6 +203,14 @@ class Merges:
             self._write(node, Receive(shipment=shipment.id))
         self._calm(self.simulation.settled)
 
+    def _leap(self, node: SimNode) -> None:
+        """Let a device order some blocks with a clock that is far ahead."""
+        self.simulation.jump_clock(node, LEAP_MS)
+        self._work(self.clinics[0])
+        self._write(node, MeshBallot(epoch=_home(node).epoch.number, approve=()))
+        self.simulation.run_for(2_000)
+        self.simulation.jump_clock(node, -LEAP_MS)
+
     def _live(self, rounds: int) -> None:
         """Work, with faults."""
         simulation, dice = self.simulation, self._dice
@@ -212,9 +225,14 @@ class Merges:
             else:
                 simulation.mend()
                 simulation.separate()
+            wrong = dice.choice(simulation.nodes) if dice.random() < 0.2 else None
+            if wrong is not None:
+                simulation.jump_clock(wrong, LEAP_MS)
             for node in dice.sample(self.clinics, 2):
                 self._work(node)
             simulation.run_for(dice.choice((50, 400, 1_500, 3_000)))
+            if wrong is not None:
+                simulation.jump_clock(wrong, -LEAP_MS)
             for node in simulation.nodes:
                 if not node.up and dice.random() < 0.5:
                     simulation.start(node)
@@ -376,6 +394,8 @@ class Merges:
         self._check_imports(merged)
         for node in self.simulation.nodes:
             self.simulation.check_bounds(node)
+            if _home(node).chain.time_ms > node.clock.wall_ms() + DAY_MS:
+                self._violated("one wrong clock moves no ledger", node.name)
 
     def _check_imports(self, merged: Readable) -> None:
         disputed = {name for row in open_discrepancies(merged) for name in (row.first, row.second)}
@@ -467,6 +487,11 @@ DEFECTS: Final[Mapping[str, Plant]] = MappingProxyType(
             "all spends of a merged ledger are imported",
             "no pack is back on the shelf",
             Patch(_LATE, "_is_to_import", _not_for("drug.dispense")),
+        ),
+        "any clock is believed": _defect(
+            "a leap of the clock needs a second witness",
+            "one wrong clock moves no ledger",
+            Patch("p2pmed.node.core.trusted_time:TrustedTime", "leap_ms", lambda _: 0),
         ),
         "tickets not imported": _defect(
             "a spend of any type is imported",

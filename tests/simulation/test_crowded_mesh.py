@@ -56,6 +56,7 @@ class Crowd:
         month = self.period(first) + 1
         for node in present:
             self.simulation.jump_clock(node, PERIOD_MS)
+        self.simulation.run_for(2_000)  # their pings confirm the leap
         for number, node in enumerate(present):
             if self.period(first) == month:
                 return

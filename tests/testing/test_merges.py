@@ -10,7 +10,7 @@ from p2pmed.testing.scenario import SeedOptions
 
 @pytest.mark.parametrize("seed", [0, 1])
 def test_nothing_is_lost_or_doubled(seed):
-    """All six invariants of the scenario hold."""
+    """All invariants of the scenario hold."""
     report = play(seed, SeedOptions())
     assert report.violations == ()
     assert report.notes["tickets"] > 10

@@ -31,8 +31,11 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
                 replica.ledgers.follow(turn, request, ledger)
             case events.MoveToLedger(request, ledger):
                 replica.ledgers.moving.begin(turn, ledger)
-                reply = events.Reply(request, ledger=ledger)
-                turn.when_durable(lambda later: later.effects.append(reply))
+                _reply_when_durable(turn, request)
+            case events.ConfirmClock(request):
+                replica.spreading.confirm(replica.ledgers.time.machine_ms)
+                replica.ledgers.time.save(turn)
+                _reply_when_durable(turn, request)
             case events.ImportEntries(request, entries):
                 replica.snapshots.from_file.touch(turn)
                 replica.snapshots.missing.take(turn, entries)
@@ -54,3 +57,7 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
         raise
     except P2pmedError as error:
         turn.effects.append(events.Reply(getattr(command, "request", 0), error=error))
+
+
+def _reply_when_durable(turn: Turn, request: int) -> None:
+    turn.when_durable(lambda later: later.effects.append(events.Reply(request)))

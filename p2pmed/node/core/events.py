@@ -119,6 +119,12 @@ class AcceptOffer(Value):
     proposer: bytes
 
 
+class ConfirmClock(Value):
+    """A person has confirmed the date that the machine's clock shows."""
+
+    request: int
+
+
 class MoveToLedger(Value):
     """Take this device, which has no seat, into another ledger (``moving.py``)."""
 
@@ -198,6 +204,7 @@ Command: TypeAlias = (
     | AcceptOffer
     | FollowLedger
     | MoveToLedger
+    | ConfirmClock
     | ImportEntries
     | ImportChain
     | ImportState

@@ -97,6 +97,7 @@ class HomeLedger:
         resumed: bool = False,
         end: int | None = None,
         verify: Verify = cose.verify,
+        wall: Callable[[], int] | None = None,
     ) -> None:
         self.founding = founding
         genesis = founding.genesis
@@ -133,7 +134,7 @@ class HomeLedger:
             logs=logs,
             genesis=genesis,
             machine=machine,
-            wall=world.clock.wall_ms,
+            wall=wall or world.clock.wall_ms,
             available=self.available,
             ready=anchoring.ready,
             now=world.clock.now,

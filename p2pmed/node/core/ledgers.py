@@ -49,6 +49,7 @@ from p2pmed.node.core.seating import Seating
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.succession import CHOSEN, Succession, check_elder
 from p2pmed.node.core.trust import Trust
+from p2pmed.node.core.trusted_time import TrustedTime
 from p2pmed.node.core.updating import Updating
 from p2pmed.node.core.vote_keys import VoteKeys
 from p2pmed.node.kept_state import kept_state
@@ -109,6 +110,7 @@ class Ledgers:
         self._links, self._holds = links, holds
         self._tell_heads, self._settled = tell_heads, settled
         self._me = identity.keys.node_id
+        self.time = TrustedTime(world.clock, world.disk)
         self.succession = Succession(
             identity=identity,
             disk=world.disk,
@@ -338,6 +340,7 @@ class Ledgers:
             resumed=resumed,
             end=self.succession.end_of(ledger_id(founding.genesis)),
             verify=self._verify,
+            wall=self.time.wall_ms,
         )
         self.chains.home = self.home.ledger
         self.seating.take(self.home)

@@ -368,6 +368,7 @@ class Replica:
             self.anchoring.fetch_wanted(turn)
         self.admission.seek_branches(turn)
         self.shredding.review(turn)
+        self.ledgers.time.save_along(turn)
         self.flushes.ask(turn)
         return turn.effects
 

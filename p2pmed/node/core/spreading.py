@@ -192,11 +192,18 @@ class Spreading:
         (self._apart.add if abs(ping.wall - wall) > DAY_MS else self._apart.discard)(peer)
         alike = [each for each in walls if abs(each - wall) <= HLC_AHEAD_MS_MAX]
         if 2 * len(alike) > len(walls):
-            self._clock.confirm(wall)
+            self.confirm(wall)
+        elif (theirs := self.overruling_wall()) is not None:
+            self._ledgers.time.witness(theirs)
         follows = self._clock.observe(ping.hlc, wall)
         if not follows and peer not in self._clocks_ahead:
             self._clocks_ahead.add(peer)  # told once, or it hides other alarms
             turn.notify(events.Alarm("clock", (peer,), "a peer's clock is far ahead"))
+
+    def confirm(self, wall_ms: int) -> None:
+        """Believe this time: neighbours or a person have confirmed it."""
+        self._clock.confirm(wall_ms)
+        self._ledgers.time.witness(wall_ms)
 
     def _on_state(self, turn: Turn, peer: bytes, told: Ping | gossip.AtRest) -> None:
         heads = tuple((head.ledger, head.height) for head in told.heads)

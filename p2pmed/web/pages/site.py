@@ -195,6 +195,7 @@ class Site:
         known = {
             "clinic": self._clinic(),
             "practice": self.node.is_practice,
+            "clock": self.node.clock.show(),
             "staff": who.begun.name if who and not for_patients else "",
             "unfinished_forms": self.drafts.count,
             "for_patients": for_patients,

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+import time
+from datetime import date, timedelta
 from typing import Any
 
 import pytest
 
 from p2pmed.cli.doctor import _way_back
 from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.care.vaccines.doubts import CheckFirst
@@ -41,6 +43,7 @@ async def test_a_day_that_has_not_come_is_marked_and_does_not_count(
     with monkeypatch.context() as wrong:
         later = clinic.desk.now_ms() + AHEAD_MS
         wrong.setattr(clock, "wall_ms", lambda _: later)
+        await clinic.clock.confirm(clinic.desk.days.this_day())
         second = await clinic.vaccines.give(child, "penta", lot="P2", because="asked")
         await clinic.visits.record(child, weight="6.0", sure=True)
     await clinic.visits.record(child, weight="6.4", sure=True)
@@ -86,5 +89,49 @@ async def test_most_neighbours_stop_a_visit_and_a_dose_until_the_day_is_typed(
 def test_doctor_names_the_way_out_of_a_ledger_that_is_ahead() -> None:
     """It does not tell anybody to set a clock that is right; an hour is waited for."""
     assert "if it is right, leave it" in _way_back(AHEAD_MS)
-    assert "--successor-of" in _way_back(AHEAD_MS)
-    assert "--successor-of" not in _way_back(3_600_000)
+    assert "clock confirm" in _way_back(AHEAD_MS)
+    assert "clock confirm" not in _way_back(3_600_000)
+
+
+def set_clock(monkeypatch: pytest.MonkeyPatch, node: Any, days: int) -> None:
+    monkeypatch.setattr(
+        type(node.desk.clock), "wall_ms", lambda _: time.time_ns() // 1_000_000 + days * DAY_MS
+    )
+
+
+async def test_a_lone_clock_that_leaps_does_not_move_the_ledger(
+    opened_at: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Care asks for the date, and once the clock is right again nothing is left of the leap."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.found_mesh()
+    child, day = await born(clinic), today(clinic)
+    await (await clinic.mesh.ballot()).final(timeout=30)
+    set_clock(monkeypatch, clinic, 730)
+    with pytest.raises(ConfigError, match="was last in use on"):
+        await clinic.visits.record(child, pulse="120")
+    with pytest.raises(ConfigError, match="says that today is"):
+        await clinic.clock.confirm((day - EPOCH).days)
+    assert (await (await clinic.mesh.ballot()).final(timeout=30)).verdict.applied
+    set_clock(monkeypatch, clinic, 0)
+    assert today(clinic) - day <= timedelta(days=1)
+    assert clinic.clock.show().unconfirmed_since is None
+
+
+@pytest.mark.parametrize("engine", ["bft", "raft"])
+async def test_a_ledger_that_was_pushed_ahead_comes_back_by_one_command(
+    opened_at: Any, monkeypatch: pytest.MonkeyPatch, engine: str
+) -> None:
+    """Somebody confirmed a wrong date, so late that the device's credential had expired."""
+    clinic = await opened_at("clinic", "county")
+    await clinic.found_mesh(engine=engine)
+    await (await clinic.mesh.ballot()).final(timeout=30)
+    set_clock(monkeypatch, clinic, 20 * 365)
+    await clinic.clock.confirm(clinic.desk.days.this_day())
+    assert (await (await clinic.mesh.ballot()).final(timeout=30)).verdict.code == "author_expired"
+    set_clock(monkeypatch, clinic, 0)
+    shown = clinic.clock.show()
+    assert shown.ledger_ahead is not None
+    back = await clinic.clock.confirm((date.fromisoformat(shown.today) - EPOCH).days)
+    assert (back.ledger_ahead, today(clinic).isoformat()) == (None, back.today)
+    assert (await (await clinic.mesh.ballot()).final(timeout=30)).verdict.applied

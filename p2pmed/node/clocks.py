@@ -1,0 +1,123 @@
+"""``node.clock``: confirm today's date, and take back a ledger that a wrong clock pushed ahead."""
+
+from __future__ import annotations
+
+from datetime import date, datetime, timedelta
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.asked import Day
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.function import Says, act
+from p2pmed.mesh.agreements import agreeing
+from p2pmed.mesh.membership import member
+from p2pmed.mesh.motions import voices_missing
+from p2pmed.mesh.seats import supervises
+from p2pmed.mesh.time_reset import TimeSet
+from p2pmed.node.core.events import ConfirmClock
+from p2pmed.node.core.trusted_time import HOUR_MS, REST_MS
+from p2pmed.sentences import say
+from p2pmed.values import Value
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from p2pmed.node.ports import Operator
+
+__all__ = ["ClockStatus", "Clocks"]
+
+LEAD_MS: Final = HOUR_MS
+"""A ledger that is less ahead of the clock is simply waited for."""
+FINAL_S: Final = 10
+
+
+class ClockStatus(Value, kw_only=True):
+    """What the machine's clock and the ledger say, and whether either needs a person."""
+
+    today: str
+    """By the machine's clock, as ``2026-03-01``."""
+    unconfirmed_since: str | None
+    """The last day that was believed, if the clock has leapt since and nobody confirmed it."""
+    stops_care: bool
+    """The leap is so long that visits, doses and dispensing ask for the date first."""
+    ledger_ahead: str | None
+    """The ledger's day, if that is later than the clock's."""
+    voices_missing: int = 0
+    """So many more seats must confirm the date before the ledger goes back."""
+
+
+def _lines(answer: Mapping[str, Any]) -> list[str]:
+    lines = [say("this machine says that today is {0}", answer["today"])]
+    if answer["unconfirmed_since"]:
+        lines.append(say("it was last in use on {0}", answer["unconfirmed_since"]))
+    if answer["ledger_ahead"]:
+        lines.append(say("the ledger is ahead, at {0}", answer["ledger_ahead"]))
+    if answer["voices_missing"]:
+        lines.append(say("seats that must still confirm it: {0}", answer["voices_missing"]))
+    elif answer["unconfirmed_since"] or answer["ledger_ahead"]:
+        lines.append(say("look at a calendar, then: p2pmed clock confirm DATE"))
+    return lines
+
+
+def _day_of(moment_ms: int) -> date:
+    return datetime.fromtimestamp(max(0, moment_ms) / 1_000).astimezone().date()
+
+
+class Clocks:
+    """``node.clock``: the second witness for a clock that has leapt."""
+
+    def __init__(self, node: Operator) -> None:
+        self._node = node
+
+    @act(words=_lines)
+    def show(self) -> ClockStatus:
+        """Today's date by this machine, and whether somebody must confirm it."""
+        return self._status()
+
+    def _status(self, missing: int = 0) -> ClockStatus:
+        replica, now = self._node.inner.replica, self._node.desk.clock.wall_ms()
+        time, home = replica.ledgers.time, replica.home
+        ledger_ms, leap = home.chain.time_ms if home else 0, time.leap_ms
+        is_ahead = ledger_ms > now + LEAD_MS and _day_of(ledger_ms) > _day_of(now)
+        return ClockStatus(
+            today=_day_of(now).isoformat(),
+            unconfirmed_since=_day_of(time.accepted_ms).isoformat() if leap else None,
+            stops_care=leap > REST_MS,
+            ledger_ahead=_day_of(ledger_ms).isoformat() if is_ahead else None,
+            voices_missing=missing,
+        )
+
+    @act(example="2026-03-01", words=_lines, does="Save")
+    async def confirm(
+        self, today: Annotated[Day, Says(help="from a calendar, not from this machine")]
+    ) -> ClockStatus:
+        """Confirm today's date; a ledger that a wrong clock pushed ahead goes back to it.
+
+        Raises ``ConfigError`` if the machine's clock shows another day: set that first.
+        """
+        node, typed, before = self._node, EPOCH + timedelta(days=today), self._status()
+        if typed.isoformat() != before.today:
+            raise ConfigError(
+                say(
+                    "this machine says that today is {0}, not {1}", before.today, typed.isoformat()
+                ),
+                hint="set the machine's date and time, then confirm again",
+            )
+        await node.inner.ask(ConfirmClock)
+        home = node.inner.replica.home
+        if home is None or not before.ledger_ahead:
+            return self._status()
+        body, own = TimeSet(today), member(home.chain.state, node.key)
+        voices = {*agreeing(home.chain.state, home.epoch, body), node.key}
+        missing = 0 if own and supervises(own) else voices_missing(home.epoch, voices)
+        for _ in range(1 if missing else 2):  # the block after the decision has the new time
+            receipt = await node.submit(body)
+            try:
+                verdict = (await receipt.final(timeout=FINAL_S)).verdict
+            except TimeoutError:
+                break
+            if not verdict.applied:
+                raise ConfigError(say(node.meaning(verdict.code)))
+            if not self._status().ledger_ahead:
+                break
+        return self._status(missing)

@@ -1,0 +1,81 @@
+"""The time that a seat proposes for a block: its machine's, unless that has leapt ahead.
+
+A ledger's time does not go back by itself, and a lone machine cannot tell a long rest from a wrong
+clock. So a leap of more than ``STEP_MS`` needs a second witness: most neighbours' clocks, or a
+person who types the date. Until then time runs on from the last value that was accepted.
+
+A leap of up to ``REST_MS`` is probably a holiday. Each start then gains ``STEP_MS``, so a clinic
+that nobody answers for catches up within days.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.engine import Instant
+from p2pmed.node.core.step import Turn
+from p2pmed.world import Clock, Disk, Space
+
+HOUR_MS: Final = 3_600_000
+STEP_MS: Final = 36 * HOUR_MS
+"""A night, or a Sunday, with the machine off or asleep."""
+REST_MS: Final = 14 * 24 * HOUR_MS
+SAVE_MS: Final = 60_000
+_ROW: Final = b"accepted time"
+"""Row of ``Space.LOCAL``: milliseconds since 1970 (8)."""
+
+
+class TrustedTime:
+    """The last accepted time of one node, and whether the machine's clock has left it."""
+
+    def __init__(self, clock: Clock, disk: Disk) -> None:
+        self._clock = clock
+        self._disk = disk
+        raw = disk.get(Space.LOCAL, _ROW)
+        self._saved = None if raw is None else int.from_bytes(raw, "big", signed=True)
+        start = clock.wall_ms() if self._saved is None else self._saved
+        if STEP_MS < clock.wall_ms() - start <= REST_MS:
+            start += STEP_MS
+        self._offset = start - clock.now()
+        """The accepted time less the monotonic clock."""
+        self._save_at = clock.now()
+
+    @property
+    def accepted_ms(self) -> int:
+        """The last accepted time, and all that has elapsed since."""
+        return self._offset + self._clock.now()
+
+    @property
+    def machine_ms(self) -> int:
+        """What the machine's clock shows."""
+        return self._clock.wall_ms()
+
+    @property
+    def leap_ms(self) -> int:
+        """How far the machine's clock is ahead without a witness; 0 if it is believed."""
+        ahead = self._clock.wall_ms() - self.accepted_ms
+        if ahead > STEP_MS:
+            return ahead
+        self._offset += max(0, ahead)
+        return 0
+
+    def wall_ms(self) -> int:
+        """The time to propose."""
+        return self.accepted_ms if self.leap_ms else self._clock.wall_ms()
+
+    def witness(self, wall_ms: int) -> None:
+        """Accept a time that neighbours or a person have confirmed."""
+        self._offset = wall_ms - self._clock.now()
+
+    def save(self, turn: Turn) -> None:
+        """Stage the accepted time, if it has moved by an hour."""
+        accepted = self.accepted_ms if self.leap_ms else max(self.accepted_ms, self.wall_ms())
+        if self._saved is None or abs(accepted - self._saved) >= HOUR_MS:
+            self._saved, turn.staged = accepted, True
+            self._disk.stage(Space.LOCAL, _ROW, accepted.to_bytes(8, "big", signed=True))
+
+    def save_along(self, turn: Turn) -> None:
+        """Save now and then with a commit that is made anyway: an idle node writes nothing."""
+        if turn.staged and turn.now >= self._save_at:
+            self._save_at = Instant(turn.now + SAVE_MS)
+            self.save(turn)
