@@ -25,6 +25,7 @@ from p2pmed.cli.session import (
     show_written,
 )
 from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
@@ -51,6 +52,8 @@ def add_act(commands: Any, act: Mapping[str, Any], beneath: str = "") -> None:
     parser = command(commands, act["name"], run_act, example, add_home, help=act["help"])
     for parameter in act["parameters"]:
         _add(parser, parameter)
+    if public := ", ".join(act.get("public", ())):
+        parser.add_argument_group(description=say("every member can read: {0}", public))
     for text in act["ignored"]:
         flag, _, value = text.partition(" ")
         action = "store" if value else "store_true"

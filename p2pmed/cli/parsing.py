@@ -68,6 +68,8 @@ class Parser(argparse.ArgumentParser):
         if told is not None:
             self.description = told(self.description or "")
             self.epilog = told(self.epilog or "")
+            for group in self._action_groups:
+                group.description = group.description and told(group.description)
             for each in self._actions:
                 named = getattr(each, "_choices_actions", ())
                 for one in (each, *named):

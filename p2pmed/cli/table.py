@@ -105,6 +105,7 @@ def _act(act: Act) -> dict[str, Any]:
         "good": act.good,
         "alone": act.alone,
         "progress": bool(act.progress),
+        **({"public": [each.name for each in act.public]} if act.public else {}),
         "ignored": list(act.ignored),
         "parameters": [_parameter(each) for each in act.parameters],
     }

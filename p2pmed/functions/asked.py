@@ -136,6 +136,6 @@ DeviceKey: TypeAlias = Annotated[
 Day: TypeAlias = Annotated[int, Says(metavar="DATE", find=_day)]
 """Days since 1970, by the calendar."""
 ReasonCode: TypeAlias = Annotated[
-    str, Says(help="a few plain words, a to z; names no patient", find=_reason)
+    str, Says(help="a few plain words, a to z; names no patient", find=_reason, seen_by="members")
 ]
 """Why, as a code that everybody may read."""

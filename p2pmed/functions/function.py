@@ -42,7 +42,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.hooks import Link, load
 from p2pmed.functions.parameters import Parameter, Says, parameters_of
 from p2pmed.identity.roles import Role
-from p2pmed.values import Value, asdict
+from p2pmed.values import Value, asdict, replace
 
 if TYPE_CHECKING:
     from p2pmed.kinds.registry import Kind
@@ -145,6 +145,12 @@ class Act(_Said, kw_only=True):
         )
 
     @property
+    def public(self) -> tuple[Parameter, ...]:
+        """The texts that it writes where every member of the network reads them."""
+        texts = (each for each in self.parameters if each.type is str and not each.choices)
+        return tuple(each for each in texts if self.writes and each.says.seen_by == "members")
+
+    @property
     def _is_receipt(self) -> bool:
         return getattr(self.answer, "__name__", "") == "Receipt"
 
@@ -227,6 +233,8 @@ class Function(Value, kw_only=True):
     needs: tuple[str, ...] = ()
     """Other services that it uses: ``("visits",)``. Beside a ``Desk`` its class gets them as
     keyword arguments; on ``Records`` they are attributes. No other service can be reached."""
+    public: bool = False
+    """All members read the arguments of its acts that name no patient: ``Says(seen_by=...)``."""
     on_demand: bool = False
     """A built-in service is built when it is first used, as an application's always is."""
     staff: tuple[str, ...] = ()
@@ -279,7 +287,7 @@ def _acts(function: Function) -> Sequence[Act]:
         methods |= vars(each)
     marks = {method: getattr(value, _MARK, None) for method, value in methods.items()}
     return tuple(
-        _declared(function.name, method, methods[method], marked)
+        _declared(function, method, methods[method], marked)
         for method, marked in marks.items()
         if marked is not None
     )
@@ -294,15 +302,17 @@ def _asked(value: Callable[..., Any] | None, first: int = 0) -> tuple[Parameter,
     return tuple(found for each in declared for found in parameters_of(each, hints[each.name]))
 
 
-def _declared(function: str, method: str, value: Any, marked: act) -> Act:
+def _declared(function: Function, method: str, value: Any, marked: act) -> Act:
     given = (*_asked(value, 1), *_asked(marked.within))
+    if function.public and all(each.name != "patient" for each in given):
+        given = tuple(replace(each, says=replace(each.says, seen_by="members")) for each in given)
     text = inspect.getdoc(value) or ""
     first = text.partition("\n")[0].rstrip(".")
     name = marked.name or method
     said = {**asdict(marked), "name": name, "command": marked.command or name}
     return Act(
         **said,
-        function=function,
+        function=function.name,
         help=first[:1].lower() + first[1:],
         text=text,
         method=method,

@@ -88,7 +88,7 @@ def _by_name(part: Any, named: dict[str, Any]) -> Any:
 
 
 def _operation(act: Act) -> dict[str, Any]:
-    asked = act.request()
+    asked, public = act.request(), ", ".join(each.name for each in act.public)
     if act.writes:
         asked["properties"]["wait_s"] = _WAIT
     problem = {"schema": {"$ref": "#/components/schemas/Problem"}}
@@ -100,7 +100,7 @@ def _operation(act: Act) -> dict[str, Any]:
         "operationId": act.operation.replace(".", "_"),
         "tags": [act.function],
         "summary": act.help,
-        "description": act.text,
+        "description": f"{act.text}\n\nPublic: {public}." if public else act.text,
         **({"parameters": [_IDEMPOTENCY]} if act.writes or act.does else {}),
         "requestBody": {"required": True, "content": {"application/json": {"schema": asked}}},
         "responses": {

@@ -204,6 +204,7 @@ class Site:
             "menu": [link for each in self.functions if each.name in offered for link in each.menu],
             "may": lambda act: has_role(self.node.sessions, allowed(act)),
             "reads_records": self.node.desk.reads_records(),
+            "is_public": self._is_public(request.path),
             "closing": self.node.closing,
             "desk": desk_of(self.node),
             "place_named": partial(place_named, self.node),
@@ -238,6 +239,11 @@ class Site:
     def _templates(self, request: web.Request) -> Environment:
         code = self.language(request)
         return _templates(code, self.node.desk.settings.calendar, self._folders)
+
+    def _is_public(self, path: str) -> bool:
+        """Whether the page's form writes what every member reads."""
+        name = act_of(path).partition(".")[0]
+        return any(each.public and each.name == name for each in self.functions)
 
     def _clinic(self) -> str:
         return self.node.desk.describe(self.node.key).name or "This clinic"

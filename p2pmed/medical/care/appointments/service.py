@@ -125,7 +125,9 @@ class Appointments:
     async def offer(
         self,
         to: DeviceKey,
-        service: Annotated[str, Says(help="such as 'Eye clinic' or 'Maternity bed'", limit=80)],
+        service: Annotated[
+            str, Says(seen_by="members", help="such as 'Eye clinic' or 'Maternity bed'", limit=80)
+        ],
         day: Day,
         *,
         at: Annotated[
@@ -134,7 +136,9 @@ class Appointments:
         ],
         lasts: Annotated[int, Says(help="20m, 2h or 3d", find=_lasts)] = 20,
         weeks: Annotated[int, Says(help="on the same weekday, so often", limit=52)] = WEEKS,
-        bring: Annotated[str, Says(help="what patients bring along", limit=200)] = "",
+        bring: Annotated[
+            str, Says(seen_by="members", help="what patients bring along", limit=200)
+        ] = "",
     ) -> Offered:
         """Give a village's device times of its own; only that device books them."""
         days = self._desk.days

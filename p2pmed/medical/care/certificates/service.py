@@ -109,7 +109,9 @@ class Certificates:
         *,
         sex: Annotated[str, Says(help="the child's", limit=20)],
         place: Annotated[str, Says(help="where it was born", limit=60)],
-        child: Annotated[str, Says(help="its name, if it has one", limit=80)] = "",
+        child: Annotated[
+            str, Says(seen_by="readers", help="its name, if it has one", limit=80)
+        ] = "",
         hour: Annotated[str, Says(help="such as 04:30", limit=5)] = "",
         weight: Annotated[str, Says(help="such as 3100 g", limit=20)] = "",
         twin: Annotated[str, Says(help="such as 'first of two'", limit=20)] = "",

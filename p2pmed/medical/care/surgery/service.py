@@ -72,9 +72,13 @@ from p2pmed.medical.care.surgery.rules import (
 from p2pmed.medical.care.surgery.theatre import SURGERY_BODIES, Told, Written, assess, number_of
 from p2pmed.medical.care.surgery.words import listed, shown
 from p2pmed.medical.fhir.display.stored import describe_resource
+from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_resource, reread_resource
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
+from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, commitment, open_body, seal_body
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
@@ -549,11 +553,14 @@ class Surgery:
         refs: tuple[bytes, ...],
         actor: bytes,
     ) -> Receipt:
-        node = self._node
+        node, said = self._node, parse(content, "record")
+        secret = hints_at(said["text"]) if kind == NOTE_TYPE else read_resource(content).category
+        # a theatre that lacks the key writes all the same: an operation does not wait for a card
+        closing = sealing_key(node, patient, secret if secret in SENSITIVE else None, needed=False)
         sealed = seal_body(
             content,
             kind=kind,
-            key=node.opener.ring(patient).current(Category.SURGERY),
+            key=closing or node.opener.ring(patient).current(Category.SURGERY),
             place=node.opener.place(patient),
             entropy=node.desk.entropy,
         )

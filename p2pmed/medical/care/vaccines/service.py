@@ -81,7 +81,7 @@ RECORD: Final = "urn:p2pmed:record"
 VaccineName: TypeAlias = Annotated[str, Says(help="its code or name: penta", limit=80)]
 LotText: TypeAlias = Annotated[str, Says(help="as the vial shows it", limit=20)]
 Because: TypeAlias = Annotated[
-    str, Says(help="why it was given, whatever speaks against it", limit=200)
+    str, Says(seen_by="readers", help="why it was given, whatever speaks against it", limit=200)
 ]
 
 

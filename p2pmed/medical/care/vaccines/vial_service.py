@@ -54,9 +54,15 @@ SESSION_HOURS: Final = 24
 """What is kept no longer than that is thrown away in the evening."""
 HOUR_MS: Final = 3_600_000
 
-Item: TypeAlias = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]
-Team: TypeAlias = Annotated[str, Says(help="the outreach team; else the clinic itself", limit=60)]
-Because: TypeAlias = Annotated[str, Says(help="why, whatever speaks against it", limit=200)]
+Item: TypeAlias = Annotated[
+    str, Says(seen_by="members", help="its name, code, or what the scanner read", limit=512)
+]
+Team: TypeAlias = Annotated[
+    str, Says(seen_by="members", help="the outreach team; else the clinic itself", limit=60)
+]
+Because: TypeAlias = Annotated[
+    str, Says(seen_by="members", help="why, whatever speaks against it", limit=200)
+]
 
 
 class VialDesk:

@@ -20,6 +20,7 @@ FUNCTION: Final = Function(
     help="supply events (GS1 EPCIS): capture, find",
     service="p2pmed.medical.exchange.epcis.service:Epcis",
     attribute="epcis",
+    public=True,
     places=GOODS,
     context="records",
     kinds=("p2pmed.medical.exchange.epcis.rules",),

@@ -16,4 +16,5 @@ FUNCTION: Final = Function(
     help="contradictions that people must resolve",
     service="p2pmed.medical.oversight.discrepancies.service:Discrepancies",
     attribute="contradictions",  # ``Node.discrepancies`` is a released method
+    public=True,
 )

@@ -16,5 +16,6 @@ FUNCTION: Final = Function(
     help="what staff are qualified to do",
     service="p2pmed.medical.oversight.qualifications.service:Qualifications",
     attribute="qualifications",
+    public=True,
     context="records",
 )

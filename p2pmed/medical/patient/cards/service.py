@@ -519,7 +519,7 @@ class Cards:
         self,
         fhir: PatientFile = None,
         *,
-        catchment: str = "",
+        catchment: Annotated[str, Says(seen_by="members")] = "",
         readers: tuple[ReaderKey, ...] = (),
         pin: NewPin = "",
         guardian_card: PresentedCard | None = None,

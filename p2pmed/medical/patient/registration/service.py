@@ -446,7 +446,7 @@ class Registration:
         fhir: PatientFile = None,
         *,
         catchment: Annotated[
-            str, Says(help="whose patient, such as county/village", limit=256)
+            str, Says(seen_by="members", help="whose patient, such as county/village", limit=256)
         ] = "",
         readers: Annotated[
             tuple[ReaderKey, ...], Says(help="a device that may read", items=16)

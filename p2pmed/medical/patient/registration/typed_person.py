@@ -22,8 +22,8 @@ NUMBERS_MAX: Final = 8
 class Typed(TypedDict, total=False):
     """What somebody typed of a person; ``None`` or nothing where it was left out."""
 
-    family: Annotated[str | None, Says(help="family name, or the only name")]
-    given: Annotated[tuple[str, ...], Says(help="given name", items=8)]
+    family: Annotated[str | None, Says(seen_by="readers", help="family name, or the only name")]
+    given: Annotated[tuple[str, ...], Says(seen_by="readers", help="given name", items=8)]
     birth_date: Annotated[
         str | None,
         Says(
@@ -38,6 +38,7 @@ class Typed(TypedDict, total=False):
         tuple[str, ...],
         Says(
             metavar="NUMBER",
+            seen_by="readers",
             help="they take the place of all that were known",
             items=NUMBERS_MAX,
         ),
@@ -50,11 +51,12 @@ class Typed(TypedDict, total=False):
             limit=32,
         ),
     ]
-    address: str | None
+    address: Annotated[str | None, Says(seen_by="readers")]
     identifiers: Annotated[
         tuple[str, ...],
         Says(
             metavar="NUMBER",
+            seen_by="readers",
             help="of an identity card, say; SYSTEM|NUMBER tells whose number it is",
             items=NUMBERS_MAX,
         ),

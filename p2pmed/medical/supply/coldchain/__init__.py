@@ -79,6 +79,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.coldchain.service:ColdChain",
     attribute="coldchain",
     aliases=("cold",),
+    public=True,
     places=GOODS,
     kinds=("p2pmed.medical.supply.coldchain.rules", "p2pmed.medical.supply.coldchain.outside"),
 )

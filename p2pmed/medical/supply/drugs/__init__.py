@@ -34,6 +34,7 @@ FUNCTION: Final = Function(
     help="packs: commission, ship, receive, dispense, recall",
     service="p2pmed.medical.supply.drugs.service:Drugs",
     attribute="drugs",
+    public=True,
     places=GOODS,
     context="records",
     needs=("charts", "medicines", "prescriptions"),

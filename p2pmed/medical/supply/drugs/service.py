@@ -81,7 +81,7 @@ Full: TypeAlias = Annotated[
     int, Says(help="how many a full pack has, if nobody has published it", limit=1_000_000)
 ]
 DrugName: TypeAlias = Annotated[
-    str, Says(help='what the record calls it: "Amoxicillin 250 mg"', limit=200)
+    str, Says(seen_by="readers", help='what the record calls it: "Amoxicillin 250 mg"', limit=200)
 ]
 
 

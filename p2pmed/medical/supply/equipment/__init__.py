@@ -19,6 +19,7 @@ FUNCTION: Final = Function(
     help="devices: faults, repairs, checks, moves",
     service="p2pmed.medical.supply.equipment.service:Equipment",
     attribute="equipment",
+    public=True,
     places=GOODS,
     kinds=("p2pmed.medical.supply.equipment.rules",),
     pages=("p2pmed.medical.supply.equipment.pages:add_equipment",),

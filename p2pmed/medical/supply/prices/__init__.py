@@ -17,6 +17,7 @@ FUNCTION: Final = Function(
     help="list prices, what was paid along a chain, and what is unusual",
     service="p2pmed.medical.supply.prices.service:Prices",
     attribute="prices",
+    public=True,
     places=GOODS,
     kinds=("p2pmed.medical.supply.prices.rules",),
 )

@@ -50,6 +50,7 @@ FUNCTION: Final = Function(
     help="what a GTIN stands for: name, contents, maker",
     service="p2pmed.medical.supply.products.service:Products",
     attribute="products",
+    public=True,
     places=GOODS,
     kinds=("p2pmed.medical.supply.products.rules",),
 )

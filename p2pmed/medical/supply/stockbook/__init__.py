@@ -131,6 +131,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.supply.stockbook.service:Stockbook",
     attribute="stockbook",
     aliases=("stock",),
+    public=True,
     places=GOODS,
     context="records",
     needs=("medicines",),

@@ -21,6 +21,7 @@ FUNCTION: Final = Function(
     help="gifts: pledge, accept, allocate, follow",
     service="p2pmed.medical.supply.supplies.service:Supplies",
     attribute="supplies",
+    public=True,
     places=GOODS,
     kinds=("p2pmed.medical.supply.supplies.rules",),
     pages=("p2pmed.medical.supply.supplies.pages:add_gifts",),

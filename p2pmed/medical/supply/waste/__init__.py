@@ -20,6 +20,7 @@ FUNCTION: Final = Function(
     help="bags of medical waste: seal, hand over, treat",
     service="p2pmed.medical.supply.waste.service:Waste",
     attribute="waste",
+    public=True,
     places=GOODS,
     staff=("nurse", "prescriber", "pharmacist", "administrator"),
     kinds=("p2pmed.medical.supply.waste.rules",),
