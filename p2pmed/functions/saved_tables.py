@@ -95,7 +95,7 @@ def _workbook(raw: bytes, what: str) -> str:
                 writer = csv.writer(text, delimiter="\t", lineterminator="\n")
                 writer.writerows(map(_cell, row) for row in rows)
                 sheets.append(text.getvalue())
-    except (CalamineError, BadZipFile, ValueError, OverflowError):
+    except (CalamineError, BadZipFile, NotImplementedError, ValueError, OverflowError):
         raise _unreadable(what) from None
     return NEXT_SHEET.join(filter(None, sheets))
 

@@ -7,7 +7,7 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
@@ -48,8 +48,6 @@ Shared = Callable[[web.Request], bytes]
 
 PROGRAMS: Final = "/smart/"
 """Below it, an address has a question of a program's."""
-NAMELESS: Final = frozenset({"appointment", "drugs", "prescription"})
-"""Functions whose entries name no patient; nor do the readings of their pages."""
 T = TypeVar("T")
 MAIN: Final = '<main id="main">'
 LANGUAGE: Final = "language"
@@ -283,8 +281,8 @@ class Site:
             try:
                 if of and of not in self._offered():
                     raise not_offered(of)
-                unnamed = self.node.reads.unnamed() if of in NAMELESS else nullcontext()
-                with self.node.sessions.hurrying(), unnamed:
+                # a booking or a prescription may follow any page: a pseudonym would tell whose
+                with self.node.sessions.hurrying(), self.node.reads.unnamed():
                     if act:
                         require(self.node.sessions, act)
                     if request.method != "POST":

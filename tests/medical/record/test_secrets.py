@@ -79,6 +79,20 @@ async def test_a_sheet_names_no_closed_medicine(opened_at: Any, meet: Any) -> No
     assert "Ask about other medicines and illnesses." in sheet.unchecked
 
 
+async def test_no_page_names_the_patient_to_members(clinic: Any) -> None:
+    """A booking may follow any of them; the patient is told of each all the same."""
+    node = clinic.node
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
+    patient, _ = await node.patients.register(who)
+    await node.service("staff").add("Ma Aye", words="seven other words")
+    await clinic.post("/signin", person="Ma Aye", words="seven other words", to="/find")
+    named = len(node.patients.entries(patient))
+    await clinic.get(f"{await clinic.find('Htun')}/book")
+    assert len(node.patients.entries(patient)) == named
+    told = node.reads.told(node.reads.of(patient)).reads
+    assert {each.name for each in told if each.purpose == "TREAT"} == {"Ma Aye"}
+
+
 async def test_booking_and_prescribing_name_no_patient(opened_at: Any, meet: Any) -> None:
     """The record is read for them, and the patient is told so as of a search."""
     clinic, north, patient = await shared(opened_at, meet)

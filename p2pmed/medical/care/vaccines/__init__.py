@@ -31,5 +31,6 @@ FUNCTION: Final = Function(
         "p2pmed.medical.care.vaccines.vials",
         "p2pmed.medical.care.vaccines.events",
     ),
+    timeline="p2pmed.medical.care.vaccines.reactions:TIMELINE",
     pages=("p2pmed.medical.care.vaccines.pages:add_vaccines",),
 )

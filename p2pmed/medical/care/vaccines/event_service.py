@@ -79,16 +79,24 @@ class EventDesk:
         return await self._desk.submit(built(lambda: body))
 
     async def report(
-        self, reaction: Reaction, vaccine: str, day: int, serious: str, under: bytes = b""
+        self,
+        reaction: Reaction,
+        vaccine: str,
+        day: int,
+        serious: str,
+        under: bytes = b"",
+        *,
+        secret: tuple[bytes, bytes] | None = None,
     ) -> Receipt:
         """Report an adverse event to this facility and its county; a serious one holds the lot.
 
         ``under`` is a name that the patient's keys gave, by which an erasure finds the report.
+        ``secret`` is its key and the name in its body, by which the patient's timeline finds it.
         """
         desk = self._desk
         under = under if desk.knows("vaccine.event", 2) else b""
         place, county = own_place(desk), self._county()
-        key, name = desk.entropy.token(32), desk.entropy.token(16)
+        key, name = secret or (desk.entropy.token(32), desk.entropy.token(16))
         own = [row.box_key for device, row in MEMBERS.scan(desk.state()) if device == desk.key]
         readers = [*own, *county.values(), *desk.readers_at(place)][:READERS_MAX]
         if not readers:
@@ -163,13 +171,18 @@ class EventDesk:
         )
         if key is None:
             return None
-        place = Place(network=desk.network, patient=body.name, author=entry.author)
-        named = key_of_one(key, body.sealed.key_id, Category.IMMUNIZATION)
         try:
-            raw = open_body(body.sealed, key=named, place=place).resource
-            return codec.decode(raw, Reaction, limit=REACTION_BYTES_MAX)
+            return open_reaction(body, key, network=desk.network, author=entry.author)
         except DecodeError:
             return None
+
+
+def open_reaction(body: VaccineEvent, key: bytes, *, network: bytes, author: bytes) -> Reaction:
+    """What a report says. Raises ``DecodeError``."""
+    place = Place(network=network, patient=body.name, author=author)
+    named = key_of_one(key, body.sealed.key_id, Category.IMMUNIZATION)
+    raw = open_body(body.sealed, key=named, place=place).resource
+    return codec.decode(raw, Reaction, limit=REACTION_BYTES_MAX)
 
 
 def _details(reaction: Reaction) -> Iterator[str]:

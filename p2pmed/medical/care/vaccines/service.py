@@ -46,6 +46,7 @@ from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
 from p2pmed.medical.care.vaccines.products import Product, line_for, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
+from p2pmed.medical.care.vaccines.reactions import next_secret
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
@@ -56,7 +57,6 @@ from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.medical.record.typed import Immunization
-from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.medicines.asked import Happened
 from p2pmed.medical.supply.medicines.checks import Finding
 from p2pmed.medical.supply.medicines.gate import sentences
@@ -76,7 +76,6 @@ AT_ONCE: Final = 8
 
 On: TypeAlias = Annotated[Day | None, Says(help="the day; else today")]
 
-RECORD: Final = "urn:p2pmed:record"
 
 VaccineName: TypeAlias = Annotated[str, Says(help="its code or name: penta", limit=80)]
 LotText: TypeAlias = Annotated[str, Says(help="as the vial shows it", limit=20)]
@@ -322,11 +321,12 @@ class Vaccines:
         The county is told at once if it is serious, and nothing of the lot is given here until it
         was investigated. The record has it too.
         """
-        child, given = await self._dose(dose)
+        with self._node.reads.unnamed():
+            child, given = await self._dose(dose)
+            number = await self.number_of(child.patient, dose, given.series) or given.number
         vaccine, day = self._vaccine_of(given), given.day or today(self._node)
         vials = {vial_number(vial): row for vial, row in self.all_vials()}
         opened = vials.get(given.vial)
-        number = await self.number_of(child.patient, dose, given.series) or given.number
         told = Reaction(
             vaccine=self._name_of(given),
             lot=given.lot,
@@ -343,15 +343,13 @@ class Vaccines:
             ),
             contact=self._place(),
         )
-        await self._node.patients.add(
-            _adverse(child.patient, told, dose, serious), patient=child.patient
-        )
+        secret = next_secret(self._node, child.patient, symptoms)
         day_number = (day - EPOCH).days
         key = next(open_keys(self._node, child.patient, Use.REACTION.category), None)
         names = partial(names_for, Use.REACTION)
         under = free_name(self._node, key, child.patient, names) if key else b""
         receipt = await self.report(
-            told, vaccine.code, day_number, serious.value if serious else "", under
+            told, vaccine.code, day_number, serious.value if serious else "", under, secret=secret
         )
         return Reported(receipt=receipt, held=given.lot if serious else "", county=self.overseer())
 
@@ -656,21 +654,6 @@ class Vaccines:
 def _drawn(children: Sequence[Child]) -> Mapping[str, int]:
     """Doses out of each vial, by its number."""
     return Counter(dose.vial for each in children for dose in given_in(each.doses) if dose.vial)
-
-
-def _adverse(patient: bytes, told: Reaction, dose: bytes, serious: SeriousReaction | None) -> bytes:
-    """The event as FHIR, for the patient's record."""
-    lot = f", lot {told.lot}" if told.lot else ""
-    cause = {"system": RECORD, "value": dose.hex()}
-    return fhir_json(
-        resourceType="AdverseEvent",
-        actuality="actual",
-        event={"text": f"{told.symptoms} (after {told.vaccine}{lot})"},
-        subject=reference(patient),
-        date=told.given,
-        seriousness={"text": serious.value.replace("-", " ") if serious else "not serious"},
-        suspectEntity=[{"instance": {"type": "Immunization", "identifier": cause}}],
-    )
 
 
 def _worn(vial: OpenVial | None) -> Iterator[str]:

@@ -340,8 +340,7 @@ class Audit:
     async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
         """Who read the record and when, without the list of what was read.
 
-        ``searches``: look for searches only in that many of the newest entries of each device that
-        has written about the patient.
+        ``searches``: look for searches only in that many of the newest entries of each device.
         """
         return await _beside_others(self._of(patient, {}, searches))
 
@@ -354,7 +353,7 @@ class Audit:
             body = self._node.body(entry)
             if isinstance(body, AuditRead):
                 yield self._event(entry, body, secrets)
-        ends = {entry.lane: logs.next_seq(entry.lane) for entry in entries}
+        ends = dict(logs.frontier())
         lately = (
             e for log, end in ends.items() for e in logs.entries(log, max(0, end - newest), end)
         )

@@ -203,9 +203,12 @@ async def test_somebody_falls_ill_after_a_dose(opened_at: Any, meet: Any) -> Non
     await meet(office, clinic, north)
     child = await born(clinic, 60)
     gave = await clinic.vaccines.give(child, "penta", lot="L42")
+    named = len(clinic.patients.entries(child))
     told = await clinic.vaccines.reaction(
         gave.receipt.id, "seizure", serious=SeriousReaction.HOSPITAL, began="two hours later"
     )
+    assert len(clinic.patients.entries(child)) == named
+    assert b"seizure (after Pentavalent" in (await clinic.timelines.of(child))[-1].resource
     assert (told.held, told.county) == ("L42", "shan")
     await meet(office, clinic, north)
     [seen] = office.vaccines.events().events

@@ -1,0 +1,105 @@
+"""Reported reactions in the patient's timeline.
+
+A report names no patient, and nothing is written beside it that does: its name and its key derive
+from a key of the patient, so whoever reads the record finds and opens it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import count
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.errors import DecodeError
+from p2pmed.functions.hooks import Result, TimelineSource
+from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.care.vaccines.event_service import open_reaction
+from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in
+from p2pmed.medical.fhir.labels import meta_of
+from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.access.case_texts import Islands
+from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys, sealing_key
+from p2pmed.medical.record.keyring import Category, CategoryKey
+from p2pmed.medical.record.typed_fields import fhir_json, reference
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+EVENT: Final = "vaccine.event"
+DAY_MS: Final = 86_400_000
+
+
+def next_secret(node: Records, patient: bytes, symptoms: str) -> tuple[bytes, bytes]:
+    """The key and the name of a patient's next report. Raises ``Denied``."""
+    closing = sealing_key(node, patient, hints_at(symptoms), needed=False)
+    under = closing or node.opener.ring(patient).current(Category.IMMUNIZATION)
+    taken = _reports(node)
+    return next(pair for pair in _secrets(under, patient) if pair[1] not in taken)
+
+
+def _secrets(key: CategoryKey, patient: bytes) -> Iterator[tuple[bytes, bytes]]:
+    for number in count():
+        salt = patient + number.to_bytes(4, "big")
+        name = key.derive(salt=salt, info=b"p2pmed/1 reaction name")[:16]
+        yield key.derive(salt=name, info=b"p2pmed/1 reaction key")[:32], name
+
+
+def _reports(node: Records) -> Mapping[bytes, list[Entry]]:
+    """All that the ledger knows, by name."""
+    found: dict[bytes, list[Entry]] = {}
+    for entry in filter(None, (node.find(event) for event, _ in events_in(node.state()))):
+        if isinstance(body := node.body(entry), VaccineEvent):
+            found.setdefault(body.name, []).append(entry)
+    return found
+
+
+def _of(node: Records, patient: bytes) -> Iterator[tuple[bytes, Entry]]:
+    """A patient's reports, each with its key."""
+    if not (reports := _reports(node)):
+        return
+    for under in (*open_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)):
+        for key, name in _secrets(under, patient):
+            if name not in reports:
+                break
+            yield from ((key, entry) for entry in reports[name])
+
+
+def _entries(node: Records, patient: bytes) -> list[Entry]:
+    return [entry for _, entry in _of(node, patient)]
+
+
+async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
+    await Islands(node, EVENT).announce(patient, entries, under=node.opener.leave(patient)[0])
+    wanted, notes = {entry.id for entry in entries}, []
+    for key, entry in _of(node, patient):
+        body = node.body(entry)
+        if entry.id in wanted and isinstance(body, VaccineEvent):
+            with suppress(DecodeError):
+                told = open_reaction(body, key, network=node.network, author=entry.author)
+                note = Result(
+                    id=entry.id,
+                    author=entry.author,
+                    resource=_adverse(patient, told, body.serious),
+                    kind="AdverseEvent",
+                    occurred_ms=body.day * DAY_MS,
+                )
+                notes.append(note)
+    return notes
+
+
+def _adverse(patient: bytes, told: Reaction, serious: str) -> bytes:
+    lot = f", lot {told.lot}" if told.lot else ""
+    return fhir_json(
+        resourceType="AdverseEvent",
+        meta=meta_of(hints_at(told.symptoms)),
+        actuality="actual",
+        event={"text": f"{told.symptoms} (after {told.vaccine}{lot})"},
+        subject=reference(patient),
+        date=told.given,
+        seriousness={"text": serious.replace("-", " ") or "not serious"},
+        suspectEntity=[{"instance": {"type": "Immunization", "display": told.vaccine}}],
+    )
+
+
+TIMELINE: Final = TimelineSource(kinds=frozenset({EVENT}), open=_notes, find=_entries)

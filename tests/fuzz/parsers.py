@@ -1,0 +1,367 @@
+"""Parsers and evaluators of what people type and programs send, each with inputs of any size."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import io
+import json
+import tarfile
+import zipfile
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import date, datetime, timedelta
+from pathlib import Path
+from typing import Any, Final
+
+import p2pmed.medical
+from p2pmed.cli.output import harmless
+from p2pmed.functions import calendars, saved_tables, table_files, typed_dates, typed_numbers
+from p2pmed.functions.arguments import read_values
+from p2pmed.medical.care.appointments.slip import parse_slip
+from p2pmed.medical.care.certificates.papers import parse_certificate
+from p2pmed.medical.care.forms import expressions, filling, questionnaire, reading
+from p2pmed.medical.care.pathways.plan import read_plan
+from p2pmed.medical.care.phones.carried import read_visit
+from p2pmed.medical.care.prescriptions.sheet import parse_sheet
+from p2pmed.medical.care.terminology import packages
+from p2pmed.medical.care.terminology import resources as terminology
+from p2pmed.medical.care.visits import numbers, privacy, supply, typed_words
+from p2pmed.medical.care.visits.resources import problem
+from p2pmed.medical.exchange.epcis import asking, documents, rules
+from p2pmed.medical.exchange.fhir_server.calls import read_parameters
+from p2pmed.medical.fhir.json import gunzip_bounded
+from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.fhir.rest import changes, patching, subscribing
+from p2pmed.medical.fhir.rest.asking import pairs_of, read_search_asked
+from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.patient.importing.documents import read_document
+from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
+from p2pmed.medical.supply.drugs.codes import expiry_day, pack_readings
+from p2pmed.medical.supply.medicines.quantities import amount
+from p2pmed.medical.supply.products.table_file import read_products
+from p2pmed.medical.supply.stockbook.quantities import read_quantity
+from p2pmed.medical.supply.waste.weighing import read_weight
+from p2pmed.wire.keyboards import retyped
+from p2pmed.wire.saved_text import saved_text
+
+MIB: Final = 1024 * 1024
+TYPED: Final = 4_096
+"""Characters of an argument, unless it declares more."""
+TODAY: Final = date(2027, 1, 1)
+NETWORK: Final = bytes(range(32))
+_CODE: Final = base64.b32encode(bytes(range(90))).decode()
+BASE: Final = "http://127.0.0.1/fhir/"
+FORMS: Final = Path(p2pmed.medical.__file__).parent / "care" / "forms" / "own"
+
+
+@dataclass(frozen=True)
+class Parser:
+    """``grown(n)`` is an input of ``n`` parts; ``limit`` the most bytes that any door lets in."""
+
+    read: Callable[[bytes], Any]
+    grown: Callable[[int], bytes]
+    limit: int
+    usual: int = 10
+    samples: tuple[bytes, ...] = ()
+    is_typed: bool = False
+
+
+def typed(read: Callable[[str], Any], *samples: str, limit: int = TYPED) -> Parser:
+    """Of a line that somebody types or scans."""
+    return Parser(
+        read=lambda raw: read(_text(raw)),
+        grown=lambda n: " ".join([samples[0]] * n).encode(),
+        limit=limit,
+        usual=1,
+        samples=tuple(each.encode() for each in samples),
+        is_typed=True,
+    )
+
+
+def _text(raw: bytes) -> str:
+    return raw.decode("utf-8", "replace")
+
+
+def _json(**members: Any) -> bytes:
+    return json.dumps(members).encode()
+
+
+def observation(n: int, patient: str = "1") -> bytes:
+    part = {"code": {"text": "Pulse"}, "valueQuantity": {"value": 72, "unit": "/min"}}
+    return _json(
+        resourceType="Observation",
+        status="final",
+        code={"coding": [{"system": "http://loinc.org", "code": "8867-4"}], "text": "Pulse"},
+        subject={"reference": f"Patient/{patient}"},
+        effectiveDateTime="2026-03-12T10:00:00+06:30",
+        component=[part] * n,
+    )
+
+
+def letter(n: int, patient: str = "1") -> bytes:
+    data = base64.b64encode(b"The wound heals well. " * n).decode()
+    return _json(
+        resourceType="DocumentReference",
+        status="current",
+        subject={"reference": f"Patient/{patient}"},
+        content=[{"attachment": {"contentType": "text/plain", "data": data}}],
+    )
+
+
+def bundle(n: int, kind: str = "transaction", patient: str = "1", parts: int = 2) -> bytes:
+    entry = {"resource": json.loads(observation(parts, patient))}
+    if kind == "transaction":
+        entry["request"] = {"method": "POST", "url": "Observation"}
+    return _json(resourceType="Bundle", type=kind, entry=[entry] * n)
+
+
+def form(n: int) -> bytes:
+    url = "http://hl7.org/fhir/uv/sdc/StructureDefinition/sdc-questionnaire-calculatedExpression"
+    total = "%resource.item.where(linkId.startsWith('q')).answer.value.sum()"
+    score = {"url": url, "valueExpression": {"language": "text/fhirpath", "expression": total}}
+    items = [{"linkId": f"q{at}", "text": "How often?", "type": "integer"} for at in range(n)]
+    last = {"linkId": "score", "text": "Score", "type": "integer", "extension": [score]}
+    head = {"url": "urn:test:form", "title": "Long", "status": "active"}
+    return _json(resourceType="Questionnaire", **head, item=[*items, last])
+
+
+def _filled(raw: bytes) -> object:
+    read = questionnaire.read_form(raw, "form")
+    clock = reading.Clock(TODAY, next(iter(calendars.Calendar)), "+06:30")
+    answers = {each.link_id: "1" for each in read.items if each.link_id.startswith("q")}
+    return filling.fill(read, answers, {}, clock).response()
+
+
+def _calculated(text: str) -> object:
+    focus = json.loads(observation(3))
+    return expressions.calculate(text, focus, lambda name: [], "2027-01-01", expressions.Budget())
+
+
+def pathway(n: int) -> bytes:
+    steps = [
+        {"id": f"s{at}", "title": "Pulse", "code": [{"text": "Pulse"}], "timingDuration": _DAYS}
+        for at in range(n)
+    ]
+    return _json(resourceType="PlanDefinition", url="urn:test:plan", status="active", action=steps)
+
+
+_DAYS: Final = {"value": 7, "unit": "d", "system": "http://unitsofmeasure.org", "code": "d"}
+
+
+def code_system(n: int) -> bytes:
+    concepts = [{"code": f"A{at}", "display": f"Illness number {at}"} for at in range(n)]
+    head = {"url": "urn:test:codes", "status": "active", "content": "complete"}
+    return _json(resourceType="CodeSystem", **head, concept=concepts)
+
+
+def _archive(n: int) -> bytes:
+    packed, raw = io.BytesIO(), code_system(n)
+    with tarfile.open(fileobj=packed, mode="w") as archive:
+        for name, content in (("package", _json(name="a", version="1")), ("CodeSystem-a", raw)):
+            member = tarfile.TarInfo(f"package/{name}.json")
+            member.size = len(content)
+            archive.addfile(member, io.BytesIO(content))
+    return gzip.compress(packed.getvalue(), 0, mtime=0)
+
+
+def _event(at: int) -> dict[str, Any]:
+    return {
+        "type": "ObjectEvent",
+        "eventTime": "2026-03-12T10:00:00Z",
+        "eventTimeZoneOffset": "+06:30",
+        "epcList": [f"urn:epc:id:sgtin:0614141.107346.{at}"],
+        "action": "OBSERVE",
+        "bizStep": "inspecting",
+    }
+
+
+def epcis_json(n: int) -> bytes:
+    context = {"@context": ["https://ref.gs1.org/standards/epcis/epcis-context.jsonld"]}
+    head = {"type": "EPCISDocument", "schemaVersion": "2.0", "creationDate": "2026-03-12T10:00:00Z"}
+    return _json(**context, **head, epcisBody={"eventList": [_event(at) for at in range(n)]})
+
+
+def epcis_xml(n: int) -> bytes:
+    """One event with many packs."""
+    packs = "".join(f"<epc>urn:epc:id:sgtin:0614141.107346.{at}</epc>" for at in range(n))
+    return (
+        '<epcis:EPCISDocument xmlns:epcis="urn:epcglobal:epcis:xsd:2" schemaVersion="2.0" '
+        'creationDate="2026-03-12T10:00:00Z"><EPCISBody><EventList><ObjectEvent>'
+        "<eventTime>2026-03-12T10:00:00Z</eventTime><eventTimeZoneOffset>+06:30"
+        f"</eventTimeZoneOffset><epcList>{packs}</epcList><action>OBSERVE</action>"
+        "</ObjectEvent></EventList></EPCISBody></epcis:EPCISDocument>"
+    ).encode()
+
+
+def logger(n: int) -> bytes:
+    times = (datetime(2025, 1, 1) + timedelta(minutes=5 * at) for at in range(n))
+    return "".join(["time,°C\n", *(f"{each:%Y-%m-%d %H:%M},4.5\n" for each in times)]).encode()
+
+
+def products(n: int) -> bytes:
+    lines = []
+    for at in range(n):
+        digits = f"0950{at:09}"
+        check = -sum(int(each) * (1 if i % 2 else 3) for i, each in enumerate(digits)) % 10
+        lines.append(f"{digits}{check},Amoxicillin {at} mg,tablet,100,Example,\n")
+    return "".join(["gtin,name,unit,units,maker,keeping\n", *lines]).encode()
+
+
+def _workbook(n: int) -> bytes:
+    main = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
+    links = "http://schemas.openxmlformats.org/officeDocument/2006/relationships"
+    package = "http://schemas.openxmlformats.org/package/2006"
+    kind = "application/vnd.openxmlformats-officedocument.spreadsheetml"
+    rows = "".join(f'<row r="{r}"><c r="A{r}"><v>{r}</v></c></row>' for r in range(1, n + 1))
+    link = f'<Relationships xmlns="{package}/relationships"><Relationship Id="a" Type="{links}/'
+    files = {
+        "[Content_Types].xml": f'<Types xmlns="{package}/content-types"><Override '
+        f'PartName="/xl/workbook.xml" ContentType="{kind}.sheet.main+xml"/></Types>',
+        "_rels/.rels": f'{link}officeDocument" Target="xl/workbook.xml"/></Relationships>',
+        "xl/workbook.xml": f'<workbook xmlns="{main}" xmlns:r="{links}"><sheets>'
+        '<sheet name="a" sheetId="1" r:id="a"/></sheets></workbook>',
+        "xl/_rels/workbook.xml.rels": f'{link}worksheet" Target="a.xml"/></Relationships>',
+        "xl/a.xml": f'<worksheet xmlns="{main}"><sheetData>{rows}</sheetData></worksheet>',
+    }
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        for name, text in files.items():
+            archive.writestr(zipfile.ZipInfo(name), text)
+    return packed.getvalue()
+
+
+def _patch(n: int) -> bytes:
+    steps = [{"op": "copy", "from": "/code", "path": "/component/0/code"}] * n
+    return json.dumps([*steps, {"op": "test", "path": "/status", "value": "final"}]).encode()
+
+
+def _subscription(n: int) -> bytes:
+    channel = {"type": "rest-hook", "endpoint": "http://127.0.0.1:9/", "header": ["A: b"] * n}
+    wish = {"status": "requested", "reason": "lab", "criteria": "Observation?code=8867-4"}
+    return _json(resourceType="Subscription", **wish, channel=channel)
+
+
+def _visit_words(text: str) -> object:
+    tested = typed_words.test_and_result(text), typed_words.is_suspected(text)
+    shown = privacy.is_private(text), privacy.shown_danger(text)
+    return tested, shown, supply.days_of_supply(text), problem(text)
+
+
+def _measured(text: str) -> object:
+    names = ("upper", "temperature", "weight", "sugar")
+    return numbers.read_numbers(dict.fromkeys(names, text), months=400, last={})
+
+
+def _dates(text: str) -> object:
+    found = typed_dates.date_meanings(text), typed_dates.read_stamp(text), typed_dates.zone_s(text)
+    return found, [calendars.typed_date(text, each, TODAY) for each in calendars.Calendar]
+
+
+def _values(raw: bytes) -> Any:
+    """A JSON value, as the doors read it."""
+    return read_values(b'{"value": %s}' % raw).get("value")
+
+
+PARSERS: Final[Mapping[str, Parser]] = {
+    # what people type and scan
+    "secrets in words": typed(hints_at, "HIV抗体 (B20) 7918-6 فحص الايدز", limit=65_536),
+    "words of a visit": typed(
+        _visit_words, "Zinc 20 mg, 30 tablets, 2 a day", "?Gout (M10)", limit=10_000
+    ),
+    "measurements": typed(_measured, "37,5", "98.6 F", "Hi", limit=32),
+    "dates": typed(_dates, "12/03/2027 10:00 PM", "2027-03-12T10:00+06:30", "၁၂.၃.၂၀၂၇"),
+    "numbers": typed(typed_numbers.number_meanings, "1.234,5", "-0.5", "٣٫٥"),
+    "dose": typed(amount, "12.5 mg/kg", "1/2"),
+    "quantity": typed(lambda text: read_quantity(text, None), "80", "8 vials"),
+    "weight of waste": typed(read_weight, "2,1 kg"),
+    "expiry": typed(expiry_day, "2027-03", "270300"),
+    "code of a pack": typed(
+        pack_readings,
+        "(01)09506000134352(17)270300(10)L1(21)A0001",
+        "01095060001343521727030010L121A0001",
+        "https://id.gs1.org/01/09506000134352/10/L1/21/A1?17=270331",
+    ),
+    "other keyboard": typed(lambda text: list(retyped(text)), "àçàé&'è"),
+    "prescription sheet": typed(lambda text: parse_sheet(text, network=NETWORK), "P2PRX:" + _CODE),
+    "appointment slip": typed(lambda text: parse_slip(text, network=NETWORK), "P2PA1:" + _CODE),
+    "certificate paper": typed(parse_certificate, "P2PC1:" + _CODE),
+    "text for a terminal": typed(harmless, "a\x1b[2J\u202e\n", limit=65_536),
+    "FHIRPath": typed(
+        _calculated,
+        "component.where(code.text.contains('u')).valueQuantity.value.sum() / 2 +",
+        "iif(today() - 3 days > @2026-01-01, 2.power(3).round(1), 'a' & status.substring(1, 2))",
+        "descendants().select($this.toString().length()).max() in (1 | 2) implies true",
+        "component.repeat(code).aggregate($total + 1, 0) mod 3 = (4 'kg').toDecimal()",
+    ),
+    "FHIR search": Parser(
+        lambda raw: read_search_asked("Observation", pairs_of(_text(raw))),
+        lambda n: b"&".join([b"code=http://loinc.org|8867-4,a&date=ge2026-03"] * n),
+        256 * 1024,
+        usual=2,
+        samples=(b"patient.name:exact=W\\,a&value-quantity=ap5.4||mg&_sort=-date&_include=*",),
+        is_typed=True,
+    ),
+    # what programs send
+    "arguments": Parser(read_values, observation, MIB),
+    "FHIR resource": Parser(read_resource, observation, 16 * MIB),
+    "FHIR letter": Parser(read_resource, letter, 16 * MIB, usual=200),
+    "FHIR transaction": Parser(lambda raw: changes.read_changes(raw, BASE), bundle, 64 * MIB),
+    "FHIR file": Parser(read_document, lambda n: bundle(n, "collection"), 16 * MIB),
+    "FHIR patch": Parser(
+        lambda raw: patching.patched(json.loads(observation(1)), _values(raw)), _patch, MIB
+    ),
+    "FHIR parameters": Parser(
+        read_parameters,
+        lambda n: _json(resourceType="Parameters", parameter=[{"name": "a", "valueUri": "b"}] * n),
+        MIB,
+    ),
+    "FHIR subscription": Parser(
+        lambda raw: subscribing.read_subscription(raw, frozenset()), _subscription, MIB, usual=1
+    ),
+    "EPCIS JSON": Parser(documents.read_document, epcis_json, 16 * MIB),
+    "EPCIS XML": Parser(lambda raw: documents.read_document(raw, xml=True), epcis_xml, 16 * MIB),
+    "EPCIS query": Parser(
+        lambda raw: asking.question(asking.read_query(read_values(raw))),
+        lambda n: _json(EQ_bizStep=["shipping"] * n, GE_eventTime="2026-03-12T10:00:00Z"),
+        MIB,
+    ),
+    "packed event": Parser(rules.unpacked, lambda n: rules.packed(epcis_json(n)), 64 * 1024),
+    "gzip": Parser(
+        lambda raw: gunzip_bounded(raw, 16 * MIB),
+        lambda n: gzip.compress(observation(n), 0, mtime=0),
+        16 * MIB,
+    ),
+    "visit from a phone": Parser(
+        read_visit,
+        lambda n: _json(token="a", at_ms=0, who=0, numbers={"pulse": "72"}, note="a" * n),
+        32 * 1024,
+    ),
+    # files
+    "form": Parser(
+        _filled, form, MIB, samples=tuple(map(Path.read_bytes, sorted(FORMS.iterdir())))
+    ),
+    "pathway": Parser(lambda raw: read_plan(raw, "plan"), pathway, MIB),
+    "code system": Parser(lambda raw: terminology.read(raw, "codes"), code_system, 16 * MIB, 1_000),
+    "code package": Parser(
+        lambda raw: packages.open_package(raw, "a.tgz"), _archive, 16 * MIB, 1_000
+    ),
+    "saved text": Parser(lambda raw: saved_text(raw, "file"), logger, saved_tables.TABLE_BYTES_MAX),
+    "workbook": Parser(
+        lambda raw: saved_tables.table_text(raw, "file"), _workbook, saved_tables.TABLE_BYTES_MAX
+    ),
+    "table": Parser(
+        lambda raw: table_files.find_table(_text(raw), ("gtin", "name"), ("gtin",)),
+        products,
+        saved_tables.TABLE_BYTES_MAX,
+    ),
+    "products": Parser(
+        lambda raw: read_products(_text(raw)), products, saved_tables.TABLE_BYTES_MAX
+    ),
+    "logger": Parser(
+        lambda raw: read_logger(_text(raw), lambda day, minute: (day * 1440 + minute) * 60_000),
+        logger,
+        FILE_CHARS_MAX,
+        usual=1_000,
+    ),
+}

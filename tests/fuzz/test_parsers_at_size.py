@@ -1,0 +1,204 @@
+"""No input within the limits takes more than its share of time or memory, or holds the loop.
+
+Times are processor seconds of one thread, so a busy machine changes little.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import json
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import aiohttp
+import parsers
+import pytest
+from parsers import MIB, PARSERS, Parser
+
+from p2pmed.errors import P2pmedError
+from p2pmed.functions.arguments import Arguments
+from p2pmed.medical import Demographics, Observation, PatientName
+from p2pmed.node.operations import operation_of
+from p2pmed.testing import local_network
+from p2pmed.web.server import serve_http
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.timeout(1_800),
+    pytest.mark.skipif(sys.platform != "linux", reason="the cap on memory is Linux's"),
+    pytest.mark.usefixtures("memory_cap"),
+]
+
+MEMORY: Final = 1024 * MIB
+"""Beyond what the process has when a test begins."""
+HELD_S: Final = 0.1
+SLACK: Final = 4
+"""A tenfold input may take so many times ten as long; a square would take ten times ten."""
+RUNS: Final = ("1", " ", "a", "(", "1,", "a ", "1.", "'", "(10)1", "1+", "-", "\u0301", "艾")
+
+
+@pytest.fixture
+def memory_cap() -> Iterator[None]:
+    import resource
+
+    before = resource.getrlimit(resource.RLIMIT_DATA)
+    used = int(Path("/proc/self/statm").read_text().split()[5]) * resource.getpagesize()
+    resource.setrlimit(resource.RLIMIT_DATA, (used + MEMORY, before[1]))
+    yield
+    resource.setrlimit(resource.RLIMIT_DATA, before)
+
+
+def seconds(parser: Parser, raw: bytes) -> float:
+    began = time.thread_time()
+    with suppress(P2pmedError):
+        parser.read(raw)
+    return time.thread_time() - began
+
+
+def of_size(grown: Any, size: int) -> bytes:
+    """The input that has nearly ``size`` bytes, and no more."""
+    each = (len(grown(2_000)) - len(grown(1_000))) / 1_000
+    parts = max(1, int((size - len(grown(1))) / each))
+    while len(raw := grown(parts)) > size and parts > 1:
+        parts = int(parts * 0.97 * size / len(raw))
+    return bytes(raw)
+
+
+@pytest.mark.parametrize("name", PARSERS)
+def test_time_grows_no_faster_than_the_input(name: str) -> None:
+    """From the usual input to ten times that, and from a tenth of the limit to the limit; what is
+    typed, also as one long run of the same signs.
+    """
+    parser = PARSERS[name]
+    seconds(parser, parser.grown(1))  # tables are built at the first use
+    pairs = [
+        (parser.grown(parser.usual), parser.grown(10 * parser.usual)),
+        (of_size(parser.grown, parser.limit // 10), of_size(parser.grown, parser.limit)),
+    ]
+    for run in map(str.encode, RUNS if parser.is_typed else ()):
+        times = parser.limit // len(run) - 1
+        pairs.append((run * (times // 10) + b"!", run * times + b"!"))
+    took = [(seconds(parser, small), seconds(parser, large), large) for small, large in pairs]
+    print(f"{name}: {took[0][1]:.3f} s tenfold, {max(e[1] for e in took):.3f} s at its limit")
+    for small, large, raw in took:
+        assert large < SLACK * 10 * small + 0.02, raw[:20]
+        assert not parser.is_typed or large < HELD_S, raw[:20]  # these run on the loop
+
+
+def doors(patient: str) -> dict[str, tuple[str, Any]]:
+    """By name: an address or an act, and what makes the input of ``n`` parts; at most so long."""
+
+    def visit(size: int) -> dict[str, Any]:
+        texts = [f"{at} {'cough ' * 600}" for at in range(size // 3_700)]
+        return {"patient": patient, "diagnoses": texts, "note": "cough " * min(1_600, size // 60)}
+
+    def sized(grown: Any, limit: int) -> Any:
+        return lambda share: of_size(grown, int(limit * share))
+
+    def counted(grown: Any, limit: int) -> Any:
+        return lambda share: grown(max(1, int(limit * share)))
+
+    return {
+        "resource": (
+            "/fhir/Observation",
+            counted(lambda n: parsers.observation(n, patient), 16_000),
+        ),
+        "letter": (
+            "/fhir/DocumentReference",
+            sized(lambda n: parsers.letter(n, patient), 16 * MIB),
+        ),
+        "transaction": ("/fhir", counted(lambda n: parsers.bundle(n, patient=patient), 2_000)),
+        "too many values": ("/fhir", sized(parsers.bundle, 64 * MIB)),
+        "validation": ("/fhir/Observation/$validate", counted(parsers.observation, 16_000)),
+        "EPCIS JSON": ("/epcis/capture", counted(parsers.epcis_json, 2_000)),
+        "EPCIS XML": ("/epcis/capture", sized(parsers.epcis_xml, 16 * MIB)),
+        "visit": (
+            "/v1/visits.record",
+            lambda share: json.dumps(visit(int(MIB * share * 0.97))).encode(),
+        ),
+        "form": ("forms.load", counted(parsers.form, 1_999)),
+        "pathway": ("pathways.load", counted(parsers.pathway, 500)),
+        "code system": ("codes.load", sized(parsers.code_system, 4 * MIB)),
+        "logger": ("cold.load", sized(parsers.logger, 4_000_000)),
+        "products": ("product.publish", sized(parsers.products, MIB)),
+        "import": ("import.fhir", counted(lambda n: parsers.bundle(n, "collection"), 5_000)),
+    }
+
+
+class Watch:
+    """The longest stretch in which the loop's thread worked without a turn for others."""
+
+    def __init__(self) -> None:
+        self.longest = 0.0
+
+    async def run(self) -> None:
+        while True:
+            before = time.thread_time()
+            await asyncio.sleep(0.001)
+            self.longest = max(self.longest, time.thread_time() - before)
+
+
+@pytest.mark.parametrize("name", doors(""))
+async def test_the_loop_is_not_held_and_the_mesh_goes_on(name: str, tmp_path: Path) -> None:
+    """At a hundredth of the limit, which is ten times the usual, and at the limit."""
+    async with local_network("hospital", "clinic") as network:
+        node, neighbour = network.nodes
+        await network.found_mesh(engine="raft")
+        patients = []
+        for each in network.nodes:
+            who = Demographics(
+                patient=each.patients.new_pseudonym(), names=(PatientName(text="W"),)
+            )
+            patients.append((await each.patients.register(who))[0])
+        door, make = doors(patients[0].hex())[name]
+        pulse = Observation(patient=patients[1], code="8867-4", value="72", effective="2026-03-12")
+        token = {"Authorization": f"Bearer {node.tokens.create('test').secret}"}
+
+        async def send(raw: bytes) -> object:
+            if door.startswith("/"):
+                kind = "application/xml" if raw.startswith(b"<") else "application/json"
+                headers = token | {"Content-Type": kind}
+                async with client.post(door, data=_in_pieces(raw), headers=headers) as answer:
+                    async for _ in answer.content.iter_any():
+                        pass
+                    assert answer.status < 500
+                    return answer.status
+            values: dict[str, Any] = {"file": str(file), "paths": [str(file)]}
+            if door in ("cold.load", "product.publish"):
+                values = {"file": raw.decode(), "table": raw.decode(), "sensor": "fridge"}
+            try:
+                asked = Arguments(values | {"patient": patients[0].hex()})
+                await operation_of(node, door)(node, asked, lambda told: None)
+            except P2pmedError as error:
+                return str(error)[:60]
+            return "done"
+
+        async with (
+            serve_http(node, 0) as port,
+            aiohttp.ClientSession(f"http://127.0.0.1:{port}") as client,
+        ):
+            for share in (0.001, 0.01, 1):  # the first loads the code
+                raw, watch, final, file = make(share), Watch(), 0, tmp_path / f"{share}.json"
+                file.write_bytes(raw)
+                gc.collect()
+                gc.freeze()  # as `p2pmed run` does
+                watching, work = asyncio.create_task(watch.run()), asyncio.create_task(send(raw))
+                while not final or not work.done():
+                    await (await neighbour.patients.add(pulse)).final(timeout=120)
+                    final += 1
+                    await asyncio.wait([work], timeout=0.5)
+                watching.cancel()
+                gc.unfreeze()
+                told = f"{len(raw)} bytes: {await work}; held {watch.longest:.3f} s; {final} final"
+                print(f"{name}, {told}")
+                assert share < 0.01 or watch.longest < HELD_S, told
+
+
+async def _in_pieces(raw: bytes) -> Any:
+    for at in range(0, len(raw), 1 << 16):
+        yield raw[at : at + (1 << 16)]
