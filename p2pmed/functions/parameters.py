@@ -62,9 +62,10 @@ class Says(Value, kw_only=True):
     """Characters of a text, or the largest number."""
     items: int = 1_000
     """Of a list, at most."""
-    seen_by: Literal["", "members", "readers", "here"] = ""
+    seen_by: Literal["", "members", "readers", "county", "here"] = ""
     """Who reads it whatever it says: all ``members`` of the network, all ``readers`` of the record,
-    or all staff ``here``. Else it is sealed, and closed if it names a secret."""
+    the ``county`` to which it is reported, or all staff ``here``. Else it is sealed, and closed if
+    it names a secret."""
     together: bool = False
     """Of a list that is named: several values may follow its flag."""
 

@@ -74,6 +74,7 @@ READING: Final[_Table] = (
     (CARE, "patient.timeline patient.disputes find.record card.emergency proofs.* phone.waiting"),
     (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations"),
     (CARE, "vaccines.due vaccines.day"),
+    ((*COUNTER, *ADMINISTRATOR), "vaccines.events"),
 )
 """Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""
 

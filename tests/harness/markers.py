@@ -124,15 +124,30 @@ class Planter:
                 if await self._plant(node, function, act):
                     self.done.add(act.operation)
                     await meet()
+                    await self._list(writers[0], function)
                     break
+
+    async def _list(self, node: Node, function: Function) -> None:
+        """Learn the ids that a function's lists show."""
+        for owner, act in acts(writing=False) if not function.public else ():
+            if owner is function and not (any(each.needed for each in act.parameters)):
+                self._learn(act, await self._ask(node, function, act, {}))
+
+    def _learn(self, act: Act, answer: Any) -> None:
+        for name, value in _leaves(answer):
+            if re.fullmatch("[0-9a-f]{8,64}|(?=.*[A-Z])[0-9A-Z -]{6,24}", value):
+                self._ids.pop(value, None)
+                self._ids[value] = act.function, name
 
     async def _plant(self, node: Node, function: Function, act: Act) -> bool:
         """With all texts marked, then with fewer, until each was written or refused by itself."""
         bases = [each async for each in self._bases(node, act)]
         texts = [e for e in act.parameters if is_text(e) and e.says.seen_by != "members"]
+        texts = [e for e in texts if self.known.keys().isdisjoint((e.name, _named(act, e)))]
+        always = [e for e in texts if e.name == "because" or (e.needed and e.says.form)]
         example = example_of(act)
         words = [each for each in texts if not re.search(r"\d", str(example.get(each.name, "")))]
-        sets = [texts, words, *([each] for each in reversed(texts)), []]
+        sets = [texts, words, *([each, *always] for each in reversed(texts)), []]
         left, is_done = {each.name for each in texts}, False
         for marked in {tuple(each.name for each in some): some for some in sets}.values():
             if is_done and left.isdisjoint(each.name for each in marked):
@@ -162,14 +177,14 @@ class Planter:
     async def _fitting(self, node: Node, act: Act, each: Parameter, usual: Any) -> list[Any]:
         usual = usual[0] if isinstance(usual, list) else usual
         is_id = usual is None or bool(re.fullmatch(r"\d[0-9a-f]*[a-f][0-9a-f]*", str(usual)))
-        names = (f"{act.operation} {each.name}", each.name)
+        names = (_named(act, each), each.name)
         tried = [self.known[name] for name in names if name in self.known][:1]
         if tried and not each.says.find:
             return [tried if each.many else tried[0]]
         tried += [] if is_id else [usual]
         if each.says.find and not each.says.form:
             days = [(today(node) + timedelta(days=days)).isoformat() for days in (0, 7)]
-            tried += self._newest(act) if is_id and each.type is bytes else days
+            tried += self._newest(act, each) if is_id and each.type is bytes else days
             whose = {each.says.of: bytes.fromhex(self.known["patient"])}
             found = []
             for value in tried:
@@ -181,14 +196,20 @@ class Planter:
                     break
             tried = found
         elif is_id and each.type is str and not each.says.form:
-            tried += [*self._newest(act)[:3], usual or "x"]
+            tried += [*self._newest(act, each)[:3], usual or "x"]
         tried = tried or (each.choices or [])[:1]
         return [[value] for value in tried] if each.many else tried
 
-    def _newest(self, act: Act) -> list[str]:
-        """Those of the act's own function first."""
+    def _newest(self, act: Act, each: Parameter) -> list[str]:
+        """Those of the act's own function first, and of these the fields of that name."""
         ids = list(reversed(self._ids))
-        return sorted(ids, key=lambda each: self._ids[each][0] != act.function)[:25]
+        return sorted(
+            ids,
+            key=lambda one: (
+                self._ids[one][0] != act.function,
+                self._ids[one][1] not in (each.name, "number"),
+            ),
+        )[:25]
 
     def _marker(self, act: Act, each: Parameter) -> str:
         for marker, (its, parameter) in self.markers.items():
@@ -222,10 +243,7 @@ class Planter:
         if act.writes and answer.get("verdict", "applied") != "applied":
             return None
         if act.writes:
-            for name, value in _leaves(answer):
-                if re.fullmatch("[0-9a-f]{8,64}|[0-9A-Z-]{6,24}", value):
-                    self._ids.pop(value, None)
-                    self._ids[value] = act.function, name
+            self._learn(act, answer)
         return answer
 
     async def read_all(self, node: Node) -> dict[str, str]:
@@ -237,6 +255,10 @@ class Planter:
                 answers = [await self._ask(node, function, act, each) for each in bases[:2]]
                 told[act.operation] = json.dumps(answers)
         return told
+
+
+def _named(act: Act, each: Parameter) -> str:
+    return f"{act.operation} {each.name}"
 
 
 def _leaves(value: Any, name: str = "") -> Iterator[tuple[str, str]]:

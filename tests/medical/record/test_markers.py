@@ -77,7 +77,7 @@ def leaks(planter: Planter, texts: Mapping[str, str], *may: str) -> dict[str, st
     for where, text in texts.items():
         for marker in set(map(str.lower, MARKER.findall(text))):
             act, each = planter.markers[marker]
-            if each.says.seen_by not in may:
+            if each.says.seen_by not in (*may, "members"):
                 found[f"{act.operation} {each.name}"] = where
     return found
 
@@ -133,11 +133,13 @@ async def test_no_marker_reaches_who_is_not_meant_to_read_it(
         found[what] = leaks(planter, await shown_at(node, planter, person), *may)
         print(what, found[what])
 
-    for name in ("pharmacy", "insurer", "county"):
+    for name in ("pharmacy", "insurer"):
         await look(name, nodes[name])
+    await look("county", county, "county")
     await look("north", north, "readers")
     for name in nodes:
-        found[f"home of {name}"] = leaks(planter, in_files(tmp_path / name), "here")
+        found[f"home of {name}"] = leaks(planter, in_files(tmp_path / name))
+        print("home of", name, found[f"home of {name}"])
     await clinic.service("staff").add("Ma Aye", words=PASSPHRASE, roles=(StaffRole.RECEPTION,))
     await look("reception", clinic, "readers", "here", person="Ma Aye")
     await ask(clinic, "patient.revoke", patient=patient, grant=grant["id"])
@@ -148,11 +150,11 @@ async def test_no_marker_reaches_who_is_not_meant_to_read_it(
     await ask(clinic, "erase.patient", patient=patient, card=card, **reason)
     await meet(*nodes.values())
     for name in ("Mu clinic", "hospital", "north", "county"):
-        await look(f"erased at {name}", nodes[name], "here")
+        await look(f"erased at {name}", nodes[name])
     found["erased at Mu clinic"] = {
         name: where  # who was registered by a marker is somebody else
         for name, where in found["erased at Mu clinic"].items()
-        if not name.startswith(("patient.register", "card.enrol"))
+        if not name.startswith(("patient.register", "card.enrol", "episodes.birth"))
     }
     assert not MARKER.search(caplog.text)
     assert {what: each for what, each in found.items() if each} == {}

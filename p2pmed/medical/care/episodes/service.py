@@ -113,7 +113,9 @@ class Episodes:
         mother: Patient,
         day: Day,
         *,
-        name: Annotated[str, Says(help="the child's, if it has one", limit=80)] = "",
+        name: Annotated[
+            str, Says(seen_by="readers", help="the child's, if it has one", limit=80)
+        ] = "",
         sex: Annotated[
             str, Says(choices={each: each for each in Demographics.GENDERS})
         ] = "unknown",

@@ -78,7 +78,7 @@ On: TypeAlias = Annotated[Day | None, Says(help="the day; else today")]
 
 
 VaccineName: TypeAlias = Annotated[str, Says(help="its code or name: penta", limit=80)]
-LotText: TypeAlias = Annotated[str, Says(help="as the vial shows it", limit=20)]
+LotText: TypeAlias = Annotated[str, Says(seen_by="members", help="as the vial shows it", limit=20)]
 Because: TypeAlias = Annotated[
     str, Says(seen_by="readers", help="why it was given, whatever speaks against it", limit=200)
 ]
@@ -310,11 +310,13 @@ class Vaccines:
     async def reaction(
         self,
         dose: Record,
-        symptoms: Annotated[str, Says(help="what happened, in words", limit=400)],
+        symptoms: Annotated[str, Says(seen_by="county", help="what happened, in words", limit=400)],
         *,
         serious: Annotated[SeriousReaction | None, Says(help="a strong fever alone is not")] = None,
-        began: Annotated[str, Says(help="when the first symptom began", limit=80)] = "",
-        diluent: Annotated[str, Says(help="lot of the diluent", limit=80)] = "",
+        began: Annotated[
+            str, Says(seen_by="county", help="when the first symptom began", limit=80)
+        ] = "",
+        diluent: Annotated[str, Says(seen_by="county", help="lot of the diluent", limit=80)] = "",
     ) -> Reported:
         """Report that somebody fell ill after a dose.
 
@@ -473,9 +475,11 @@ class Vaccines:
         vaccine: VaccineName,
         on: Day,
         *,
-        source: Annotated[str, Says(help="what says so", limit=80)] = "card seen",
+        source: Annotated[
+            str, Says(seen_by="readers", help="what says so", limit=80)
+        ] = "card seen",
         lot: LotText = "",
-        place: Annotated[str, Says(help="where it was given", limit=80)] = "",
+        place: Annotated[str, Says(seen_by="readers", help="where it was given", limit=80)] = "",
     ) -> Vaccinated:
         """Record a dose that another place gave."""
         found, child, day = self.product(vaccine), await self._child(patient), self._day(on)

@@ -122,7 +122,9 @@ RequestId: TypeAlias = Annotated[
 ]
 Why: TypeAlias = Annotated[Purpose, Says(metavar="CODE", help="why")]
 AnyCategory: TypeAlias = Annotated[Category, Says(metavar="CATEGORY")]
-Words: TypeAlias = Annotated[str, Says(help="a line to the patient, sealed", limit=256)]
+Words: TypeAlias = Annotated[
+    str, Says(seen_by="here", help="a line to the patient, sealed", limit=256)
+]
 Passphrase: TypeAlias = Annotated[
     str, Says(form="secret", help="the patient's passphrase", limit=256)
 ]

@@ -19,6 +19,7 @@ FUNCTION: Final = Function(
     help="the list of medicines: find, check, give; the starter set",
     service="p2pmed.medical.supply.medicines.service:Medicines",
     attribute="medicines",
+    public=True,
     places=MEDICINES,
     context="records",
     needs=("charts", "drugs", "vaccines"),
