@@ -35,6 +35,7 @@ _ICD: Final = re.compile(
 )
 """Where a letter and two digits are a code, and no size of a catheter or number of a room."""
 _LOINC: Final = re.compile(r"(?<![\d-])\d{4,6}-\d(?![\d-])")
+_TWO_DIGITS: Final = re.compile(r"\d\d")
 _HEAD: Final = re.compile(r"[^:,;(]*")
 _BETWEEN: Final = " 0 ("
 """Joins texts so that no phrase spans two, and a code at the beginning of each is found."""
@@ -142,7 +143,7 @@ def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:
                 elif name == "data" and str(part.get("contentType")).startswith("text/"):
                     with suppress(ValueError):
                         texts.append(base64.b64decode(value).decode("utf-8", "replace"))
-    return texts, codes
+    return list(dict.fromkeys(texts)), codes
 
 
 def _is_opened(text: Any) -> bool:
@@ -171,7 +172,9 @@ def _judged(text: str, codes: Iterable[str], *, medicines: bool) -> Category | N
         if plain and not (plain := rest.strip("; ")):
             return None
         words = _words(plain)
-    written = ["".join(groups) for groups in _ICD.findall(plain)] + _LOINC.findall(plain)
+    written = []
+    if _TWO_DIGITS.search(plain):
+        written = ["".join(groups) for groups in _ICD.findall(plain)] + _LOINC.findall(plain)
     head = _HEAD.match(plain.partition(_BETWEEN)[0])
     return (
         _coded({code.upper().replace(".", "") for code in (*codes, *written)})
@@ -209,6 +212,8 @@ def names_any(text: str, terms: str) -> bool:
 
 def _plain(text: str) -> str:
     """In one width and case, without accents and vowel points."""
+    if text.isascii():
+        return text.lower().strip()
     parts = unicodedata.normalize("NFKD", text).casefold()
     return _UNWRITTEN.sub("", parts).translate(_SAME_LETTERS).strip()
 

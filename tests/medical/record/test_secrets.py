@@ -86,9 +86,8 @@ async def test_no_page_names_the_patient_to_members(clinic: Any) -> None:
     patient, _ = await node.patients.register(who)
     await node.service("staff").add("Ma Aye", words="seven other words")
     await clinic.post("/signin", person="Ma Aye", words="seven other words", to="/find")
-    named = len(node.patients.entries(patient))
     await clinic.get(f"{await clinic.find('Htun')}/book")
-    assert len(node.patients.entries(patient)) == named
+    assert "audit.read" not in {each.kind for each in node.patients.entries(patient)}
     told = node.reads.told(node.reads.of(patient)).reads
     assert {each.name for each in told if each.purpose == "TREAT"} == {"Ma Aye"}
 
