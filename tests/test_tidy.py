@@ -298,6 +298,7 @@ INNER = {
     ("phones", "visits"): "a phone records visits by the same rules",
     ("prescriptions", "drugs"): "packs that fill a prescription leave the shelf",
     ("medicines", "coldchain"): "the starter set says whether cold limits are published",
+    ("medicines", "drugs"): "loose goods are ordered by the rule of packs",
     ("medicines", "stockbook"): "what the gate lets pass leaves the stock book",
     ("qualifications", "drugs"): "staff without a qualification are told of by what they did",
     ("qualifications", "supplies"): "so are those who moved supplies",

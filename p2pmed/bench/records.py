@@ -31,6 +31,7 @@ from p2pmed.medical.record.blind_index import SPREAD, Field, IndexUse
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
+from p2pmed.values import replace
 
 LONG_LIFE: Final = 500
 """Records of the patient whose timeline is asked for."""
@@ -118,6 +119,7 @@ async def _asked(
             goal=100,
         ),
     ]
+    results += await _chart_and_gate(node, patient, floor.body_ms * LONG_LIFE + floor.unwrap_ms)
     summary = getattr(node, "summaries", None)
     if summary is not None:
         results += await _timed(
@@ -128,6 +130,17 @@ async def _asked(
             goal=300,
         )
     return results
+
+
+async def _chart_and_gate(node: Node, patient: bytes, least: float) -> list[Result]:
+    """The chart with the check of one medicine, against the timeline that people read."""
+    await node.medicines.adopt()
+    check = partial(node.medicines.check, patient, "Amoxicillin 250 mg", "2", times=3, days=5)
+    read = [partial(node.timelines.by_date, patient)] * 10
+    timeline = await _timed(node, f"timeline of {LONG_LIFE} records, in words", read, limit=least)
+    gate = await _timed(node, f"chart and gate, {LONG_LIFE} records", [check] * 10, limit=least)
+    goals = (f"<= {each.value:.0f} ms (the timeline in words)" for each in timeline)
+    return [*timeline, *(replace(e, goal=goal) for e, goal in zip(gate, goals, strict=True))]
 
 
 async def _timed(

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import argparse
 import shlex
+from functools import partial
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
@@ -22,6 +24,7 @@ NETWORK: Final = "Shan county health"
 PEOPLE: Final = 24
 SECRET: Final = "passphrase"  # noqa: S105 (a name)
 """The file in the home that holds it, for `p2pmed service install`."""
+POLICY_END_MS: Final = 4_000_000_000_000
 QUIET_MS: Final = 10_000
 """So that laptops that are started together get a seat each."""
 
@@ -36,6 +39,8 @@ SITES: Final = {
     "clinic": _Site(
         ("clinic",),
         """
+  p2pmed visits today                                             # see who waits
+  p2pmed medicines list amox                                      # see what is in stock
   p2pmed find patient Aung                                        # find somebody
   p2pmed patient timeline DIGITS                                  # read a record, by its digits
   p2pmed patient register --family Li --given Na --card card.svg  # register somebody with a card
@@ -103,13 +108,13 @@ def _make(home: Path, parsed: argparse.Namespace) -> None:
     """Whole or not there: an interrupted one begins again."""
     with TemporaryDirectory(prefix=".p2pmed-practice-", dir=home.absolute().parent) as scratch:
         made = Path(scratch) / home.name
-        _enrol(made, parsed)
+        _enrol(made, parsed, parsed.site)
         if parsed.site == "clinic":
-            run_async(_register(made, Path(scratch) / "people", parsed.people))
+            run_async(_furnish(made, Path(scratch), parsed))
         made.rename(home)
 
 
-def _enrol(home: Path, parsed: argparse.Namespace) -> None:
+def _enrol(home: Path, parsed: argparse.Namespace, site: str) -> None:
     from p2pmed.aio.probe import port_taken
     from p2pmed.node.home.config import Config
     from p2pmed.node.home.practice import enrol_to_practise
@@ -120,7 +125,7 @@ def _enrol(home: Path, parsed: argparse.Namespace) -> None:
     usual = Config()
     # A clinic's own node may have the usual port; neighbours find any.
     port = 0 if port_taken(usual.host, usual.port) else usual.port
-    county = parsed.site == "county"
+    county = site == "county"
     mesh = MeshPolicy(
         auto=True,
         size=1 if county else 2,
@@ -132,7 +137,7 @@ def _enrol(home: Path, parsed: argparse.Namespace) -> None:
     init_home(
         home,
         name=home.name.replace("-", " "),
-        roles=SITES[parsed.site].roles,
+        roles=SITES[site].roles,
         place="shan" if county else f"shan/{home.name}",
         passphrase=PASSPHRASE,
         config=here if parsed.one_machine else Config(port=port, mesh=mesh),
@@ -142,20 +147,63 @@ def _enrol(home: Path, parsed: argparse.Namespace) -> None:
     replace_file(home / SECRET, PASSPHRASE.encode())
 
 
-async def _register(home: Path, files: Path, people: int) -> None:
+async def _furnish(home: Path, scratch: Path, parsed: argparse.Namespace) -> None:
+    """People with records, the starter set, stock, a waiting room, and a policy for who waits."""
     from p2pmed.cli.demo.day import write_day
+    from p2pmed.cli.demo.morning import open_clinic
     from p2pmed.node.node import open_node
+
+    write_day(scratch / "people", parsed.people)
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+        await _ask(node, "find.begin")
+        await _ask(node, "import.fhir", paths=[str(scratch / "people")])
+        waiting = await open_clinic(partial(_ask, node))
+        await _insure(node, waiting, scratch, parsed)
+        await _ask(node, "find.index")
+
+
+async def _insure(
+    clinic: Any, people: list[str], scratch: Path, parsed: argparse.Namespace
+) -> None:
+    """An insurer exists for this moment only; the clinic, its other party, settles the claims."""
+    from p2pmed.medical.insurance.claims.adjudication import PolicyIssue, ProductPublish
+    from p2pmed.node.node import open_node
+
+    home, sticks = scratch / "village-fund", count()
+
+    async def carry(source: Any, target: Any) -> None:
+        file = str(scratch / f"stick-{next(sticks)}")
+        await _ask(source, "bundle.export", file=file)
+        await _ask(target, "bundle.import", file=file)
+
+    _enrol(home, parsed, "insurer")
+    async with open_node(home, passphrase=PASSPHRASE, network=False) as fund:
+        await carry(clinic, fund)
+        terms = ProductPublish(
+            product="village-basic",
+            version=1,
+            insurer=fund.key,
+            hospital=clinic.key,
+            conditions=(),
+            allowed=["min", ["var", "amount"], ["var", "remaining"]],
+            ceiling=10_000_000,
+            currency="MMK",
+            waiting_days=0,
+        )
+        product = await fund.submit(terms)
+        await carry(fund, clinic)
+        approved = await clinic.claims.approve(product.id)
+        await carry(clinic, fund)
+        members = tuple(map(bytes.fromhex, people))
+        policy = PolicyIssue(product=product.id, members=members, start=0, end=POLICY_END_MS)
+        await fund.submit(policy, refs=(approved.receipt.id,))
+        await carry(fund, clinic)
+
+
+async def _ask(node: Any, operation: str, /, **values: Any) -> dict[str, Any]:
     from p2pmed.node.operations import Arguments, operation_of
 
-    write_day(files, people)
-    async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
-        steps: tuple[tuple[str, dict[str, Any]], ...] = (
-            ("find.begin", {}),
-            ("import.fhir", {"paths": [str(files)]}),
-            ("find.index", {}),
-        )
-        for operation, values in steps:
-            await operation_of(node, operation)(node, Arguments(values), lambda progress: None)
+    return await operation_of(node, operation)(node, Arguments(values), lambda progress: None)
 
 
 def _refuse_real(home: Path) -> None:

@@ -60,9 +60,10 @@ TABLE: Final[_Table] = (
     (DESK, "patient.request patient.passphrase patient.dispute card.* link.* appointment.*"),
     (DESK, "visits.arrive visits.leave visits.call visits.question visits.plan"),
     ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "claim.submit claim.withdraw"),
-    (COUNTER, "prescription.* drugs.dispense"),
+    (PRESCRIBER, "medicines.confirm"),
+    (COUNTER, "prescription.* drugs.dispense medicines.give medicines.undo"),
     ((*COUNTER, *ADMINISTRATOR), "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
-    ((*COUNTER, *ADMINISTRATOR), "price.*"),
+    ((*COUNTER, *ADMINISTRATOR), "price.* medicines.*"),
     (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
     (CARE, "episodes.* consult.* surgery.* forms.* pathways.* import.card"),
 )
@@ -70,7 +71,7 @@ TABLE: Final[_Table] = (
 READING: Final[_Table] = (
     (ANYBODY, "patient.readers patient.reads patient.audience card.list link.show erase.list"),
     (ANYBODY, "claim.* emergency.list drugs.verify"),
-    (COUNTER, "prescription.show prescription.sheet prescription.list"),
+    (COUNTER, "prescription.show prescription.sheet prescription.list medicines.check"),
     (CARE, "patient.timeline patient.disputes find.record card.emergency proofs.* phone.waiting"),
     (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations"),
     (CARE, "vaccines.due vaccines.day"),

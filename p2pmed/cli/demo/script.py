@@ -26,6 +26,7 @@ from typing import Any, Final
 
 from p2pmed.aio.hardening import die_with_parent
 from p2pmed.cli.demo.day import write_day
+from p2pmed.cli.demo.morning import play_morning
 from p2pmed.cli.demo.screen import Screen
 from p2pmed.cli.demo.stage import Actor
 from p2pmed.cli.demo.staying import stay
@@ -135,6 +136,8 @@ async def _scenes(story: Story, files: Sequence[Path]) -> None:
         await _form_mesh(story)
     async with story.scene("drugs are made, shipped and received"):
         await _supply(story)
+    async with story.scene("a nurse's morning: the gate stops a medicine"):
+        await play_morning(story["clinic-a"].ask, story.screen.say)
     async with story.scene("care is recorded; one clinic is killed, another cut off"):
         await _village_day(story, files)
     async with story.scene("the cut-off clinic is back; all agree"):

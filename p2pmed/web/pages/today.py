@@ -29,7 +29,7 @@ from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import require
 from p2pmed.values import Discreet
 from p2pmed.web.pages.recalls import recalled_here
-from p2pmed.web.pages.rights import is_of_here, oversees
+from p2pmed.web.pages.rights import is_of_here, may_write, oversees
 from p2pmed.web.pages.site import Site
 
 ChoiceT = TypeVar("ChoiceT", bound=Enum)
@@ -124,6 +124,9 @@ def add_today(site: Site, saved: Saved) -> None:
             provisional=_provisional(site.node),
             objections=await _objections(site),
             late_vaccines=await site.node.vaccines.late(),
+            starter=site.node.medicines.starter()
+            if may_write(site.node, "prescription.issue")
+            else None,
             brought=site.node.phones.count(),
             recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
             answer_from=ANSWER,

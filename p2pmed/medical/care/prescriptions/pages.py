@@ -15,21 +15,24 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.roles import Role
 from p2pmed.medical.care.prescriptions.showing import OVER
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
-from p2pmed.medical.supply.medicines.checks import COMPARE
-from p2pmed.medical.supply.medicines.gate import Against
-from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.checks import COMPARE, Order
+from p2pmed.medical.supply.medicines.gate import Against, Judged
+from p2pmed.medical.supply.medicines.pages import seal_of
+from p2pmed.medical.supply.medicines.quantities import Unit, micrograms_in, strength_of, unit_for
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.today import choice
 
 FIELDS: Final = (
     *("medicine", "dose", "times", "days", "unit", "quantity", "directions", "repeats"),
-    *("pharmacy", "phone", "because", "second", "warned"),
+    *("pharmacy", "phone", "because", "second", "warned", "seen"),
 )
 FLAGS: Final = ("controlled", "fixed")
 NUMBERS: Final = ("times", "days", "quantity", "repeats")
@@ -52,6 +55,8 @@ def add_prescribing(site: Site) -> None:
             if act == "cancel":
                 await site.node.prescriptions.cancel(number, "not-needed")
                 return await _form(site, request, {}, None)
+            if not act and (judged := await _unseen(site, request, typed)):
+                return await _form(site, request, typed | flags, None, judged)
             if not act:
                 words = str(form.get("words", ""))
                 number = await _issue(site, request, typed, flags, words)
@@ -60,6 +65,31 @@ def add_prescribing(site: Site) -> None:
             return await _form(site, request, typed | flags, error)
 
     site.add("/p/{handle}/prescribe", shown, changes=pressed, of="prescription")
+
+
+async def _unseen(site: Site, request: web.Request, typed: Mapping[str, str]) -> Judged | None:
+    """The check, if something could not be checked and the form has not shown that yet.
+
+    A finding is asked about anyway, and the gaps stand beside it.
+    """
+    if not typed["seen"] or not typed["medicine"]:
+        return None
+    patient = site.handles.patient(request.match_info["handle"])
+    judged = await _judged(site, patient, typed)
+    return (
+        judged
+        if judged.unchecked and not judged.against and typed["seen"] != seal_of(judged)
+        else None
+    )
+
+
+async def _judged(site: Site, patient: bytes, typed: Mapping[str, str]) -> Judged:
+    medicine, dose = " ".join(typed["medicine"].split()), typed["dose"]
+    unit = unit_for(medicine, dose, choice(Unit, typed["unit"]) if typed["unit"] else None)
+    once = micrograms_in(dose, unit, strength_of(medicine)) if dose else None
+    times = whole_number(typed["times"] or "1", "times")
+    order = Order(medicine=medicine, daily=once * times if once and times else None)
+    return await site.node.medicines.screen(patient, order)
 
 
 async def _issue(
@@ -101,9 +131,15 @@ async def _issue(
 
 
 async def _form(
-    site: Site, request: web.Request, typed: Mapping[str, str], fault: P2pmedError | None
+    site: Site,
+    request: web.Request,
+    typed: Mapping[str, str],
+    fault: P2pmedError | None,
+    judged: Judged | None = None,
 ) -> web.StreamResponse:
     person = await site.person(request)
+    if isinstance(fault, Against):
+        judged = await _judged(site, person.patient, typed)
     return site.show(
         request,
         "prescribe.html",
@@ -114,6 +150,9 @@ async def _form(
         against=isinstance(fault, Against),
         grave=isinstance(fault, Against) and fault.grave,
         units=tuple(Unit),
+        unchecked=judged.unchecked if judged else (),
+        seen=seal_of(judged) if judged else typed.get("seen") or "nothing",
+        offered=site.node.medicines.find(language=site.language(request)).medicines,
         signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
         pharmacies=_pharmacies(site.node),
         despite=await open_despite(site.node, person.patient),

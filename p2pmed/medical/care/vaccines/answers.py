@@ -50,6 +50,8 @@ class Stand(StrEnum):
     LATE = "late"
     OVER = "over"
     """It is no longer given at this age."""
+    BARRED = "barred"
+    """The chart speaks against it today: a pregnancy, an allergy, a reaction."""
 
 
 class GivenDose(Discreet, kw_only=True):
@@ -82,6 +84,8 @@ class VaccineLine(Discreet, kw_only=True):
     due: str
     late: str
     doses: tuple[GivenDose, ...]
+    product: str = ""
+    """What to give next, where that is not the line's usual vaccine: Td for older people."""
 
 
 class VaccineCard(Discreet, kw_only=True):
@@ -95,6 +99,10 @@ class VaccineCard(Discreet, kw_only=True):
     """Doses that are in no line of the schedule."""
     missing: str
     """What has to be known before a schedule can be followed; else empty."""
+    against: tuple[str, ...] = ()
+    """Why lines are barred."""
+    unchecked: tuple[str, ...] = ()
+    """What cannot be checked of the vaccines that are possible today."""
 
 
 class Vaccinated(Written, Discreet, kw_only=True):

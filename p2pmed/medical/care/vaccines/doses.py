@@ -13,8 +13,8 @@ from itertools import pairwise
 from typing import Any, Final
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.medical.care.vaccines.engine import Shot, accepts
-from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines.engine import Shot, accepts, later
+from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 from p2pmed.medical.fhir.display.codes import codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.json import parse
@@ -22,6 +22,10 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.typed_fields import CVX, VIAL
 from p2pmed.values import Discreet, replace
 
+TD: Final = frozenset({"09", "113", "138", "139", "td"})
+"""Tetanus with a reduced dose of diphtheria, and without pertussis: a booster."""
+TD_FROM_MONTHS: Final = 48
+"""Before that it is no dose of the series. No clinician has confirmed it."""
 CVX_DIGITS: Final = 3
 TWICE_DAYS: Final = 14
 """Two doses of a vaccine so near to each other were given by people who did not know."""
@@ -112,7 +116,14 @@ class Child(Discreet, kw_only=True):
             Shot(day=each.day, products=each.products, record=each.record)
             for each in given_in(self.doses)
             if each.day is not None and not each.is_weak and not each.is_ahead
+            if not self.is_too_young_for(each.products, each.day)
         ]
+
+    def is_too_young_for(self, products: frozenset[str], day: date) -> bool:
+        """Whether a dose is Td for a small child, who still needs the full vaccine."""
+        if self.birth is None or TD.isdisjoint(products):
+            return False
+        return day < later(self.birth, Span(months=TD_FROM_MONTHS))
 
     def seen_on(self, today: date) -> Child:
         """The same, with the doses marked whose day has begun nowhere."""

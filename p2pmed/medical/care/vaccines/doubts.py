@@ -10,7 +10,7 @@ from datetime import date, timedelta
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.vaccines.doses import Child, given_in
+from p2pmed.medical.care.vaccines.doses import TD_FROM_MONTHS, Child, given_in
 from p2pmed.medical.care.vaccines.engine import (
     LIVE_DAYS,
     Judged,
@@ -27,8 +27,6 @@ from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import replace
 
 TOO_EARLY: Final = (Verdict.TOO_YOUNG, Verdict.ZERO, Verdict.TOO_SOON, Verdict.LIVE)
-TD_FROM_MONTHS: Final = 48
-"""No clinician has confirmed it."""
 
 
 class CheckFirst(ConfigError):
@@ -51,6 +49,8 @@ def judged(
     if child.birth is None or not vaccine.courses:
         return None, None
     new = Shot(day=day, products=frozenset({product.word}), record=b"\xff")
+    if child.is_too_young_for(new.products, day):
+        return None, None
     before = standings(vaccines, child.birth, child.shots, day)
     after = standings(vaccines, child.birth, [*child.shots, new], day)
     following = next(each.next for each in before if each.vaccine.code == vaccine.code)

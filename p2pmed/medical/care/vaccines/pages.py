@@ -153,6 +153,7 @@ async def _child(site: Site, request: web.Request, told: Told, typed: Form) -> w
     vaccines, person = site.node.vaccines, await site.person(request, strip=True)
     card = await vaccines.show(person.patient)
     vials = (await vaccines.vials()).vials
+    offered = vaccines.schedule or vaccines.shipped
     is_grown = age_of(person.birth_date, today(site.node)).youngest >= 12 * GROWN
     today_lines = [
         each for each in card.lines if each.stand in NOW and (each.doses or not is_grown)
@@ -171,7 +172,8 @@ async def _child(site: Site, request: web.Request, told: Told, typed: Form) -> w
         vial=lambda vaccine: _vial(site.node, vials, vaccine),
         sites=tuple(VaccineSite),
         schedule=vaccines.schedule,
-        products={one.word: one.name for line in vaccines.schedule for one in others_of(line)},
+        offered=offered,
+        products={one.word: one.name for line in offered for one in others_of(line)},
         given=[
             each
             for doses in (*(line.doses for line in card.lines), card.others)

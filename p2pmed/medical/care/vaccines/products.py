@@ -6,10 +6,12 @@ Rule: pure; the record names what was given, and the line only says which series
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from datetime import date
 from typing import Final
 
-from p2pmed.medical.care.vaccines.doses import Dose
-from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.vaccines.doses import TD, TD_FROM_MONTHS, Dose
+from p2pmed.medical.care.vaccines.engine import later
+from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 from p2pmed.medical.record.typed import Coding
 from p2pmed.medical.record.typed_fields import CVX
 from p2pmed.medical.supply.medicines.checks import Order
@@ -29,9 +31,9 @@ NAMES: Final = {
     "146": "DTaP-IPV-Hib-HepB",
 }
 """Short names of CVX codes that stand on another vaccine's line."""
+PRIMARY_DOSES: Final = 3
+TD_ONLY_MONTHS: Final = 7 * 12
 BCG: Final = "19"
-TD: Final = frozenset({"09", "113", "138", "139", "td"})
-"""Tetanus with a reduced dose of diphtheria, and without pertussis: a booster."""
 _SPELLED: Final = {name.casefold(): name for name in NAMES.values()}
 
 
@@ -80,6 +82,16 @@ def named(line: Vaccine, word: str) -> Product:
         return Product(line=line, word=line.products[0], name=line.name)
     name = NAMES.get(word, f"CVX {word}") if word.isdecimal() else _SPELLED.get(word, word)
     return Product(line=line, word=word, name=name)
+
+
+def next_of(line: Vaccine, birth: date, dose: int, day: date) -> Product:
+    """What the next dose of a line is given with: Td for boosters from four years on, and for every
+    dose from seven on. No clinician has confirmed it.
+    """
+    months = TD_FROM_MONTHS if dose > PRIMARY_DOSES else TD_ONLY_MONTHS
+    words = [word for word in line.products if word in TD]
+    is_td = words and day >= later(birth, Span(months=months))
+    return named(line, words[0] if is_td else line.code)
 
 
 def others_of(line: Vaccine) -> list[Product]:

@@ -28,14 +28,15 @@ KIND = "vaccine.schedule"
 
 
 @cache
-def _shipped(by: str) -> tuple[Vaccine, ...]:
+def shipped_schedule(by: str) -> tuple[Vaccine, ...]:
+    """The starter set's schedule; ``by`` has confirmed it."""
     return read_schedule(who_schedule(), since=0, confirmed_by=by).vaccines
 
 
 @cache
 def usual_vaccines() -> tuple[Vaccine, ...]:
     """Names and codes without ages: where there is no schedule, doses are recorded by these."""
-    return tuple(msgspec.structs.replace(each, courses=()) for each in _shipped(""))
+    return tuple(msgspec.structs.replace(each, courses=()) for each in shipped_schedule(""))
 
 
 def _by_name(name: str) -> Product:
@@ -62,7 +63,7 @@ class VaccineStore:
         if published := schedule_on(state, self._desk.days.this_day()):
             return published
         by = confirmed_by(state, own_place(self._desk), StarterPart.VACCINES)
-        return () if by is None else _shipped(by)
+        return () if by is None else shipped_schedule(by)
 
     def find(self, text: str) -> Vaccine:
         """A vaccine by its code or name. Raises ``ConfigError`` unless it is one."""

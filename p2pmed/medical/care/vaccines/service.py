@@ -24,6 +24,7 @@ from p2pmed.medical.care.vaccines.answers import (
     DueList,
     OpenVial,
     Reported,
+    Stand,
     TwiceGiven,
     Vaccinated,
     VaccineCard,
@@ -44,9 +45,9 @@ from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
-from p2pmed.medical.care.vaccines.products import Product, line_for, product_in
-from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.reactions import next_secret
+from p2pmed.medical.care.vaccines.products import Product, line_for, named, product_in
+from p2pmed.medical.care.vaccines.publishing import VaccineStore, shipped_schedule
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
@@ -58,7 +59,7 @@ from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.supply.medicines.asked import Happened
-from p2pmed.medical.supply.medicines.checks import Finding
+from p2pmed.medical.supply.medicines.checks import COMPARE, Finding
 from p2pmed.medical.supply.medicines.gate import sentences
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.stockbook import own_place
@@ -84,6 +85,9 @@ Because: TypeAlias = Annotated[
 ]
 
 
+POSSIBLE: Final = frozenset({Stand.POSSIBLE, Stand.DUE, Stand.LATE})
+
+
 class Vaccines:
     """``node.vaccines``: record doses, list who is due, and keep track of vials."""
 
@@ -104,6 +108,11 @@ class Vaccines:
     def schedule(self) -> tuple[Vaccine, ...]:
         """What is given now, in the order of the card."""
         return self._store.schedule
+
+    @property
+    def shipped(self) -> tuple[Vaccine, ...]:
+        """The starter set's schedule, whether or not it counts here."""
+        return shipped_schedule("")
 
     @property
     def is_published(self) -> bool:
@@ -304,7 +313,25 @@ class Vaccines:
     @act(example="3f2a", words=words.card, reads=True)
     async def show(self, patient: Patient, *, on: On = None) -> VaccineCard:
         """Doses that somebody got, and what is next."""
-        return card_of(self.schedule, await self._child(patient), self._day(on))
+        card = card_of(self.schedule, await self._child(patient), self._day(on))
+        words = {e.vaccine: e.product or e.vaccine for e in card.lines if e.stand in POSSIBLE}
+        orders = {e.code: named(e, words[e.code]).order for e in self.schedule if e.code in words}
+        found = await self._node.medicines.survey(patient, orders.values(), day=self._day(on))
+        checked = dict(zip(orders, found, strict=True))
+        # An allergy that nobody could compare is asked about at the dose, and bars nothing.
+        barring = {
+            code: [text for text in sentences(each.found) if COMPARE not in text]
+            for code, each in checked.items()
+        }
+        return replace(
+            card,
+            lines=tuple(
+                replace(each, stand=Stand.BARRED) if barring.get(each.vaccine) else each
+                for each in card.lines
+            ),
+            against=tuple(dict.fromkeys(text for some in barring.values() for text in some)),
+            unchecked=tuple(dict.fromkeys(gap for each in found for gap in each.unchecked)),
+        )
 
     @act(example="77c0 'high fever, seizure' --serious hospital", words=words.reported)
     async def reaction(
@@ -406,7 +433,7 @@ class Vaccines:
         """Which dose of ``series`` a record is by all that is known now; 0 if it does not count,
         ``None`` if that is no line of the schedule.
         """
-        for line in (await self.show(patient)).lines:
+        for line in card_of(self.schedule, await self._child(patient), today(self._node)).lines:
             for dose in line.doses if line.vaccine == series else ():
                 if dose.record == record:
                     return (dose.number or 0) if dose.verdict is Verdict.VALID else 0

@@ -26,6 +26,7 @@ from p2pmed.medical.care.vaccines.engine import (
     missed,
     standings,
 )
+from p2pmed.medical.care.vaccines.products import Product, named, next_of
 from p2pmed.medical.care.vaccines.schedule import Span, Vaccine
 
 GIRL = "female"
@@ -73,10 +74,11 @@ def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:
         if each.record in verdicts
         or ((each.not_given or each.is_ahead) and accepts(standing.vaccine, each.products))
     ]
-    following = standing.next
+    following, product = standing.next, _next_product(standing, child, today)
     return VaccineLine(
         vaccine=standing.vaccine.code,
-        name=standing.vaccine.name,
+        name=product.name,
+        product="" if product.is_usual else product.word,
         stand=stand_of(following, today),
         dose=following.dose if following else None,
         earliest=following.earliest.isoformat() if following else "",
@@ -91,6 +93,13 @@ def line_of(standing: Standing, child: Child, today: date) -> VaccineLine:
             for each in own
         ),
     )
+
+
+def _next_product(standing: Standing, child: Child, today: date) -> Product:
+    line, following = standing.vaccine, standing.next
+    if following is None or child.birth is None:
+        return named(line, line.code)
+    return next_of(line, child.birth, following.dose, max(today, following.earliest))
 
 
 class Judged:
@@ -111,7 +120,7 @@ class Judged:
         if known is None or known[0] is not child:
             stands = _standings(self._vaccines, child, self.day)
             late = sum(missed(each, child.birth, self.day) for each in stands if child.birth)
-            known = child, tuple(_possible(stands, self.day)), late
+            known = child, tuple(_possible(stands, child, self.day)), late
             self._known[child.patient] = known
         return known[1:]
 
@@ -169,13 +178,13 @@ def _standings(vaccines: Sequence[Vaccine], child: Child, today: date) -> tuple[
     )
 
 
-def _possible(found: Iterable[Standing], today: date) -> Iterator[DueVaccine]:
+def _possible(found: Iterable[Standing], child: Child, today: date) -> Iterator[DueVaccine]:
     for each in found:
         stand = stand_of(each.next, today)
         if each.next is not None and stand in (Stand.POSSIBLE, Stand.DUE, Stand.LATE):
             yield DueVaccine(
                 vaccine=each.vaccine.code,
-                name=each.vaccine.name,
+                name=_next_product(each, child, today).name,
                 dose=each.next.dose,
                 stand=stand,
             )

@@ -40,6 +40,7 @@ def card(answer: Mapping[str, Any]) -> list[str]:
     born = say(", born {0}", answer["birth_date"]) if answer["birth_date"] else ""
     lines = [say("{0}{1}", answer["name"], born)]
     lines += [say("No advice: {0}.", say(answer["missing"]))] if answer["missing"] else []
+    lines += [say("CAREFUL: {0}", each) for each in answer["against"]]
     rows = [
         (
             each["name"],
@@ -61,6 +62,7 @@ def _stands(line: Mapping[str, Any]) -> str:
         "due": say("DOSE {0} TODAY", line["dose"]),
         "late": say("DOSE {0} TODAY: late", line["dose"]),
         "over": say("no longer given at this age"),
+        "barred": say("NOT NOW"),
     }
     return told[line["stand"]]
 

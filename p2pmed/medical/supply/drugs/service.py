@@ -93,7 +93,7 @@ class Drugs:
         self._node = node
         self._makers = Makers(node.desk)
         self._boxes = Boxes(node.desk)
-        self._shelves = Shelves(node.desk)
+        self._shelves = Shelves(node.desk, lambda: node.medicines.orders())  # noqa: PLW0108 (built later)
         self._alerts = Alerts(node.desk)
         self._calls = RecallCalls(node)
         self._checks = PackChecks(node)

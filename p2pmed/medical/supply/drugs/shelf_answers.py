@@ -66,6 +66,8 @@ class OrderLine(Value, kw_only=True):
     """The same in whole packs."""
     now: bool
     """Under half a month is left."""
+    code: str = ""
+    """Of loose goods, their code in the stock book; ``packs`` is 0 if they come in none."""
 
 
 class OrderList(Value):

@@ -6,11 +6,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, moment, verdict_lines, who
+from p2pmed.medical.supply.products import singular
 from p2pmed.sentences import joined, say, say_count
 
 
 def _units(quantity: int, unit: str) -> str:
-    return say("{0} ml", quantity) if unit == "ml" else say_count(quantity, unit or "pack")
+    return (
+        say("{0} ml", quantity) if unit == "ml" else say_count(quantity, singular(unit) or "pack")
+    )
 
 
 def counted_shelf(answer: Mapping[str, Any]) -> list[str]:
@@ -57,7 +60,10 @@ def order_list(answer: Mapping[str, Any]) -> list[str]:
         )
         barred = say("({0} not to be given)", row["barred"]) if row["barred"] else ""
         coming = say("{0} coming", row["coming"]) if row["coming"] else ""
-        order = say("order {0}", say_count(row["packs"], "pack")) if row["order"] else ""
+        much = (
+            say_count(row["packs"], "pack") if row["packs"] else _units(row["order"], row["unit"])
+        )
+        order = say("order {0}", much) if row["order"] else ""
         urgent = say(" NOW") if row["now"] and row["order"] else ""
         rows.append((row["name"] or row["gtin"], stock, barred, coming, monthly, order + urgent))
     return columns(rows, empty=say("this shelf never had anything"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Annotated, Final
 
 from p2pmed.errors import ConfigError
@@ -24,6 +24,7 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Ending,
     HandedOver,
     MovedPacks,
+    OrderLine,
     OrderList,
     Picks,
 )
@@ -41,8 +42,9 @@ Several = Annotated[tuple[str, ...], Says(metavar="SERIAL", items=UNITS_MAX, tog
 class Shelves:
     """What ``node.drugs`` does with a shelf."""
 
-    def __init__(self, desk: Desk) -> None:
+    def __init__(self, desk: Desk, loose: Callable[[], Iterable[OrderLine]]) -> None:
         self._desk = desk
+        self._loose = loose
 
     def _on_shelf(self, gtin: str = "", lot: str = "") -> list[Pack]:
         """Packs that the ledger has on this shelf now, without those given since a count."""
@@ -234,7 +236,8 @@ class Shelves:
     @act(words=words.order_list)
     def order(self) -> OrderList:
         """What to order, by what patients needed in the last six full months."""
-        return OrderList(orders(self._desk))
+        lines = [*orders(self._desk), *self._loose()]
+        return OrderList(tuple(sorted(lines, key=lambda line: (not line.now, -line.order))))
 
     @act(example=f"{PACK} 30 --days 30", words=words.picks)
     def pick(

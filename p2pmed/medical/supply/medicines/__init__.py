@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.functions.function import MEDICINES, Function
+from p2pmed.functions.hooks import Link
 
 __all__ = ["FUNCTION"]
 
@@ -25,4 +26,6 @@ FUNCTION: Final = Function(
     needs=("charts", "drugs", "vaccines"),
     kinds=("p2pmed.medical.supply.medicines.rules",),
     tasks=("keep",),
+    pages=("p2pmed.medical.supply.medicines.pages:add_medicine_pages",),
+    menu=(Link("/formulary", "List of medicines", "storeroom", "medicines.add"),),
 )

@@ -92,8 +92,9 @@ class StarterSet(Value, kw_only=True):
 
     @property
     def missing(self) -> tuple[StarterPart, ...]:
-        """Parts that are neither published nor adopted."""
-        return tuple(each.part for each in self.parts if not (each.published or each.adopted))
+        """Parts that are neither published nor adopted; no overseer publishes illnesses."""
+        lacking = tuple(each.part for each in self.parts if not (each.published or each.adopted))
+        return () if lacking == (StarterPart.ILLNESSES,) else lacking
 
     @property
     def unconfirmed(self) -> tuple[StarterPart, ...]:

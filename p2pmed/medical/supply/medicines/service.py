@@ -30,6 +30,7 @@ from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.supply.coldchain.rows import limits_of
 from p2pmed.medical.supply.drugs import typed_code
+from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
 from p2pmed.medical.supply.medicines import fhir, listing, starter, words
 from p2pmed.medical.supply.medicines.answers import (
     GivenBooked,
@@ -46,6 +47,7 @@ from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES, LooseGoods, Lo
 from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, bars, check, named_in
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, for_others, is_delicate
 from p2pmed.medical.supply.medicines.known import Known, Taken, known_of
+from p2pmed.medical.supply.medicines.ordering import loose_orders
 from p2pmed.medical.supply.medicines.quantities import Unit, unit_in
 from p2pmed.medical.supply.medicines.rules import (
     Adopted,
@@ -163,6 +165,10 @@ class Medicines:
             lying = self.loose.lying(self.loose.store)
             found = [row for row in found if row.code in lying]
         return found[0] if len(found) == 1 else None
+
+    def orders(self) -> list[OrderLine]:
+        """What to order of loose goods."""
+        return list(loose_orders(self._node.desk, self.rows(), self.loose.waiting()))
 
     @act(example='"Quinine 300 mg tablet"', words=words.listed)
     async def add(
@@ -401,6 +407,12 @@ class Medicines:
         wish = Wish(medicine=order.medicine)
         return Judged(wish=wish, text=order.medicine, whole=whole, shared=shared, row=row)
 
+    async def survey(self, patient: bytes, orders: Iterable[Order], *, day: date) -> list[Checked]:
+        """What would speak against each of several, one of which may be chosen."""
+        orders, tables = list(orders), self.tables
+        known = (await self._known(patient, day, ()))[0] if orders else Known()
+        return [check(order, known, tables) for order in orders]
+
     def _planned(self, wish: Wish) -> tuple[Judged, Order]:
         """Which medicine a wish means, and how much; nothing is checked yet."""
         typed = " ".join(wish.medicine.split())
@@ -591,8 +603,9 @@ class Medicines:
                     source=starter.source_of(part),
                 )
             )
-        rows, stock = self.rows(), self._stock(list(self.rows().values()))
-        stocked = any(stock[code] for code in rows) or bool(self._node.drugs.stock().lots)
+        lying = self.loose.lying(self.loose.store)
+        is_loose = bool(lying) and not self.rows().keys().isdisjoint(lying)
+        stocked = is_loose or bool(self._node.drugs.stock().lots)
         return StarterSet(parts=tuple(lines), stocked=stocked)
 
     @act(does="Use the starter set")

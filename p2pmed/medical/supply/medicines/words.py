@@ -7,6 +7,7 @@ from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.sentences import say, say_count
 
 
@@ -15,7 +16,7 @@ def found(answer: Mapping[str, Any]) -> list[str]:
     rows = [
         (
             row["shown"],
-            say_count(row["stock"], row["unit"]) if row["stock"] is not None else "",
+            say(Unit(row["unit"]).many(row["stock"])) if row["stock"] is not None else "",
             "" if row["confirmed"] else say("unconfirmed"),
             row["code"],
         )

@@ -23,6 +23,7 @@ from p2pmed.medical.supply.products.rows import (
     is_maker,
     product_of,
     products,
+    singular,
 )
 from p2pmed.medical.supply.products.stability import Band, Degrees, hundredths
 from p2pmed.medical.supply.products.table_file import gtin_in, keeping_of
@@ -43,6 +44,7 @@ __all__ = [
     "keeping_of",
     "product_of",
     "products",
+    "singular",
 ]
 
 FUNCTION: Final = Function(

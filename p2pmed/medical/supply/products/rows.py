@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Annotated, Final
 
@@ -104,6 +105,12 @@ def _age(said: Said) -> tuple[int, bytes]:
 
 PRODUCTS: Final = Table("product_of_gtin", ProductRow, b"gt")
 """Key: GTIN (14)."""
+
+
+def singular(unit: str) -> str:
+    """``tablet`` of ``tablets``, as people write a unit into a table."""
+    word = re.fullmatch(r"(\w+(?:x|ch|ss))es|(\w+[^su])s", unit)
+    return word[1] or word[2] if word else unit
 
 
 def product_of(view: Readable, gtin: str) -> Product | None:

@@ -14,7 +14,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.table_files import LeftOut, left_out_lines
 from p2pmed.kinds.roles import OVERSEERS, Role
-from p2pmed.medical.supply.products.rows import Product, makers_of, products
+from p2pmed.medical.supply.products.rows import Product, makers_of, products, singular
 from p2pmed.medical.supply.products.rules import PRODUCTS_MAX, DescribeProducts
 from p2pmed.medical.supply.products.stability import band_text
 from p2pmed.medical.supply.products.table_file import SHEET, read_products
@@ -71,7 +71,7 @@ def _listed(answer: Mapping[str, Any]) -> list[str]:
         (
             row["gtin"],
             row["name"],
-            say_count(row["units"], row["unit"]),
+            say_count(row["units"], singular(row["unit"])),
             joined(" ", (*row["keeping"], *row["stability"])),
             say("outside for {0}", say_count(row["outside_days"], "day"))
             if row["outside_days"]

@@ -23,6 +23,7 @@ from p2pmed.medical.supply.products.rows import (
     KEPT_COLD,
     ORAL_POLIO,
     Product,
+    singular,
 )
 from p2pmed.medical.supply.products.stability import read_bands
 from p2pmed.sentences import say
@@ -74,7 +75,7 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
         product = Product(
             gtin=gtin_in(cells["gtin"], where),
             name=" ".join(cells["name"].split()),
-            unit=cells["unit"].lower(),
+            unit=singular(cells["unit"].lower()),
             units=units,
             maker=cells["maker"] or maker,
             keeping=keeping_of(_keeping_words(cells["keeping"]), where),

@@ -12,6 +12,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.supply.products import singular
 from p2pmed.medical.supply.stockbook.bodies import QUANTITY_MAX, StockItem, Unit
 from p2pmed.sentences import say
 
@@ -70,5 +71,6 @@ def read_unit(text: str) -> Unit:
             say("unit: {0} is none", repr(text[:40])), hint="write dose, vial=10, or foot/feet=3"
         )
     one = found[1].strip()
-    many = (found[2] or "").strip() or f"{one}{'es' if one.endswith(_HISSING) else 's'}"
+    ending = "" if singular(one) != one else "es" if one.endswith(_HISSING) else "s"
+    many = (found[2] or "").strip() or one + ending
     return Unit(one=one, many=many, size=int(found[3] or 1))

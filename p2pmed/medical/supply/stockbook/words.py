@@ -37,7 +37,8 @@ def moved(answer: Mapping[str, Any]) -> list[str]:
         )
     ]
     lines += [say("{0} left", say(answer["left"]))] if answer["left"] else []
-    return [*lines, *map(say, answer["warnings"]), *verdict_lines(answer)]
+    gaps = [say("not checked: {0}", each) for each in answer["unchecked"]]
+    return [*lines, *map(say, answer["warnings"]), *gaps, *verdict_lines(answer)]
 
 
 def counted(answer: Mapping[str, Any]) -> list[str]:

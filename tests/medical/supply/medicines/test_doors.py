@@ -268,13 +268,11 @@ async def node(opened_at: Any) -> AsyncIterator[Any]:
             "Immunization",
             "vaccine",
             "vaccineCode",
-            occurrenceDateTime={"valueDateTime": str(TODAY)},
+            **{"occurrence[x]": {"valueString": "today"}},
         ),
         "v.json",
     )
-    await node.forms.take(
-        form("MedicationDispense", "medicine", "medicationCodeableConcept"), "m.json"
-    )
+    await node.forms.take(form("MedicationDispense", "medicine", "medication[x]"), "m.json")
     return node
 
 

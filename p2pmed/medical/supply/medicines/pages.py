@@ -1,0 +1,163 @@
+"""The list, the gate and the starter set: ``/formulary``, ``/p/HANDLE/give`` and ``/starter``.
+
+Rule: nothing is given on the first press. That shows what speaks against the medicine and what
+could not be checked; the second press gives what was shown, and nothing else.
+"""
+
+from __future__ import annotations
+
+from contextlib import AsyncExitStack
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.supply.coldchain.limits import read_limits, who
+from p2pmed.medical.supply.medicines import starter, words
+from p2pmed.medical.supply.medicines.gate import Against, Judged
+from p2pmed.medical.supply.medicines.starter import StarterPart
+from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.medical.supply.stockbook import End, find_end, moved_lines, own_place
+from p2pmed.sentences import say
+from p2pmed.web.pages.photos import posted
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.storeroom import Form, Told, add_room, second_person, staff_of, told_of
+from p2pmed.web.pages.today import choice
+from p2pmed.wire.hashing import digest
+
+FIELDS: Final = (
+    *("medicine", "dose", "times", "days", "quantity", "lot", "source"),
+    *("because", "second", "words", "seen", "act"),
+)
+
+
+def add_medicine_pages(site: Site) -> None:
+    """The three pages and their forms."""
+
+    async def listed(request: web.Request) -> dict[str, Any]:
+        text = request.query.get("q", "")[:80]
+        found = site.node.medicines.find(text, language=site.language(request))
+        return {"found": found.medicines, "q": text}
+
+    async def parts(request: web.Request) -> dict[str, Any]:
+        return {
+            "starter": site.node.medicines.starter(),
+            "medicines": starter.medicines(),
+            "substances": starter.substances().values(),
+            "illnesses": starter.illnesses(),
+            "schedule": site.node.vaccines.shipped,
+            "limits": read_limits(who()).limits,
+            "chosen": site.language(request),
+        }
+
+    async def shown(request: web.Request) -> web.StreamResponse:
+        return await _giving(site, request, dict.fromkeys(FIELDS, ""))
+
+    async def pressed(request: web.Request) -> web.StreamResponse:
+        typed = dict.fromkeys(FIELDS, "")
+        try:
+            typed |= await posted(request, "medicine")
+            return await _pressed(site, request, typed)
+        except P2pmedError as error:
+            return await _giving(site, request, typed, fault=error)
+
+    acts = {"receive": _receive, "add": _add, "recall": _recall}
+    add_room(site, "/formulary", "formulary.html", acts, listed, "item")
+    add_room(site, "/starter", "starter.html", {"adopt": _adopt}, parts, "part")
+    add_room(site, "/starter/confirm", "starter.html", {"confirm": _confirm}, parts, "part")
+    site.add("/p/{handle}/give", shown, changes=pressed, of="medicines")
+
+
+async def _receive(site: Site, typed: Form) -> Told:
+    answer = await site.node.stock.receive(
+        typed["item"], typed["quantity"], lot=typed["lot"], expiry=typed["expiry"]
+    )
+    return told_of(answer, moved_lines)
+
+
+async def _add(site: Site, typed: Form) -> Told:
+    inside = tuple(filter(None, map(str.strip, typed["ingredients"].split(","))))
+    return told_of(await site.node.medicines.add(typed["name"], ingredients=inside), words.listed)
+
+
+async def _recall(site: Site, typed: Form) -> Told:
+    return told_of(await site.node.medicines.recall(typed["item"], typed["lot"], "other"))
+
+
+async def _adopt(site: Site, typed: Form) -> Told:
+    return told_of(await site.node.medicines.adopt())
+
+
+async def _confirm(site: Site, typed: Form) -> Told:
+    part = choice(StarterPart, typed["part"])
+    return told_of(await site.node.medicines.confirm(part, typed["by"]))
+
+
+async def _pressed(site: Site, request: web.Request, typed: Form) -> web.StreamResponse:
+    """Check; and give, if the page has shown this very check."""
+    medicines, patient = site.node.medicines, site.handles.patient(request.match_info["handle"])
+    wish, source = _wish(typed), _source(site, typed)
+    if not wish.medicine:
+        raise ConfigError("medicine: which one?")
+    [judged] = await medicines.judge(patient, [wish], source=source)
+    if typed["act"] not in ("give", "happened") or typed["seen"] != seal_of(judged):
+        return await _giving(site, request, typed, judged=judged)
+    try:
+        async with AsyncExitStack() as stack:
+            _, given = await medicines.give_one(
+                patient,
+                wish,
+                because=typed["because"],
+                second=await second_person(site, typed, stack),
+                happened=typed["act"] == "happened",
+                source=source,
+            )
+    except P2pmedError as error:
+        return await _giving(site, request, typed, judged=judged, fault=error)
+    return await _giving(site, request, dict.fromkeys(FIELDS, ""), given=given)
+
+
+def seal_of(judged: Judged) -> str:
+    """Stands for all that a check has shown, so that a page knows when something has changed."""
+    shown = (judged.text, repr(judged.amounts.daily), str(judged.amounts.quantity))
+    said = "\n".join((*shown, *judged.against, *judged.unchecked))
+    return digest("shown", said.encode()).hex()[:16]
+
+
+def _wish(typed: Form) -> Wish:
+    numbers: dict[str, Any] = {}
+    for name, most in (("times", 24), ("days", 366), ("quantity", 1_000_000)):
+        numbers[name] = whole_number(typed[name] or "0", name)
+        if numbers[name] is None or not 0 <= numbers[name] <= most:
+            raise ConfigError(say("{0}: not a whole number", name))
+    return Wish(medicine=typed["medicine"][:200], dose=typed["dose"], lot=typed["lot"], **numbers)
+
+
+def _source(site: Site, typed: Form) -> End:
+    return find_end(site.node.desk, typed["source"], own_place(site.node.desk))
+
+
+async def _giving(
+    site: Site,
+    request: web.Request,
+    typed: Form,
+    *,
+    judged: Judged | None = None,
+    given: Judged | None = None,
+    fault: P2pmedError | None = None,
+) -> web.StreamResponse:
+    return site.show(
+        request,
+        "give.html",
+        400 if fault else 200,
+        person=await site.person(request, strip=True),
+        typed=typed,
+        judged=judged,
+        seen=seal_of(judged) if judged else "",
+        given=given,
+        fault=fault,
+        unanswered=isinstance(fault, Against),
+        staff=staff_of(site),
+        offered=site.node.medicines.find(language=site.language(request)).medicines,
+    )
