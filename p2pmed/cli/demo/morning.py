@@ -45,7 +45,9 @@ async def open_clinic(ask: Ask) -> list[str]:
     people = []
     for family, given, gender, days, reason in WAITING:
         born = (date.today() - timedelta(days)).isoformat()
-        who = await ask("patient.register", family=family, given=[given], gender=gender, birth_date=born)
+        who = await ask(
+            "patient.register", family=family, given=[given], gender=gender, birth_date=born
+        )
         await ask("visits.arrive", patient=who["patient"], reasons=[reason])
         people.append(who["patient"])
     allergy = (

@@ -89,7 +89,8 @@ class LooseGoods:
         found: Taken = Counter()
         for _, row in self._rows():
             for part in row.parts:
-                found[row.source, row.item, part.lot] += part.quantity
+                if part.counted == self._last_count(row.source, row.item, part.lot):
+                    found[row.source, row.item, part.lot] += part.quantity
         return found
 
     def lying(self, source: End) -> dict[str, dict[str, tuple[int, int]]]:

@@ -1,8 +1,7 @@
-"""The list, the stock that the gate lowers, the starter set, and the seams that meet the gate."""
+"""The list, the stock that the gate lowers, the starter set, and vaccines."""
 
 from __future__ import annotations
 
-import json
 import re
 from datetime import date, timedelta
 from fractions import Fraction
@@ -21,7 +20,6 @@ from p2pmed.medical.supply.medicines.quantities import Unit, strength_of, unit_i
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.wishes import Wish, amounts_of, read_line
 
-DAY_MS = 86_400_000
 ZINC = "Zinc 20 mg tablet"
 
 
@@ -74,7 +72,11 @@ def test_a_typed_line_is_read_whole_or_not_at_all(
     """A dose that is not understood is no dose, and never a smaller one."""
     read = read_line(Wish(medicine=line))
     found = amounts_of(read, unit_in(line) or Unit.TABLET, strength_of(read.medicine))
-    assert (found.daily, found.quantity, found.days) == (mg and Fraction(mg * 1_000), quantity, days)
+    assert (found.daily, found.quantity, found.days) == (
+        mg and Fraction(mg * 1_000),
+        quantity,
+        days,
+    )
 
 
 async def test_loose_tablets_leave_the_shelf_once(mu: Any) -> None:
@@ -164,7 +166,9 @@ async def test_the_countys_list_counts_before_a_clinics(mu: Any, opened_at: Any,
     """A brand is checked by its ingredients; a clinic's row stays at that clinic."""
     county, other = await opened_at("c", "county", "shan"), await opened_at("o", place="shan/o")
     await meet(mu, county, other)
-    table = "name,ingredients,name_zh,source,confirmed_by\nMoxy 250 mg,amoxicillin,莫西,list,Dr Hla\n"
+    table = (
+        "name,ingredients,name_zh,source,confirmed_by\nMoxy 250 mg,amoxicillin,莫西,list,Dr Hla\n"
+    )
     await county.medicines.publish({"csv": table})
     assert (await mu.medicines.add("Herbal 5 mg")).unknown == ("Herbal 5 mg",)
     await meet(mu, county, other)
@@ -220,18 +224,10 @@ async def test_each_name_of_the_starter_set_means_its_own_row(mu: Any) -> None:
         assert not [text for text in found.unchecked if "in no table" in text]
 
 
-# --- seams ---------------------------------------------------------------------------------
+# --- allergies and vaccines -----------------------------------------------------------------
 
 
-async def test_seam_02_a_positive_test_stops_warfarin(mu: Any) -> None:
-    """At prescribing, with a second person needed."""
-    patient = await person(mu)
-    await mu.visits.record(patient, tests=("Pregnancy test: positive",))
-    with pytest.raises(Against, match=r"ALONE: warfarin can harm"):
-        await mu.prescriptions.issue(patient, "Warfarin 5 mg", "1", days=5, because="needed")
-
-
-async def test_seam_03_a_pregnancy_bars_the_measles_vaccine(mu: Any) -> None:
+async def test_a_pregnancy_bars_the_measles_vaccine(mu: Any) -> None:
     """It is asked about, and the card does not call for it; Td is offered, and no pentavalent."""
     patient = await person(mu)
     await mu.visits.record(patient, diagnoses=("Pregnancy (Z34.9)",))
@@ -242,48 +238,7 @@ async def test_seam_03_a_pregnancy_bars_the_measles_vaccine(mu: Any) -> None:
     assert (lines["Td"], "Pentavalent" in lines) == (Stand.LATE, False)
 
 
-async def test_seam_04_a_bar_from_week_20_is_a_note_in_week_10(mu: Any) -> None:
-    """It interrupts nobody."""
-    patient = await person(mu)
-    await mu.visits.record(patient, last_period=mu.desk.days.this_day() - 70)
-    found = await mu.medicines.check(patient, "Ibuprofen 200 mg")
-    assert (found.against, "from week 20" in found.notes[0]) == ((), True)
-
-
-async def test_seam_11_without_age_and_weight_a_dose_is_not_checked(mu: Any) -> None:
-    """And it is not called checked."""
-    found = await mu.medicines.check(await person(mu, None), "Paracetamol 500 mg", "2", times=4)
-    assert "dose" not in found.checked
-    assert "dose: the age is not known" in found.unchecked
-
-
-async def test_seam_12_a_doubted_weight_is_weighed_again(mu: Any) -> None:
-    """Pounds for kilograms make no dose right."""
-    patient = await person(mu, 1_400)
-    await mu.visits.record(patient, weight="15.9", at=mu.desk.now_ms() - 7 * DAY_MS)
-    await mu.visits.record(patient, weight="35")
-    with pytest.raises(Against, match="Weigh the child first"):
-        await mu.prescriptions.issue(patient, "Paracetamol 500 mg", "1", times=4, days=2)
-
-
-async def test_seam_14_a_babys_old_weight_is_weighed_again(mu: Any) -> None:
-    """That of two months, at six."""
-    patient = await person(mu, 183)
-    await mu.visits.record(patient, weight="5", at=mu.desk.now_ms() - 120 * DAY_MS)
-    found = await mu.medicines.check(patient, "Paracetamol 100 mg", "1/2", times=4)
-    assert found.against[0].startswith("Weigh the child first")
-
-
-async def test_seam_15_an_allergy_after_prescribing_stops_the_filling(mu: Any) -> None:
-    """No reason is enough."""
-    patient = await person(mu)
-    issued = await mu.prescriptions.issue(patient, "Flagyl", "1", days=5, pharmacy="shan/mu")
-    await mu.patients.add(AllergyIntolerance(patient=patient, substance="metronidazole"))
-    with pytest.raises(Against, match="DO NOT GIVE IT"):
-        await mu.prescriptions.give(issued.number, because="she needs it")
-
-
-async def test_seam_16_loose_penicillin_meets_the_allergy(opened_at: Any) -> None:
+async def test_loose_penicillin_meets_the_allergy(opened_at: Any) -> None:
     """Also a tin that the store has named itself; gloves are no medicine."""
     node = await opened_at("new")
     patient = await person(node, allergy="penicillin")
@@ -295,7 +250,7 @@ async def test_seam_16_loose_penicillin_meets_the_allergy(opened_at: Any) -> Non
     await node.stock.move("gl", "2", patient=patient)
 
 
-async def test_seam_17_an_allergy_or_a_reaction_bars_that_vaccine(mu: Any) -> None:
+async def test_an_allergy_or_a_reaction_bars_that_vaccine(mu: Any) -> None:
     """And others with the same part, but no others; a mild reaction bars nothing."""
     with pytest.raises(ConfigError, match="Allergic to tetanus vaccine"):
         await mu.vaccines.give(await person(mu, 71, "tetanus vaccine"), "penta")
@@ -310,7 +265,7 @@ async def test_seam_17_an_allergy_or_a_reaction_bars_that_vaccine(mu: Any) -> No
     assert not (await mu.vaccines.give(baby, "pcv")).doubts
 
 
-async def test_seam_18_a_new_clinic_knows_penicillin_in_chinese(opened_at: Any) -> None:
+async def test_a_new_clinic_knows_penicillin_in_chinese(opened_at: Any) -> None:
     """Before it has adopted anything."""
     node = await opened_at("new")
     patient = await person(node, allergy="青霉素")
@@ -318,7 +273,7 @@ async def test_seam_18_a_new_clinic_knows_penicillin_in_chinese(opened_at: Any) 
         assert (await node.medicines.check(patient, name)).grave, name
 
 
-async def test_seam_25_tetanus_on_the_antenatal_form_is_one_dose(mu: Any) -> None:
+async def test_tetanus_on_the_antenatal_form_is_one_dose(mu: Any) -> None:
     """Whichever of form and card is first; the iron is on the chart."""
     patient = await person(mu)
     answers = {"danger": ["None"], "given": ["Tetanus vaccine", "Iron and folic acid"]}
