@@ -22,8 +22,10 @@ from p2pmed.functions.finding import several
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
 from p2pmed.medical.patient.cards.words import scanned
-from p2pmed.medical.supply.medicines.checks import ASK
+from p2pmed.medical.supply.medicines.checks import ASK, DIED, ON_THE_CARD
+from p2pmed.medical.supply.medicines.fhir import WARNED
 from p2pmed.medical.supply.medicines.gate import ASK_OTHERS, CONSIDERED
+from p2pmed.medical.supply.medicines.service import NO_COUNT, NO_LOT
 from p2pmed.node.functions import functions
 from p2pmed.web.pages.field_words import called, offered
 from p2pmed.wire.faults import PATTERNS, SAID
@@ -201,9 +203,12 @@ def warnings() -> Iterator[str]:
     yield from (had, f"{had}, which is related")
     yield from ("Allergic to {0}: ask, and compare", "{0}: it is in no table here")
     yield "{0}: no table of medicines is published here"
-    tree = ast.parse((PACKAGE / "medical/supply/medicines/checks.py").read_text(encoding="utf-8"))
-    told = [each for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
-    texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first."]
+    files = ("medicines/checks.py", "medicines/booking.py", "stockbook/keeping.py")
+    trees = (ast.parse((PACKAGE / "medical/supply" / name).read_text("utf-8")) for name in files)
+    told = [each for tree in trees for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
+    texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first.", DIED, ON_THE_CARD, WARNED]
+    texts += [NO_LOT, NO_COUNT, "The book has too few. Count them.", "DO NOT GIVE IT ALONE"]
+    texts += ["pregnancy: nobody has asked. Could the patient be pregnant?"]
     texts += filter(None, map(_sentence, told))
     for part in [part for text in texts for part in re.split(r"(?<=[.?]) ", text)]:
         part = re.sub(r"^\{\d\} (?=[A-Z])", "", part)  # a blank is a sentence of its own

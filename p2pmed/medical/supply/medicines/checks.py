@@ -25,6 +25,7 @@ NEAR_WEEKS: Final = 4
 ASK: Final = "Ask: has any medicine ever made you ill?"
 DIED: Final = "The record says that this person has died."
 CLOSED: Final = f"Some records are closed to this place. {ASK}"
+ON_THE_CARD: Final = "Record a vaccine on the vaccination card: only there it counts."
 COMPARE: Final = "ask, and compare"
 NO_TABLE: Final = "no table for this patient, or no strength"
 NO_WEIGHT: Final = "there is no recent weight"
@@ -98,6 +99,8 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
         found += [_twice(taken, asks=order.is_new) for taken in same_name]
         found += [again] if order.daily and (again := _weigh_first(known)) else []
         return Checked(found=_gravest_first(found), checked=(), unchecked=tuple(unchecked))
+    if not starter.antigens().isdisjoint(each.code for each in own):
+        found.append(Finding(level=Level.NOTE, text=ON_THE_CARD))
     others = [(taken, tuple(_found_in(taken.words, tables))) for taken in known.taken]
     for taken, same in others:
         if taken.never:

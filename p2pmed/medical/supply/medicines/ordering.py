@@ -44,7 +44,7 @@ def loose_orders(
             gtin=next(iter(rows[code].gtins), ""),
             code=code,
             name=rows[code].name,
-            unit=rows[code].unit.value,
+            unit=item.units[0].one if item else rows[code].unit.value,
             stock=usable[code],
             barred=barred[code],
             coming=coming[code],

@@ -116,6 +116,12 @@ def substances(by: str = "") -> Mapping[str, Substance]:
     return {code: _with_wider_groups(each, found) for code, each in found.items()}
 
 
+@cache
+def antigens() -> frozenset[str]:
+    """The codes of what vaccines contain."""
+    return frozenset(code for code, _ in _lines("antigens"))
+
+
 def _with_wider_groups(one: Substance, every: Mapping[str, Substance]) -> Substance:
     """Amoxicillin is a penicillin, and so a beta-lactam."""
     wider = (code for group in one.groups for code in every[group].groups)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from fractions import Fraction
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -114,7 +115,10 @@ async def clinic(hamlet: Any) -> Any:
     hamlet.join("clinic", "clinic", place=PLACE)
     hamlet.write("office", read_schedule(who_schedule(), since=0))
     desk: Any = Desk(hamlet, "clinic")
-    stock, vials = Stock(desk), Vials(desk)
+    loose = SimpleNamespace(book=AsyncMock(), waiting=dict)
+    no_list = SimpleNamespace(row_of=lambda text: None, rows=dict, loose=loose)
+    node: Any = SimpleNamespace(desk=desk, medicines=no_list)
+    stock, vials = Stock(node), Vials(desk)
     for code, name in (("penta", "Pentavalent"), ("mr", "Measles-rubella")):
         await stock.item(code, name, unit="dose", packs=("vial=10",))
         await stock.receive(code, "30 vials", lot=f"{code}1", expiry="2028-01-31")
