@@ -45,9 +45,9 @@ from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.event_service import EventDesk
 from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
-from p2pmed.medical.care.vaccines.reactions import next_secret
 from p2pmed.medical.care.vaccines.products import Product, line_for, named, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore, shipped_schedule
+from p2pmed.medical.care.vaccines.reactions import next_secret
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
