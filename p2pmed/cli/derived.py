@@ -94,7 +94,7 @@ def _add(parser: argparse.ArgumentParser, row: Mapping[str, Any]) -> None:
     elif "choices" in row:
         words["choices"] = tuple(row["choices"])
     if "number" in row:
-        words["type"] = int
+        words["type"] = _count
     if "metavar" in row or (option and "choices" not in row):
         words["metavar"] = row.get("metavar", option.upper())
     if option:
@@ -190,6 +190,18 @@ def _confirm(parsed: argparse.Namespace, first: Mapping[str, Any]) -> None:
     lines = _lines(first["words"])
     if not confirmed(parsed, lines(told) if lines else [], "do it all the same?"):
         raise ConfigError("nothing was written")
+
+
+def _count(text: str) -> int:
+    from p2pmed.functions.typed_numbers import whole_number
+
+    try:
+        found = whole_number(text, "number")
+    except ConfigError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+    if found is None:
+        raise argparse.ArgumentTypeError("a whole number is needed")
+    return found
 
 
 def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:

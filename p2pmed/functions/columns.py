@@ -242,7 +242,8 @@ def money(minor: int | None, currency: str) -> str:
     decimals = DECIMALS.get(currency, 2)
     whole, rest = divmod(minor, 10**decimals)
     part = f".{rest:0{decimals}}" if decimals else ""
-    return f"{whole:,}{part} {currency}".rstrip()
+    grouped = f"{whole:,}" if part or whole >= 10**6 else whole  # 1,250 alone has two meanings
+    return f"{grouped}{part} {currency}".rstrip()
 
 
 def verdict_lines(answer: Mapping[str, Any]) -> list[str]:

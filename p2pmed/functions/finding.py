@@ -5,7 +5,6 @@ Rule: one thing or none. What names several is refused with how many; nothing is
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable
 from datetime import date, timedelta
 from string import hexdigits
@@ -17,12 +16,12 @@ from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import EPOCH, occurred_ms, typed_date
 from p2pmed.functions.columns import moment_text
 from p2pmed.functions.desk import Days
+from p2pmed.functions.typed_dates import read_stamp
 from p2pmed.kinds.fields import check_body
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable
 from p2pmed.sentences import say, sentence_of
 from p2pmed.wire.codec import Wire
-from p2pmed.wire.keyboards import plainly
 from p2pmed.wire.typed_codes import read_hex
 
 __all__ = [
@@ -67,7 +66,6 @@ def several(noun: str) -> str:
 
 HOURS: Final = 24
 MINUTES: Final = 60
-_CLOCK: Final = re.compile(r"(?:(\S.*\S)(?:T| +))?(\d{1,2}):(\d\d)", re.ASCII)
 
 
 def find_row(state: Readable, table: Table[Any], text: str, what: str, hint: str) -> bytes:
@@ -94,10 +92,10 @@ def moment_ms(days: Days, text: str, name: str, *, end_of_day: bool = False) -> 
     A day begins and ends at the clinic's midnight, and a time without a zone is that of its clocks;
     without a date it is today's. Raises ``ConfigError``.
     """
-    clock = _CLOCK.fullmatch(plainly(text).strip())
-    if clock is not None and int(clock[2]) < HOURS and int(clock[3]) < MINUTES:
-        day = calendar_day(days, clock[1], name) if clock[1] else days.this_day()
-        return days.clock_ms(day, int(clock[2]) * MINUTES + int(clock[3]))
+    stamp = read_stamp(text.strip())
+    if stamp is not None and stamp.zone_s is None and stamp.second < HOURS * MINUTES * 60:
+        day = calendar_day(days, stamp.date, name) if stamp.date else days.this_day()
+        return days.clock_ms(day, stamp.second // 60) + stamp.second % 60 * 1_000
     found = typed_date(text, days.calendar, EPOCH + timedelta(days=days.this_day()), name)
     if found:
         day = (date.fromisoformat((found + "-01-01")[:10]) - EPOCH).days

@@ -48,21 +48,22 @@ def _folded(text: str) -> str:
 _MONTHS: Final = tuple(
     _folded(names).split()
     for names in (
-        "january janvier enero janeiro januar januari يناير",
-        "february février febrero fevereiro februar februari فبراير",
-        "march mars marzo março märz mrz maret مارس",
-        "april avril abril أبريل",
-        "may mai mayo maio mei مايو",
-        "june juin junio junho juni يونيو",
-        "july juillet julio julho juli يوليو",
-        "august août agosto agustus أغسطس",
-        "september septembre septiembre setiembre setembro سبتمبر",
-        "october octobre octubre outubro oktober أكتوبر",
-        "november novembre noviembre novembro نوفمبر",
-        "december décembre diciembre dezembro dezember desember ديسمبر",
+        "january janvier enero janeiro januar januari يناير ဇန်နဝါရီ ဇန်",
+        "february février febrero fevereiro februar februari فبراير ဖေဖော်ဝါရီ ဖေ",
+        "march mars marzo março märz mrz maret مارس မတ်",
+        "april avril abril أبريل ဧပြီ ဧ",
+        "may mai mayo maio mei مايو မေ",
+        "june juin junio junho juni يونيو ဇွန်",
+        "july juillet julio julho juli يوليو ဇူလိုင် ဇူ",
+        "august août agosto agustus أغسطس ဩဂုတ် ဩ",
+        "september septembre septiembre setiembre setembro سبتمبر စက်တင်ဘာ စက်",
+        "october octobre octubre outubro oktober أكتوبر အောက်တိုဘာ အောက်",
+        "november novembre noviembre novembro نوفمبر နိုဝင်ဘာ နို",
+        "december décembre diciembre dezembro dezember desember ديسمبر ဒီဇင်ဘာ ဒီ",
     )
 )
-"""English, French, Spanish, Portuguese, German, Indonesian and Arabic; three letters are enough."""
+"""English, French, Spanish, Portuguese, German, Indonesian, Arabic and Burmese; three letters are
+enough."""
 _HALF: Final = r"[ap]\.? ?m\b\.?|[صم](?!\w)|[上下]午"
 _CLOCK: Final = re.compile(
     rf"(?:(?P<before>[上下]午) ?)?(?<![\d:])(?P<h>\d\d?):(?P<m>[0-5]\d)"
@@ -83,7 +84,7 @@ _CHARS_MAX: Final = 60
 def _month(word: str) -> int:
     """The month of a name or of its beginning; 0 if there is not exactly one."""
     found = [at for at, names in enumerate(_MONTHS, 1) if any(n.startswith(word) for n in names)]
-    return found[0] if len(found) == 1 and len(word) > 2 else 0
+    return found[0] if len(found) == 1 and (len(word) > 2 or word in _MONTHS[found[0] - 1]) else 0
 
 
 @lru_cache(maxsize=1_024)

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from decimal import Decimal
 from fractions import Fraction
 from typing import Final
+from unicodedata import category
 
 from p2pmed.errors import ConfigError
 from p2pmed.sentences import say
@@ -18,6 +20,9 @@ from p2pmed.wire.keyboards import plainly
 CHARS_MAX: Final = 40
 _MARKS: Final = str.maketrans({"\u066c": " ", "'": " ", "\u2019": " ", "\u060c": ","})
 _ARABIC_POINT: Final = "\u066b"
+_LEADING: Final = re.compile(
+    r"[-+\u2212]?[.,\u066b]?\d+(?:[.,．，\u066b\u066c\u060c'\u2019 \u00a0\u202f]\d+)*"
+)
 _NUMBER: Final = {
     mark: re.compile(
         rf"([-+]?)(\d*|[1-9]\d{{0,2}}(?:[{group}]\d{{3}})+|[1-9]\d{{0,2}}(?: \d{{3}})+"
@@ -29,15 +34,17 @@ _NUMBER: Final = {
 """By decimal mark. Groups have three digits, or two as in India (1,25,000)."""
 
 
-def _by_mark(text: str) -> dict[str, Fraction]:
+def _by_mark(text: str) -> dict[str, Decimal]:
     """The value with each decimal mark that gives it one."""
+    if any(category(char) == "No" for char in text):  # 10² is not 102
+        return {}
     plain = plainly(text).translate(_MARKS).strip()
     found = {}
     for mark, pattern in _NUMBER.items():
         match = pattern.fullmatch(plain) if len(plain) <= CHARS_MAX else None
         if match and (match[2] or match[3]):
             whole = re.sub(r"\D", "", match[2]) or "0"
-            found[mark] = Fraction(f"{match[1]}{whole}.{match[3] or 0}")
+            found[mark] = Decimal(f"{match[1]}{whole}.{match[3] or ''}")
     return found
 
 
@@ -46,8 +53,26 @@ def number_meanings(text: str, mark: str = "") -> tuple[Fraction, ...]:
 
     ``mark`` is the decimal mark, where it is known; it decides only between two meanings.
     """
+    return tuple(map(Fraction, decimal_meanings(text, mark)))
+
+
+def decimal_meanings(text: str, mark: str = "") -> tuple[Decimal, ...]:
+    """``number_meanings`` with the digits that were typed: 1.50 stays 1.50."""
     found = _by_mark(text)
     return (found[mark],) if mark in found else tuple(sorted(set(found.values()), key=abs))
+
+
+def measured(text: str) -> tuple[tuple[Decimal, ...], str]:
+    """What the number at the start of ``70,5 kg`` may mean, and the unit or whatever follows it.
+
+    A point is a decimal point here, as on every instrument; ``1,250`` keeps its two meanings.
+    """
+    plain = "".join(char for char in text if category(char) != "Cf").strip()
+    found = _LEADING.match(plain)
+    if found is None:
+        return (), plain
+    mark = "" if "," in plainly(found[0]).translate(_MARKS) else "."
+    return decimal_meanings(found[0], mark), plain[found.end() :].strip()
 
 
 def decimal_mark(texts: Iterable[str]) -> str:

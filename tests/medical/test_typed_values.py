@@ -3,18 +3,33 @@
 from __future__ import annotations
 
 from datetime import date
+from decimal import Decimal
 from fractions import Fraction
 
 import pytest
 from babel.dates import format_date
 from babel.numbers import format_decimal
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar, typed_date
-from p2pmed.functions.typed_numbers import decimal_mark, number_meanings, typed_number
+from p2pmed.functions.columns import money
+from p2pmed.functions.typed_dates import read_stamp
+from p2pmed.functions.typed_numbers import (
+    decimal_mark,
+    measured,
+    number_meanings,
+    typed_number,
+    whole_number,
+)
+from p2pmed.medical.care.visits.numbers import shown
 from p2pmed.medical.supply.medicines.quantities import exact
+from p2pmed.medical.supply.prices.table_file import minor_units
 from p2pmed.medical.supply.products import hundredths
-from p2pmed.medical.supply.stockbook.quantities import read_quantity
+from p2pmed.medical.supply.stockbook.quantities import counted, read_quantity
+from p2pmed.web.catalogues import LANGUAGES as PAGE_LANGUAGES
+from p2pmed.web.pages.languages import Language
 
 LANGUAGES = ("en", "fr", "es", "zh", "ar")
 TODAY = date(2026, 12, 23)
@@ -37,7 +52,36 @@ def test_a_printed_date_is_read_again(language: str, length: str) -> None:
         assert typed_date(printed, Calendar.GREGORIAN, TODAY) == day.isoformat(), printed
 
 
-@pytest.mark.parametrize("text", ["", "-", "1,2,3", "1e3", "1_0", "12,34.5", "1 2", "nan", "1/2"])
+@settings(max_examples=25, deadline=None, derandomize=True)
+@given(count=st.integers(0, 2_000) | st.integers(0, 10**12), places=st.integers(0, 3))
+@example(count=1_250, places=3)
+def test_whatever_number_is_printed_is_read_again(count: int, places: int) -> None:
+    """Counts in every language, money with 0 to 3 decimals, quantities and measurements."""
+    for code in PAGE_LANGUAGES:
+        assert whole_number(Language(code).number(count), "count") == count
+    for currency in ("JPY", "CNY", "KWD"):
+        assert minor_units(money(count, currency).split()[0], currency) == count
+    assert read_quantity(counted(None, count % 10**9), None) == count % 10**9
+    value = Decimal(count).scaleb(-places)
+    assert measured(f"{shown(value)} kg") == ((value,), "kg")
+
+
+@pytest.mark.parametrize("code", PAGE_LANGUAGES)
+@settings(max_examples=25, deadline=None, derandomize=True)
+@given(day=st.dates(date(1925, 1, 1), date(2042, 12, 31)))
+def test_whatever_day_is_printed_is_read_again(code: str, day: date) -> None:
+    """In every calendar, with long and short months, alone and with a time."""
+    for calendar in Calendar:
+        for month in ("MMMM", "MMM"):
+            printed = Language(code, calendar).day(day, month)
+            assert typed_date(printed, calendar, TODAY) == day.isoformat(), printed
+        stamp = read_stamp(Language(code, calendar).at(f"{day} 14:30"))
+        assert (typed_date(stamp.date, calendar, TODAY), stamp.second) == (str(day), 52_200)
+
+
+@pytest.mark.parametrize(
+    "text", ["10²", "", "-", "1,2,3", "1e3", "1_0", "12,34.5", "1 2", "nan", "1/2"]
+)
 def test_what_is_no_number_has_no_meaning(text: str) -> None:
     """Whatever Python would make of it."""
     assert number_meanings(text) == ()

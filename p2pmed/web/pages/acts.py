@@ -15,6 +15,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.function import Act, Function, Parameter
 from p2pmed.functions.saved_tables import json_or_sheet, read_json, table_text
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions
 from p2pmed.node.operations import Arguments, carry_out
@@ -183,10 +184,9 @@ def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
             paths = list(map(str, form.files.getall(parameter.name, [])))
             return paths if parameter.many else next(iter(paths), None)
         case "number" if text.strip():
-            try:
-                return int(text)
-            except ValueError:
-                raise ConfigError(say("{0}: a whole number is needed", parameter.name)) from None
+            if (count := whole_number(text, parameter.name)) is None:
+                raise ConfigError(f"{parameter.name}: a whole number is needed")
+            return count
         case "lines" if parameter.many:
             return [line.strip() for line in text.splitlines() if line.strip()]
         case "lines" if parameter.says.form == "json" and text.strip():

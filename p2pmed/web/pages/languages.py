@@ -300,7 +300,7 @@ class Language:
 
     def number(self, value: Any) -> str:
         """A count. What was measured is shown as it was written, and never comes here."""
-        return format_decimal(value, locale=self.code)
+        return format_decimal(value, locale=self.code, group_separator=False)  # 1,250 is unclear
 
     def care(self, english: str) -> str:
         """What is no sentence of a template, such as a danger sign, as ``pgettext`` of care."""

@@ -9,7 +9,6 @@ network, so that a checker needs this text alone to say which device signed it.
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final
@@ -18,6 +17,8 @@ import msgspec
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.finding import day_text
+from p2pmed.functions.typed_dates import read_stamp
+from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import one_line, plain
 from p2pmed.sentences import say
@@ -193,8 +194,8 @@ def check_birth(mother_born: str, day: int, *, hour: str, weight: str) -> None:
         raise ConfigError(
             "day: the mother was not born yet, or a small child", hint="compare the two dates"
         )
-    clock = re.fullmatch(r"(\d{1,2})[:.h](\d\d)", unicodedata.normalize("NFKC", hour).strip())
-    if hour.strip() and not (clock and int(clock[1]) < 24 and int(clock[2]) < 60):
+    clock = read_stamp(re.sub(r"(?<=\d)[.h](?=\d\d)", ":", hour.strip()))
+    if hour.strip() and (clock is None or clock.date or clock.second >= 86_400):
         raise ConfigError("hour: that is no time of day", hint="such as 04:30")
     if weight.strip() and not NEWBORN_GRAMS[0] <= newborn_grams(weight) <= NEWBORN_GRAMS[1]:
         raise ConfigError("weight: no newborn weighs that", hint="such as 3100 g")
@@ -202,12 +203,10 @@ def check_birth(mother_born: str, day: int, *, hour: str, weight: str) -> None:
 
 def newborn_grams(weight: str) -> float:
     """0 if it cannot be read; a bare number is kilograms where it is small."""
-    typed = unicodedata.normalize("NFKC", weight).casefold().strip()
-    found = re.fullmatch(r"(\d+(?:[.,]\d+)?) ?([^\d ]*)(?: ?\d+ ?oz)?", typed)
-    if found is None:
-        return 0
-    number = float(found[1].replace(",", "."))
-    return number * GRAMS.get(found[2] or ("kg" if number < 10 else "g"), 0)
+    meanings, rest = measured(weight.casefold())
+    unit = re.sub(r" ?\d+ ?oz$", "", rest)
+    grams = (float(each) * GRAMS.get(unit or ("kg" if each < 10 else "g"), 0) for each in meanings)
+    return next((each for each in grams if NEWBORN_GRAMS[0] <= each <= NEWBORN_GRAMS[1]), 0)
 
 
 def birth(

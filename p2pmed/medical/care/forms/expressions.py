@@ -569,6 +569,7 @@ def _parsed(expression: str) -> Tree | None:
     lexer.recover = recover
     parser, listener = FHIRPathParser(CommonTokenStream(lexer)), ASTPathListener()
     parser._errHandler = BailErrorStrategy()
+    parser._errHandler.reportError = lambda *_: None  # it would print
     parser._interp.predictionMode = PredictionMode.SLL
     lexer.removeErrorListeners()
     parser.removeErrorListeners()

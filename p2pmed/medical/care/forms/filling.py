@@ -21,11 +21,13 @@ from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms.conditions import is_met
 from p2pmed.medical.care.forms.expressions import (
     NEEDS_UNKNOWN,
+    SCORES,
     Budget,
     Chosen,
     Found,
     Unknown,
     calculate,
+    names_in,
 )
 from p2pmed.medical.care.forms.operations import amount_of, is_time, rounded
 from p2pmed.medical.care.forms.questionnaire import Expression, Item, Questionnaire
@@ -54,6 +56,8 @@ ASKED_MAX: Final = 5_000
 CALCULATED: Final = "sdc-questionnaire-calculatedExpression"
 INITIAL: Final = "sdc-questionnaire-initialExpression"
 ASKED_IF: Final = "sdc-questionnaire-enableWhenExpression"
+PARTLY: Final = "some of the questions that count for it are not answered"
+_NUMBERS: Final = ("integer", "decimal", "quantity")
 _CLOCK: Final = re.compile(r"\b(now|timeOfDay)\s*\(")
 
 
@@ -158,7 +162,10 @@ class Filled(Mutable):
         return list(dict.fromkeys([*notes, *self._not_kept()]))
 
     def _not_kept(self) -> Iterator[str]:
+        asked = {each.path for each in self.given if each.item.is_question}
         for each in self.given:
+            if each.item.type == "display" and each.path in asked:
+                continue
             if not each.is_asked:
                 yield f"{each.item.link_id}: not asked with these answers, so not kept"
             elif not each.item.is_question or (each.is_calculated and each.item.read_only):
@@ -370,6 +377,9 @@ class _Calculation:
         self._response: dict[str, Any] = {}
         self._items: dict[int, dict[str, Any]] = {}
         self._variables: dict[tuple[int, int], list[Found]] = {}
+        self._blank: set[int] = set()
+        """Questions that expressions see as unknown, while a score is tried for gaps."""
+        self._scores: dict[str, tuple[bool, bool]] = {}
 
     def begin(self, seen: Collection[str] | None) -> None:
         """Fill in what the form calculates for the start. A program gets this only where a page
@@ -437,7 +447,7 @@ class _Calculation:
         for asked in some:
             if not asked.is_asked or asked.item.type == "display":
                 continue
-            is_unknown = asked.unknown and asked.item.is_question
+            is_unknown = (asked.unknown and asked.item.is_question) or id(asked) in self._blank
             item = self._items[id(asked)] = Unknown() if is_unknown else {}
             item.update(linkId=asked.item.link_id, text=asked.item.text or None)
             answers = [_seen_answer(asked, each) for each in asked.answers]
@@ -547,6 +557,8 @@ class _Calculation:
             texts = [_as_typed(item, each.data) for each in self._value(asked, expression)]
             if len(texts) > (REPEATS_MAX if item.repeats else 1):
                 raise ConfigError("there are several values where one is needed")
+            if texts and item.type in _NUMBERS and self._is_partial(asked, expression):
+                raise ConfigError(PARTLY)
             asked.answers = tuple(
                 read_answer(item, text, asked.offer.options, self._clock) for text in texts
             )
@@ -555,6 +567,54 @@ class _Calculation:
             asked.unknown, asked.fault = (sentence_of(fault), "") if asked.is_hidden else ("", said)
         except ConfigError as error:
             asked.unknown = self._told(error)
+
+    def _is_partial(self, asked: Asked, expression: Expression) -> bool:
+        """Whether a sum or score reads a question that counts, is asked, and was left blank."""
+        if expression.path not in self._scores:
+            self._scores[expression.path] = _kind_of_score(expression.path, self._filled.form)
+        sums, weighs = self._scores[expression.path]
+        if not sums and not weighs:
+            return False
+        self._budget.left -= len(self._every)
+        self._blank = {id(e) for e in self._every if e is not asked and _is_gap(e, weighs=weighs)}
+        if not self._blank:
+            return False
+        kept = self._response, self._items, self._variables
+        try:
+            self._look()
+            self._value(asked, expression)
+        except ConfigError as error:
+            return bool(self._told(error))
+        finally:
+            self._blank = set()
+            self._response, self._items, self._variables = kept
+        return False
+
+
+def _kind_of_score(expression: str, form: Questionnaire) -> tuple[bool, bool]:
+    """Whether it adds answers up, and whether it reads weights; by its variables too."""
+    named = [each for owner in (form, *form.every()) for each in owner.expressions() if each.name]
+    texts, seen = [expression], set[str]()
+    for text in texts:
+        new = names_in(text, "variable") - seen
+        seen |= new
+        texts += [each.expression for each in named if each.name in new]
+    functions = {name for text in texts for name in names_in(text, "function")}
+    weighs = any(name.endswith(SCORES) for text in texts for name in names_in(text, "literal"))
+    sums = not functions.isdisjoint(("sum", "avg", "aggregate"))
+    return sums, weighs or not functions.isdisjoint(("weight", "ordinal"))
+
+
+def _is_gap(asked: Asked, *, weighs: bool) -> bool:
+    """Whether an answer is lacking that would count. Of boxes to tick, none is an answer."""
+    item, options = asked.item, asked.offer.options
+    if asked.answers or item.repeats or asked.is_fixed or asked.is_calculated:
+        return False
+    if weighs:
+        counts = any(each.weight is not None for each in options)
+    else:
+        counts = item.type in _NUMBERS or any(each.key.isdecimal() for each in options)
+    return counts and not _in_blank(asked)
 
 
 def _owners(asked: Asked) -> list[Asked]:

@@ -5,17 +5,18 @@ Rule: nothing is guessed. What may mean two things, such as 1,250, is asked abou
 
 from __future__ import annotations
 
-import re
 import unicodedata
 from collections.abc import Mapping, Sequence
 from datetime import date
-from decimal import Decimal, InvalidOperation
+from decimal import Decimal
 from typing import Any, Final
 
 import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar, typed_date
+from p2pmed.functions.typed_dates import Stamp, read_stamp
+from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.care.forms.questionnaire import Answer, Item, Quantity, Scored
 from p2pmed.medical.care.terminology import Coding
 from p2pmed.medical.fhir.json import Number
@@ -23,10 +24,6 @@ from p2pmed.sentences import say
 from p2pmed.values import Value, replace
 
 TEXT_MAX: Final = 20_000
-_NUMBER: Final = re.compile(r"([+-]?\d{1,15}(?:\.\d{1,9})?)\s*(.*)", re.DOTALL)
-_THOUSANDS: Final = re.compile(r"[+-]?\d{1,3}(?:,\d{3})+(?!\d)")
-_TIME: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?")
-_MOMENT: Final = re.compile(r"(.+?)[T ]+(\d{1,2}:\d\d(?::\d\d)?)(Z|[+-]\d\d:\d\d)?")
 YES: Final = {"true": True, "yes": True, "false": False, "no": False}
 
 Member = tuple[str, Any]
@@ -173,25 +170,23 @@ def _chosen(item: Item, text: str, options: Sequence[Option]) -> Member:
     raise Fault("choose one of the answers")
 
 
-def _digits(text: str) -> str:
-    """In our digits, with a decimal point."""
-    plain = "".join(str(unicodedata.decimal(char, char)) for char in text)
-    if _THOUSANDS.match(plain):
+def _measured(text: str) -> tuple[Decimal, str]:
+    """A number, and what stands behind it."""
+    meanings, rest = measured(text)
+    if not meanings:
+        raise Fault("a number is needed")
+    if meanings[1:]:
         raise Fault("is the comma a decimal point? Write 1250 or 1.25")
-    return plain.replace("\u066b", ".").replace(",", ".")
+    return meanings[0], rest
 
 
 def _number(text: str, *, whole: bool) -> Decimal:
-    found = _NUMBER.fullmatch(_digits(text))
-    if found is None or found[2]:
+    number, rest = _measured(text)
+    if rest:
         raise Fault("a number is needed")
-    try:
-        number = Decimal(found[1])
-    except InvalidOperation:
-        raise Fault("a number is needed") from None
     if whole and number != number.to_integral_value():
         raise Fault("a whole number is needed")
-    return number
+    return number.to_integral_value() if whole else number
 
 
 def _check_limits(item: Item, number: Decimal) -> None:
@@ -208,10 +203,7 @@ def _check_limits(item: Item, number: Decimal) -> None:
 
 def _quantity(item: Item, text: str) -> dict[str, Any]:
     """``70 kg``; without a unit where there is only one."""
-    found = _NUMBER.fullmatch(_digits(text))
-    if found is None:
-        raise Fault("a number is needed")
-    number, typed = Decimal(found[1]), found[2].strip()
+    number, typed = _measured(text)
     _check_limits(item, number)
     units = item.units
     fitting = [each for each in units if typed in (each.code, each.display)]
@@ -245,20 +237,30 @@ def _date(item: Item, text: str, clock: Clock) -> str:
 
 def _moment(item: Item, text: str, clock: Clock) -> str:
     """A date, or a date with a time in the clinic's zone."""
-    found = _MOMENT.fullmatch(text)
-    if found is None:
+    stamp = read_stamp(text)
+    if stamp is None:
         return _date(item, text, clock)
-    day = _date(item, found[1], clock)
-    if len(day) != len("2027-03-31"):
+    if not stamp.date:
         raise Fault("a time needs the whole date")
-    return f"{day}T{_time(found[2])}{found[3] or clock.zone}"
+    return f"{_date(item, stamp.date, clock)}T{_clock(stamp)}{_zone(stamp, text) or clock.zone}"
+
+
+def _zone(stamp: Stamp, text: str) -> str:
+    if stamp.zone_s is None or text.endswith("Z"):
+        return "" if stamp.zone_s is None else "Z"
+    hours, minutes = divmod(abs(stamp.zone_s) // 60, 60)
+    return f"{'-' if stamp.zone_s < 0 else '+'}{hours:02}:{minutes:02}"
 
 
 def _time(text: str) -> str:
-    found = _TIME.fullmatch(_digits(text))
-    if found is None:
+    stamp = read_stamp(text)
+    return _clock(None if stamp is None or stamp.date or stamp.zone_s is not None else stamp)
+
+
+def _clock(stamp: Stamp | None) -> str:
+    if stamp is None or stamp.second >= 86_400:
         raise Fault("a time is needed, such as 14:30")
-    return f"{int(found[1]):02}:{found[2]}:{found[3] or '00'}"
+    return f"{stamp.second // 3_600:02}:{stamp.second // 60 % 60:02}:{stamp.second % 60:02}"
 
 
 def _text(item: Item, text: str) -> str:

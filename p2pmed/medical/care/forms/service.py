@@ -291,6 +291,9 @@ class Forms:
         found: dict[str, Offer] = {}
         is_scored = await asyncio.to_thread(_is_scored, form)
         for item in form.every():
+            if item.type == "display":
+                found.setdefault(item.link_id, Offer())
+                continue
             codes: list[Coding] = []
             is_long = False
             if item.answer_value_set:

@@ -71,8 +71,9 @@ def check_form(form: Questionnaire) -> None:
             say("the form's expressions are longer than {0} characters", EXPRESSIONS_MAX)
         )
     if len(every) > ITEMS_MAX:
-        raise ConfigError(say("the form has {0} items where {1} can be", len(every), ITEMS_MAX))
-    links = Counter(item.link_id for item in every if item.type != "display" or item.link_id)
+        raise ConfigError(f"the form has {len(every)} items where {ITEMS_MAX} can be")
+    links = Counter(item.link_id for item in every if item.type != "display")
+    named = {item.link_id for item in every}  # texts take no answer, so they may share one
     for link, count in links.items():
         if not link or count > 1:
             raise ConfigError(say("linkId {0}: each item needs one of its own", repr(link)))
@@ -100,10 +101,8 @@ def check_form(form: Questionnaire) -> None:
                         repr(each.question),
                     )
                 )
-            if each.question not in links:
-                raise ConfigError(
-                    say("{0}: depends on {1}, which is nowhere", item.link_id, repr(each.question))
-                )
+            if each.question not in named:
+                raise ConfigError(f"{item.link_id}: depends on {each.question!r}, which is nowhere")
 
 
 def lacking(form: Questionnaire) -> Iterator[str]:
@@ -111,6 +110,8 @@ def lacking(form: Questionnaire) -> Iterator[str]:
     yield from _extensions("the form", form.extension, VARIABLES | _defined(form.extension))
     if form.all("sdc-questionnaire-definitionExtract"):
         yield "the form: records are made of items, not of the whole form"
+    if not any(item.is_question and not item.is_hidden for item in form.every()):
+        yield "the form: it has no question"
     unknown = set()
     for item, defined in _scoped(form.items, VARIABLES | _defined(form.extension)):
         if item.is_hidden or item.read_only:

@@ -19,6 +19,6 @@ FUNCTION: Final = Function(
     attribute="pathways",
     places=CLINICS,
     context="records",
-    needs=("resources", "timelines"),
+    needs=("charts", "resources", "timelines"),
     on_demand=True,
 )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import calendar
 import math
+import re
 from collections.abc import Iterator, Mapping
 from datetime import date, timedelta
 from typing import Any, Final
@@ -32,6 +33,16 @@ AFTER: Final = ("after", "after-start", "after-end")
 STEPS_MAX: Final = 500
 DAYS_MAX: Final = 150 * 366
 """A life."""
+SNOMED: Final = "http://snomed.info/sct"
+PREGNANT: Final = "77386006"
+CONTACT_FORM: Final = "urn:p2pmed:form:antenatal"
+CONTACT_CODES: Final = tuple(Coding(system=SNOMED, code=c) for c in ("424525001", "424619006"))
+"""Antenatal care, and a prenatal visit."""
+CONTACTS_NOTE: Final = (
+    "its CQL is not calculated: contacts are due in the weeks that their words name"
+)
+_WEEK: Final = re.compile(r"[^\d,]*contact, (up to )?([1-3]?\d|4[0-2]) weeks", re.IGNORECASE)
+"""How WHO's antenatal schedule says in words what its CQL calculates."""
 
 
 class _Element(Value, rename="camel", kw_only=True):
@@ -109,7 +120,12 @@ class _Action(_Element):
     action: tuple[_Action, ...] = ()
 
 
+class _Context(_Element):
+    value_codeable_concept: _Concept = _Concept()
+
+
 class _Plan(_Element):
+    use_context: tuple[_Context, ...] = ()
     resource_type: str = ""
     url: str = ""
     version: str = ""
@@ -150,6 +166,8 @@ class Step(Value, kw_only=True):
     """Steps of one choice stand for each other; empty: it stands alone."""
     time_unknown: bool = False
     """It has a time that is not understood, so nobody can say that it is due."""
+    is_contact: bool = False
+    """An antenatal contact, whose time counts from the first day of the last period."""
 
 
 class _Time(Value):
@@ -171,6 +189,11 @@ class Plan(Value, kw_only=True):
     unsupported: tuple[str, ...]
     """What of it is not understood here."""
 
+    @property
+    def is_antenatal(self) -> bool:
+        """Whether it begins on the first day of the last period."""
+        return any(step.is_contact for step in self.steps)
+
 
 def _later(day: date, number: float, unit: int) -> date:
     if unit >= 0:
@@ -191,8 +214,10 @@ def read_plan(raw: bytes, name: str) -> Plan:
     unsupported: dict[str, None] = {}
     leaves = frozenset(_leaves(plan.action, ""))
     if not leaves or len(leaves) > STEPS_MAX:
-        raise ConfigError(say("{0}: action: it needs 1 to {1} steps", name, STEPS_MAX))
-    steps = list(_Reader(leaves, unsupported).steps(plan.action, "", "", "", _Time()))
+        raise ConfigError(f"{name}: action: it needs 1 to {STEPS_MAX} steps")
+    about = {(e.system, e.code) for c in plan.use_context for e in c.value_codeable_concept.coding}
+    reader = _Reader(leaves, unsupported, is_antenatal=(SNOMED, PREGNANT) in about)
+    steps = list(reader.steps(plan.action, "", "", "", _Time()))
     known = {step.id for step in steps}
     if len(known) < len(steps):
         raise ConfigError(say("{0}: action.id: two steps have the same", name))
@@ -222,7 +247,10 @@ def _leaves(actions: tuple[_Action, ...], group: str) -> Iterator[str]:
 class _Reader:
     """Makes steps of actions, and notes what it does not understand."""
 
-    def __init__(self, leaves: frozenset[str], unsupported: dict[str, None]) -> None:
+    def __init__(
+        self, leaves: frozenset[str], unsupported: dict[str, None], *, is_antenatal: bool
+    ) -> None:
+        self._is_antenatal = is_antenatal
         self._leaves = leaves
         self._unsupported = unsupported
 
@@ -234,7 +262,8 @@ class _Reader:
             name = action.id or f"{group}{number}"
             title = action.title or action.text_equivalent or action.description or name
             said = "; ".join(filter(None, [only_if, *_conditions(action)]))
-            time = self._time(action, title, above)
+            week = _week(action) if self._is_antenatal and not action.action else None
+            time = _Time("", (week,)) if week else self._time(action, title, above)
             if action.action:
                 several = action.selection_behavior not in ("", "all", "all-or-none")
                 yield from self.steps(
@@ -253,6 +282,10 @@ class _Reader:
                 choice=choice,
                 time_unknown=time.is_unknown,
             )
+            if week:
+                self._unsupported[CONTACTS_NOTE] = None
+                codes, form = (*step.codes, *CONTACT_CODES), step.form or CONTACT_FORM
+                step = replace(step, codes=codes, form=form, is_contact=True)
             yield from _repeated(step, time.waits) if time.waits[1:] else (step,)
 
     def _time(self, action: _Action, title: str, above: _Time) -> _Time:
@@ -282,6 +315,16 @@ class _Reader:
         if own.waits or above.waits:
             return own if own.waits else above
         return _Time(is_unknown=bool(left) or above.is_unknown)
+
+
+def _week(action: _Action) -> Wait | None:
+    """The week of a pregnancy that a contact's words name, if only CQL gives its time."""
+    said = _WEEK.fullmatch(action.text_equivalent.strip())
+    has_own = action.related_action or action.timing_duration or action.timing_range
+    if not said or has_own or action.timing_timing or [*_other_times(action)] != ["dynamicValue"]:
+        return None
+    day = 7 * int(said[2])
+    return Wait((0, 1), (day, 1)) if said[1] else Wait((day, 1), (day + 6, 1))
 
 
 def _other_times(action: _Action) -> Iterator[str]:

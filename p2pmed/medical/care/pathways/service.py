@@ -46,11 +46,13 @@ from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.typed_fields import reference
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Records
 
+FROM_PERIOD: Final = {"coding": [{"system": "urn:p2pmed:pathway", "code": "from-last-period"}]}
 PLAN: Final = "PlanDefinition"
 
 PathwayName: TypeAlias = Annotated[str, Says(help="the pathway: its address or title")]
@@ -117,8 +119,13 @@ class Pathways:
 
     @act(example="3f2a 'Diabetes, first year' 2026-03-01", words=words.begun)
     async def begin(self, patient: Patient, pathway: PathwayName, day: Day | None = None) -> Begun:
-        """Put a patient on a pathway, from today or an earlier day."""
+        """Put a patient on a pathway, from today or an earlier day.
+
+        A schedule of antenatal contacts begins on the first day of the last period.
+        """
         plan = await self._plan(pathway)
+        if plan.is_antenatal:
+            day = await self._last_period(patient, day)
         since = day_text(self._node.desk.days.this_day() if day is None else day)
         care_plan = {
             "resourceType": "CarePlan",
@@ -128,9 +135,21 @@ class Pathways:
             "title": plan.title,
             "subject": reference(patient),
             "period": {"start": since},
+            **({"category": [FROM_PERIOD]} if plan.is_antenatal else {}),
         }
         receipt = await self._node.patients.add(spelled(care_plan), patient=patient)
         return Begun(receipt=receipt, title=plan.title, since=since)
+
+    async def _last_period(self, patient: bytes, day: int | None) -> int:
+        """By the chart, or as it was typed if the chart has none. Raises ``ConfigError``."""
+        begun = (await self._node.charts.read(patient)).pregnancy.begun
+        known = (begun - EPOCH).days if begun else day
+        if known is None or day not in (None, known):
+            raise ConfigError(
+                "day: this pathway begins on the first day of the last period",
+                hint=f"the record says {begun}" if begun else "give that day",
+            )
+        return known
 
     @act(example="3f2a 'Diabetes, first year' eyes 'no eye doctor came'")
     async def skip(
@@ -226,12 +245,12 @@ class Pathways:
         done = list(self._done(records))
         today = EPOCH + timedelta(self._node.desk.days.this_day())
         return tuple(
-            _followed(plans[url], since, done, today)
+            _followed(plans[url] if from_period else _undated(plans[url]), since, done, today)
             if url in plans
             else Followed(
                 title=title, url=url, since=str(since), steps=(), deviations=(), loaded=False
             )
-            for url, title, since in begun
+            for url, title, since, from_period in begun
         )
 
     def _done(self, records: Iterable[tuple[TimelineItem, Mapping[str, Any]]]) -> Iterator[Done]:
@@ -265,8 +284,10 @@ def _step(plan: Plan, name: str) -> Step:
 
 def _begun(
     records: Iterable[tuple[TimelineItem, Mapping[str, Any]]],
-) -> Iterator[tuple[str, str, date]]:
-    """Pathways that somebody put the patient on: address, title, and since when."""
+) -> Iterator[tuple[str, str, date, bool]]:
+    """Pathways that somebody put the patient on: address, title, since when, and whether that is
+    the last period.
+    """
     for item, resource in records:
         if item.kind == "CarePlan" and resource.get("status") == "active":
             start = str(resource.get("period", {}).get("start", ""))[:10]
@@ -275,7 +296,14 @@ def _begun(
             except ValueError:
                 continue
             for url in resource.get("instantiatesCanonical", ()):
-                yield str(url).partition("|")[0], str(resource.get("title") or url), since
+                title, categories = str(resource.get("title") or url), resource.get("category", ())
+                yield str(url).partition("|")[0], title, since, FROM_PERIOD in categories
+
+
+def _undated(plan: Plan) -> Plan:
+    """Contacts have no days where the pathway did not begin with the last period."""
+    steps = (replace(e, wait=None, time_unknown=True) if e.is_contact else e for e in plan.steps)
+    return replace(plan, steps=tuple(steps))
 
 
 def _followed(plan: Plan, since: date, done: Iterable[Done], today: date) -> Followed:

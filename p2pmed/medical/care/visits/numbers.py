@@ -8,29 +8,30 @@ have been meant. Digits of any script and a decimal comma are read without askin
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections.abc import Iterator, Mapping
 from datetime import date
 from decimal import Decimal
 from typing import Final
 
+from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.care.visits.units import by_other_units, in_our_unit, without_unit
 from p2pmed.medical.care.visits.usual import Limits, usual
 from p2pmed.medical.patient.chart import LONGEST_DAYS, Age
 from p2pmed.values import Discreet, replace
+from p2pmed.wire.keyboards import plainly
 
 METER_WORDS: Final = {"lo": "Lo", "low": "Lo", "hi": "Hi", "high": "Hi"}
 """What a sugar meter shows below and above what it can measure."""
-_NUMBER: Final = re.compile(r"\d{1,5}(\.\d{1,3})?")
 _ODD_POINT: Final = re.compile(r"(\d{1,3})[^\w/]{1,2}(\d)")
 """38°5 and 38 5: nearly a decimal point."""
-_PAIR: Final = re.compile(r"(\d{2,3})(?:[ /\\-]+|\.)(\d{2,3})(?: ?mmhg)?", re.IGNORECASE)
+_PAIR: Final = re.compile(r"(\d{2,3})(?:[ /\\-]+|[.,\u066b])(\d{2,3})(?: ?mmhg)?", re.IGNORECASE)
 """A decimal comma parts them too: nobody measures hundredths."""
 _TENS: Final = re.compile(r"(\d{1,2})/(\d{1,2})")
 """120/80 as many people say it: 12/8."""
 _RUN: Final = re.compile(r"([12]\d\d|[4-9]\d)([12]\d\d|\d\d)")
 """Both numbers of a pressure typed into one field."""
 
+VALUE_MAX: Final = 100_000
 PRESSURES: Final = ("upper", "lower")
 PULSE_PRESSURE: Final = (10, 130)
 LEAST_LOWER: Final = 20
@@ -95,9 +96,14 @@ def read_numbers(
     have is asked about.
     """
     age = Age.of(months)
-    given = {name: without_unit(name, _plain(text)) for name, text in typed.items() if text.strip()}
+    given = {
+        name: without_unit(name, _plain(name, text)) for name, text in typed.items() if text.strip()
+    }
     given |= _both_pressures(given.get("upper", ""), given.get("lower", ""), sure=sure)
     readings = {name: _read(name, text, age, last.get(name)) for name, text in given.items()}
+    readings = {
+        name: _with_comma_asked(each, typed.get(name, "")) for name, each in readings.items()
+    }
     _compare_pressures(readings, given)
     if sure:
         readings = {name: _without_doubt(each) for name, each in readings.items()}
@@ -133,11 +139,26 @@ def doubt_of_period(day: str, visit: str) -> tuple[Question, ...]:
     return (Question(name="last_period", typed=day, text=text, recorded=False),)
 
 
-def _plain(text: str) -> str:
-    """In our digits, with a decimal point."""
-    text = unicodedata.normalize("NFKC", text).strip()
-    digits = (str(unicodedata.digit(char, char)) for char in text)
-    return "".join(digits).replace(",", ".").replace("\u066b", ".")
+def _plain(name: str, text: str) -> str:
+    """With its number as we write it; of two meanings, the one with decimals."""
+    meanings, rest = measured(text)
+    plain = plainly(text).strip()
+    if not meanings or (name in PRESSURES and _PAIR.fullmatch(plain)):
+        return plain
+    gap = " " if rest and f" {rest}" in text else ""
+    return f"{meanings[0]:f}{gap}{rest if rest[:1].isdigit() else plainly(rest)}"
+
+
+def _with_comma_asked(reading: Reading, typed: str) -> Reading:
+    """``3,250`` could be thousands, so somebody confirms the decimals."""
+    if reading.value is None or reading.question or len(measured(typed)[0]) < 2:
+        return reading
+    label, offer = usual().measurement(reading.name).label, shown(reading.value)
+    text = f"{label} {typed.strip()}? Perhaps {offer}"
+    asked = Question(
+        name=reading.name, typed=reading.typed, text=text, offers=(offer,), recorded=True
+    )
+    return replace(reading, question=asked)
 
 
 def _without_doubt(reading: Reading) -> Reading:
@@ -156,12 +177,14 @@ def _read(name: str, text: str, age: Age, before: Before | None) -> Reading:
         return Reading(name=name, typed=text, word=METER_WORDS[text.casefold()])
     label, unit = usual().measurement(name).label, usual().measurement(name).shown
     limits = usual().limits(name, age)
-    if _NUMBER.fullmatch(text) is None:
+    meanings, rest = measured(text)
+    is_pair = name in PRESSURES and " " in text
+    if not meanings or rest or is_pair or not 0 <= meanings[0] < VALUE_MAX:
         offers = tuple(_nearly(name, text, limits))
         what = f"{label} {text}? Perhaps {offers[0]}" if offers else f"{label}: a number is needed"
         asked = Question(name=name, typed=text, text=what, offers=offers, recorded=False)
         return Reading(name=name, typed=text, question=asked)
-    value = Decimal(text)
+    value = meanings[0]
     possible = limits[0] <= value <= limits[3]
     doubt = _doubt(name, value, limits, age, before)
     if possible and not doubt:

@@ -5,12 +5,11 @@ Rule: pure; a unit that nobody foresaw is no unit.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Mapping
 from decimal import Decimal
 from typing import Final
 
-_WITH_UNIT: Final = re.compile(r"(\d{1,5}(?:\.\d{1,3})?) ?([^\d\s][^\d]*)")
+from p2pmed.functions.typed_numbers import measured
 
 OURS: Final[Mapping[str, tuple[str, ...]]] = {
     "upper": ("mmhg",),
@@ -45,21 +44,17 @@ OTHERS: Final[Mapping[str, Mapping[str, Callable[[Decimal], Decimal]]]] = {
 
 def without_unit(name: str, text: str) -> str:
     """``text`` without the measurement's own unit behind it."""
-    found = _WITH_UNIT.fullmatch(text)
-    return found[1] if found and _plain(found[2]) in OURS.get(name, ()) else text
+    meanings, unit = measured(text)
+    return f"{meanings[0]:f}" if meanings and unit.casefold() in OURS.get(name, ()) else text
 
 
 def in_our_unit(name: str, text: str) -> Decimal | None:
     """What a number with another unit is in ours; ``None`` if it is none."""
-    found = _WITH_UNIT.fullmatch(text)
-    convert = OTHERS.get(name, {}).get(_plain(found[2])) if found else None
-    return convert(Decimal(found[1])) if found and convert else None
+    meanings, unit = measured(text)
+    convert = OTHERS.get(name, {}).get(unit.casefold())
+    return convert(meanings[0]) if meanings and convert and meanings[0] < 100_000 else None
 
 
 def by_other_units(name: str, value: Decimal) -> Iterator[Decimal]:
     """What a number without a unit is in ours, if it was meant in each of the others."""
     return (convert(value) for convert in dict.fromkeys(OTHERS.get(name, {}).values()))
-
-
-def _plain(unit: str) -> str:
-    return unit.strip().casefold()

@@ -13,6 +13,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.columns import money
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
 from p2pmed.medical.fhir.resources import occurred_day
@@ -85,12 +86,11 @@ def _line(form: Mapping[str, str], number: int, policy: InsurancePolicy) -> Clai
     if not item and not price:
         return None
     minor = minor_units(price, policy.currency)
-    if not item or not (count or "1").isdecimal():
-        raise ConfigError(
-            say("line {0} is not whole", number + 1), hint="what, how many, and the sum"
-        )
+    quantity = whole_number(count or "1", "quantity")
+    if not item or quantity is None:
+        raise ConfigError(f"line {number + 1} is not whole", hint="what, how many, and the sum")
     code = "-".join(item.split())
-    return ClaimLine(item=code, quantity=int(count or 1), amount=minor)
+    return ClaimLine(item=code, quantity=quantity, amount=minor)
 
 
 async def _page(

@@ -10,6 +10,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.supply.equipment import words
 from p2pmed.medical.supply.equipment.bodies import Udi
 from p2pmed.medical.supply.equipment.service import find_device
@@ -74,7 +75,8 @@ async def _take(site: Site, typed: Form) -> Told:
 async def _register(site: Site, typed: Form) -> Told:
     if not typed["name"]:
         raise ConfigError("what is it called?")
-    if any(typed[name] and not typed[name].isdecimal() for name in ("litres", "months")):
+    litres, months = (whole_number(typed[name] or "0", name) for name in ("litres", "months"))
+    if litres is None or months is None:
         raise ConfigError("litres and months are whole numbers")
     answer = await site.node.equipment.register(
         typed["name"],
@@ -82,7 +84,7 @@ async def _register(site: Site, typed: Form) -> Told:
         typed["scan"],
         serial=typed["serial"],
         ward=typed["ward"],
-        months=int(typed["months"] or 0),
-        litres=int(typed["litres"] or 0),
+        months=months,
+        litres=litres,
     )
     return told_of(answer, words.registered)

@@ -11,7 +11,7 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar
-from p2pmed.medical.care.forms.filling import Filled, Offer, fill
+from p2pmed.medical.care.forms.filling import CALCULATED, PARTLY, Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import Questionnaire, read_form
 from p2pmed.medical.care.forms.reading import Clock, options_of
 from p2pmed.medical.care.forms.support import check_form, lacking
@@ -297,3 +297,54 @@ def test_the_specification_s_examples_are_forms() -> None:
             }
             taken.append(answered(found))
     assert len(taken) == 4
+
+
+@pytest.mark.parametrize(
+    "expression",
+    ["%resource.item.where(linkId != 's').answer.value.sum()", "%all.aggregate($this + $total, 0)"],
+)
+def test_no_sum_is_stored_from_a_part_of_its_answers(expression):
+    """The blank question is one that counts; a blank remark is none."""
+    every = "%resource.item.where(linkId != 's').answer.value"
+    variable = {"name": "all", "language": "text/fhirpath", "expression": every}
+    source = {
+        "resourceType": "Questionnaire",
+        "extension": [{"url": "http://x.example/variable", "valueExpression": variable}],
+        "item": [
+            *({"linkId": link, "type": "integer"} for link in "ab"),
+            {"linkId": "remark", "type": "string"},
+            {"linkId": "s", "type": "integer", "readOnly": True, "extension": [{
+                "url": f"http://x.example/{CALCULATED}",
+                "valueExpression": {"language": "text/fhirpath", "expression": expression},
+            }]},
+        ],
+    }  # fmt: skip
+    made = read_form(json.dumps(source).encode(), "form")
+    assert kept(fill(made, {"a": 3, "b": 4}, {}, CLOCK))["s"] == ["7"]
+    partly = fill(made, {"a": 3}, {}, CLOCK)
+    assert "s" not in kept(partly)
+    assert partly.notes() == [f"s: not calculated: {PARTLY}"]
+
+
+@pytest.mark.parametrize(
+    ("wanted", "is_asked", "is_sure"),
+    [
+        ({"answerQuantity": {"value": 2500, "code": "g"}}, True, True),
+        ({"answerQuantity": {"value": 3500, "code": "g"}}, False, True),
+        ({"answerQuantity": {"value": 5, "code": "cm"}}, True, False),
+        ({"answerInteger": 5}, True, False),
+    ],
+)
+def test_a_condition_that_cannot_be_compared_is_unknown(wanted, is_asked, is_sure):
+    """Then the question is asked; another unit of the same kind is converted."""
+    items = [
+        {"linkId": "a", "type": "quantity"},
+        {
+            "linkId": "b",
+            "type": "string",
+            "enableWhen": [{"question": "a", "operator": ">", **wanted}],
+        },
+    ]
+    made = read_form(json.dumps({"resourceType": "Questionnaire", "item": items}).encode(), "form")
+    asked = fill(made, {"a": "3 kg"}, {}, CLOCK).top[1]
+    assert (asked.is_asked, not asked.unsure) == (is_asked, is_sure)

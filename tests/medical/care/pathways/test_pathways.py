@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.finding import day_text
 from p2pmed.medical import Demographics, Observation, PatientName
 from p2pmed.medical.care.pathways.comparing import Done, How, compare
 from p2pmed.medical.care.pathways.plan import read_plan
@@ -279,3 +280,29 @@ def test_a_time_that_is_not_understood_is_named(time: dict[str, Any]) -> None:
     how, (named,) = stands([step("a", "1", **time)])
     assert how == "maybe"
     assert named.startswith("A: a time is not understood")
+
+
+async def test_antenatal_contacts_have_their_days_from_the_last_period(tmp_path: Path) -> None:
+    """Laid out as WHO's ANC.S.01 is: CQL gives the day, and the words name the week."""
+    cql = [{"path": "timingDateTime", "expression": {"expression": "Contact Date"}}]
+    pregnant = {"coding": [{"system": "http://snomed.info/sct", "code": "77386006"}]}
+    words = ("First contact, up to 12 weeks", "Second contact, 20 weeks", "Birth")
+    actions = [step(text, "x", textEquivalent=text, dynamicValue=cql) for text in words]
+    file = tmp_path / "contacts.json"
+    more = {"useContext": [{"valueCodeableConcept": pregnant}], "action": actions}
+    file.write_text(json.dumps({**PLAN, **more}))
+    async with local_network("clinic") as network:
+        [node] = network.nodes
+        who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="Mei"),))
+        patient, _ = await node.patients.register(who)
+        await node.pathways.load(str(file))
+        with pytest.raises(ConfigError, match="first day of the last period"):
+            await node.pathways.begin(patient, PLAN["url"])
+        day = node.desk.days.this_day() - 70
+        await node.pathways.begin(patient, PLAN["url"], day)
+        [followed] = (await node.pathways.check(patient)).pathways
+    assert [(each.how, each.since, each.until) for each in followed.steps] == [
+        (How.DUE, day_text(day), day_text(day + 84)),
+        (How.COMING, day_text(day + 140), day_text(day + 146)),
+        (How.MAYBE, None, None),
+    ]
