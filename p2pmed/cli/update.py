@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -104,6 +105,8 @@ def _known() -> Knows:
 
 def _take(parsed: argparse.Namespace) -> int:
     """Install a newer version that was offered, and restart the node with it."""
+    from p2pmed.cli.passing import ask_with_files
+
     home, place = _ready(parsed)
     if version := _completed(home, place):
         return show(parsed, {"version": version}, lines=_changed)
@@ -111,7 +114,9 @@ def _take(parsed: argparse.Namespace) -> int:
         asked: dict[str, Any] = {"version": parsed.version, "installed": place.versions()}
         if parsed.stick:
             asked = {"folder": str(parsed.stick.absolute())}
-        answer = ask_node(parsed, "updating.fetch", asked, report=report)
+        asking = partial(ask_node, parsed, "updating.fetch", report=report)
+        forms = {"folder": "path"}
+        answer = ask_with_files(home, forms, asked, asking) if parsed.stick else asking(asked)
         report({"what": "installing, which takes a minute or more"})
         version = _install(place, answer, parsed.stick)
     known, new = _known(), place.knows(version)

@@ -3,8 +3,7 @@
 Rule of this file: pure, and only what the short lines of a sheet need of Unicode's bidirectional
 algorithm (UAX #9). A line runs from left to right; a stretch of Hebrew or Arabic in it, with the
 spaces and numbers between its words, is turned, and each number stays as it is. Arabic letters
-are joined by Unicode's own presentation forms, which every font for Arabic has. The packages that
-do more (``rlbidi``, ``uharfbuzz``) are compiled, and lack wheels for some old laptops.
+are joined by Unicode's own presentation forms, which every font for Arabic has.
 """
 
 from __future__ import annotations

@@ -17,6 +17,8 @@ import re
 import struct
 import unicodedata
 from collections.abc import Mapping, Sequence
+from functools import cache
+from importlib.util import find_spec
 from io import BytesIO
 from pathlib import Path
 from typing import Any, Final
@@ -42,8 +44,10 @@ NO_LETTER: Final = "?"
 SHAPED: Final = re.compile(
     "[\u0700-\u074f\u07c0-\u07ff\u0900-\u0dff\u0f00-\u109f\u1780-\u18af\ua9e0-\ua9ff\uaa60-\uaa7f]"
 )
-"""Scripts whose letters join or change places, which is not done here: Syriac, N'Ko, those of
-India and Sri Lanka, Tibetan, Burmese, Khmer and Mongolian."""
+"""Scripts whose letters join or change places: Syriac, N'Ko, those of India and Sri Lanka, Tibetan,
+Burmese, Khmer and Mongolian. HarfBuzz shapes those that run from left to right."""
+STACKING: Final = 9
+"""The combining class of a virama, which binds the next consonant to the one before."""
 FONT_BYTES_MAX: Final = 40 * 1024 * 1024
 BODY, SMALL, HEAD, TITLE = 9.5, 8.0, 11.5, 16.0
 LEADING: Final = 1.35
@@ -160,6 +164,12 @@ def _fonts(path: Path | None, sheet: Sheet) -> dict[str, str]:
         glyphs = pdfmetrics.getFont(name).face.charToGlyph
         return {char for char in wanted if glyphs.get(ord(char))}
 
+    def is_enough(name: str) -> bool:
+        return has[name] == wanted and all(_shapes(name, c) for c in wanted if SHAPED.match(c))
+
+    def rank(name: str) -> tuple[int, int]:
+        return -sum(_shapes(name, char) for char in has[name]), -len(has[name])
+
     # Lines are measured before Arabic letters are joined, so both forms need a font.
     wanted = {char for text in sheet.texts for char in text if not _is_latin(char)} | sheet.wide
     fonts: dict[str, str] = {}
@@ -169,11 +179,13 @@ def _fonts(path: Path | None, sheet: Sheet) -> dict[str, str]:
         wanted -= fonts.keys()
     has: dict[str, set[str]] = {}
     for known in filter(Path.is_file, map(Path, FONTS)):
-        if not wanted or wanted in has.values():
+        if not wanted or any(map(is_enough, has)):
             break
         with contextlib.suppress(ConfigError, OSError):
             name = _embedded(known)
             has[name] = letters(name)
+    for name in sorted(has, key=rank):
+        fonts = {char: name for char in has[name] if _shapes(name, char)} | fonts
     for name in sorted(has, key=lambda each: -len(has[each])):
         fonts = dict.fromkeys(has[name], name) | fonts
     if chinese := [char for char in wanted if char not in fonts and _is_in(char, "gbk")]:
@@ -185,7 +197,31 @@ def _fonts(path: Path | None, sheet: Sheet) -> dict[str, str]:
 def _is_doubtful(text: str, fonts: Mapping[str, str]) -> bool:
     """Whether letters of ``text`` may be missing on the paper, or stand in the wrong place."""
     wide = (char for char in drawn(text) if not _is_latin(char) and not _is_invisible(char))
-    return any(SHAPED.match(char) or fonts.get(char, VIEWERS_OWN) == VIEWERS_OWN for char in wide)
+    used = {char: fonts.get(char, VIEWERS_OWN) for char in wide}
+    is_unshaped = any(SHAPED.match(char) and not _shapes(used[char], char) for char in used)
+    is_mixed = any(len({*map(fonts.get, w)}) > 1 for w in re.findall(f"{SHAPED.pattern}+", text))
+    return is_unshaped or is_mixed or VIEWERS_OWN in used.values()
+
+
+@cache
+def _shapes(font: str, char: str) -> bool:
+    """Whether ``char`` needs shaping, and the font has rules for its script."""
+    if not SHAPED.match(char) or not font.startswith("file-") or not find_spec("uharfbuzz"):
+        return False
+    import uharfbuzz
+    from reportlab.pdfbase import pdfmetrics
+
+    text = uharfbuzz.Buffer()
+    text.add_str(char)
+    text.guess_segment_properties()
+    tags = pdfmetrics.getFont(font).hbFace.get_table_script_tags("GSUB")
+    scripts = {*map(uharfbuzz.ot_tag_to_script, tags)} - {"Mong"}  # that runs downwards
+    return bool(text.direction == "ltr" and scripts and text.script in (*scripts, None))
+
+
+def _begins_syllable(before: str, char: str) -> bool:
+    is_bound = unicodedata.combining(before) == STACKING and before != "\u103a"  # Burmese asat
+    return not is_bound and not unicodedata.category(char).startswith("M")
 
 
 def _is_invisible(char: str) -> bool:
@@ -292,8 +328,25 @@ class _Page:
             x = self._paper.margin + indent
             for run, font in self._runs(drawn(line)):
                 self._canvas.setFont(font, size)
-                self._canvas.drawString(x, self._y, run)
-                x += self._width(run, font, size)
+                x += self._draw(x, run, font, size)
+            if SHAPED.search(line):  # its letters reach further down
+                self._y -= size * 0.3
+
+    def _draw(self, x: float, run: str, font: str, size: float) -> float:
+        """Draw letters of one font; their width."""
+        if not any(_shapes(font, char) for char in run):
+            self._canvas.drawString(x, self._y, run)
+            return self._width(run, font, size)
+        from reportlab.pdfbase.ttfonts import shapeStr
+
+        shaped = shapeStr(run, font, size, force=True)
+        # Whoever copies or searches the text gets the letters, not their shapes.
+        self._canvas.addLiteral(f"/Span <</ActualText <feff{run.encode('utf-16-be').hex()}>>> BDC")
+        text = self._canvas.beginText(x, self._y)
+        text.textOut(shaped)
+        self._canvas.drawText(text)
+        self._canvas.addLiteral("EMC")
+        return float(sum(each.x_advance for each in shaped.__shapeData__)) * size / 1_000
 
     def _need(self, height: float) -> None:
         """Begin a page if the next lines do not fit on this one."""
@@ -318,11 +371,18 @@ class _Page:
             width += self._room(char, size)
             if width > room and line:
                 cut = space if space > 0 else len(line)
+                while (
+                    space <= 0
+                    and cut > 1
+                    and not _begins_syllable(*(line + char)[cut - 1 : cut + 1])
+                ):
+                    cut -= 1
                 lines.append(line[:cut].rstrip())
                 line, space = line[cut:].lstrip(), -1
                 width = sum(self._room(each, size) for each in line + char)
             line += char
-            if char == " " or ord(char) > 0x2E80:
+            is_begun = len(line) > len(f"{MARK} ·  ") or not line.endswith(("· ", "·  "))
+            if (char == " " and is_begun) or ord(char) > 0x2E80:  # a lone bullet reads as a blank
                 space = len(line)
         return [*lines, line] if line or not lines else lines
 

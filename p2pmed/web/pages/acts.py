@@ -185,7 +185,7 @@ def _value(parameter: Parameter, text: Any, form: Sent) -> Any:
             return paths if parameter.many else next(iter(paths), None)
         case "number" if text.strip():
             if (count := whole_number(text, parameter.name)) is None:
-                raise ConfigError(f"{parameter.name}: a whole number is needed")
+                raise ConfigError(say("{0}: a whole number is needed", parameter.name))
             return count
         case "lines" if parameter.many:
             return [line.strip() for line in text.splitlines() if line.strip()]

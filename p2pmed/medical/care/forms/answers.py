@@ -33,6 +33,8 @@ class LoadedForms(Value, kw_only=True):
     forms: tuple[Form, ...]
     works: int
     """Code systems, value sets and maps that came with them."""
+    others: int = 0
+    """Resources of other types, which were left out."""
 
 
 class Question(Value, kw_only=True):

@@ -106,7 +106,11 @@ def names_in(expression: str, kind: str) -> frozenset[str]:
 
 def check_expression(expression: str) -> None:
     """Raise ``ConfigError`` if it cannot be calculated here."""
-    for each in parsed(expression).every():
+    _check_functions(parsed(expression))
+
+
+def _check_functions(tree: Tree) -> None:
+    for each in tree.every():
         if each.kind == "function" and len(each.parts) not in FUNCTIONS.get(each.name, ()):
             raise ConfigError(say("{0}() is not calculated here", each.name[:64]))
 
@@ -124,9 +128,22 @@ def calculate(
     ``now`` is the clinic's date, or date and time; ``own`` is the item that is being calculated.
     """
     check_expression(expression)
-    run = _Run(variable, now, budget, own)
+    return _values(_Run(variable, now, budget, own), parsed(expression), focus)
+
+
+def is_true_of(condition: Tree, focus: Any, budget: Budget) -> bool:
+    """Whether a condition without variables holds of a value. Raises ``ConfigError``."""
+
+    def variable(name: str) -> list[Found]:
+        raise ConfigError(say("%{0} is not known", name[:64]))
+
+    _check_functions(condition)
+    return bool(_truth(_values(_Run(variable, "", budget, None), condition, focus)))
+
+
+def _values(run: _Run, tree: Tree, focus: Any) -> list[Found]:
     try:
-        return run.values(parsed(expression), [Found(focus)], {"$this": [Found(focus)]})
+        return run.values(tree, [Found(focus)], {"$this": [Found(focus)]})
     except ConfigError:
         raise
     except (RecursionError, ArithmeticError):

@@ -84,6 +84,8 @@ class Asked(Mutable):
     """Its answer rules out another question, whose answer rules it out."""
     unknown: str = ""
     """Why its answer could not be calculated."""
+    is_void: bool = False
+    """It is a score whose formula gives nothing, though all that counts is answered."""
     unsure: str = ""
     """Why it is not known whether it applies. It is asked then, but needs no answer."""
     below: list[Asked] = field(default_factory=list)
@@ -121,7 +123,8 @@ class Asked(Mutable):
         """What whoever fills it in should know; it does not block saving."""
         if self.is_asked and self.unsure:
             return f"it is not known whether this applies: {self.unsure}"
-        return f"not calculated: {self.unknown}" if self.is_asked and self.unknown else ""
+        why = self.unknown or ("its formula finds no answers" if self.is_void else "")
+        return f"not calculated: {why}" if self.is_asked and why else ""
 
     @property
     def is_calculated(self) -> bool:
@@ -403,7 +406,8 @@ class _Calculation:
         fault; or the form turns in a circle, which raises ``ConfigError``.
         """
         begun = [(each.answers, each.unknown) for each in self._every]
-        for _ in range(ROUNDS_MAX):
+        turned: set[int] = set()
+        for number in range(ROUNDS_MAX):
             self._look()
             before, were_asked = self._standing(), [each.is_asked for each in self._every]
             for each in self._every:
@@ -419,8 +423,10 @@ class _Calculation:
                     each.answers, each.unknown = start
             if before == self._standing():
                 return
-        pairs = zip(self._every, were_asked, strict=True)
-        turning = [each for each, was in pairs if each.is_asked != was and id(each) in self._given]
+            if 2 * number >= ROUNDS_MAX:  # a circle may take several rounds
+                pairs = zip(self._every, were_asked, strict=True)
+                turned |= {id(each) for each, was in pairs if each.is_asked != was}
+        turning = [each for each in self._every if id(each) in turned & self._given]
         if not turning:
             raise ConfigError("the form's conditions and calculations turn in a circle")
         for each in turning:
@@ -559,6 +565,7 @@ class _Calculation:
                 raise ConfigError("there are several values where one is needed")
             if texts and item.type in _NUMBERS and self._is_partial(asked, expression):
                 raise ConfigError(PARTLY)
+            asked.is_void = not texts and self._is_all_weighed(expression)
             asked.answers = tuple(
                 read_answer(item, text, asked.offer.options, self._clock) for text in texts
             )
@@ -567,6 +574,14 @@ class _Calculation:
             asked.unknown, asked.fault = (sentence_of(fault), "") if asked.is_hidden else ("", said)
         except ConfigError as error:
             asked.unknown = self._told(error)
+
+    def _is_all_weighed(self, expression: Expression) -> bool:
+        """Whether it adds up weights, and every question that has some is answered."""
+        if not {"weight", "sum"} <= names_in(expression.path, "function"):
+            return False
+        self._budget.left -= len(self._every)
+        weighed = [e for e in self._every if e.is_asked and any(o.weight for o in e.offer.options)]
+        return bool(weighed) and all(each.answers for each in weighed)
 
     def _is_partial(self, asked: Asked, expression: Expression) -> bool:
         """Whether a sum or score reads a question that counts, is asked, and was left blank."""

@@ -133,7 +133,10 @@ class Forms:
 
         await self._node.desk.library.write(write)
         told = tuple([await self._told(form) for form in made])
-        return LoadedForms(forms=told, works=len(loaded.works) if loaded else 0)
+        others = package.left + sum(
+            kind not in (QUESTIONNAIRE, *CODES) for kind, _, _ in package.resources
+        )
+        return LoadedForms(forms=told, works=len(loaded.works) if loaded else 0, others=others)
 
     @act(name="list", words=words.listed)
     async def all(self) -> AllForms:

@@ -71,7 +71,7 @@ def check_form(form: Questionnaire) -> None:
             say("the form's expressions are longer than {0} characters", EXPRESSIONS_MAX)
         )
     if len(every) > ITEMS_MAX:
-        raise ConfigError(f"the form has {len(every)} items where {ITEMS_MAX} can be")
+        raise ConfigError(say("the form has {0} items where {1} can be", len(every), ITEMS_MAX))
     links = Counter(item.link_id for item in every if item.type != "display")
     named = {item.link_id for item in every}  # texts take no answer, so they may share one
     for link, count in links.items():
@@ -102,7 +102,9 @@ def check_form(form: Questionnaire) -> None:
                     )
                 )
             if each.question not in named:
-                raise ConfigError(f"{item.link_id}: depends on {each.question!r}, which is nowhere")
+                raise ConfigError(
+                    say("{0}: depends on {1}, which is nowhere", item.link_id, repr(each.question))
+                )
 
 
 def lacking(form: Questionnaire) -> Iterator[str]:
@@ -120,6 +122,8 @@ def lacking(form: Questionnaire) -> Iterator[str]:
         name = item.link_id or "a text"
         if item.type == "attachment":
             yield f"{name}: pictures and files cannot be given as answers"
+        elif item.type == "choice" and not (item.answer_option or item.answer_value_set):
+            yield f"{name}: it offers no answer to choose"
         elif item.type not in TYPES:
             yield f"{name}: answers of the type {item.type} cannot be given"
         extensions = (

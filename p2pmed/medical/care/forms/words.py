@@ -27,6 +27,8 @@ def loaded(answer: Mapping[str, Any]) -> list[str]:
             *columns([_form(form)], empty=""),
             *(say("  {0}", each) for each in form["lacks"]),
         ]
+    if answer.get("others"):
+        lines.append(say("left out, as resources of other types: {0}", answer["others"]))
     works = answer["works"]
     return [*lines, *([say("and {0} code systems, value sets or maps", works)] if works else [])]
 

@@ -32,6 +32,8 @@ class AllPathways(Value):
     """Every pathway that is loaded."""
 
     pathways: tuple[Pathway, ...]
+    others: int = 0
+    """Of a file that was loaded: resources of other types, which were left out."""
 
 
 class Begun(Written, kw_only=True):

@@ -214,7 +214,7 @@ def read_plan(raw: bytes, name: str) -> Plan:
     unsupported: dict[str, None] = {}
     leaves = frozenset(_leaves(plan.action, ""))
     if not leaves or len(leaves) > STEPS_MAX:
-        raise ConfigError(f"{name}: action: it needs 1 to {STEPS_MAX} steps")
+        raise ConfigError(say("{0}: action: it needs 1 to {1} steps", name, STEPS_MAX))
     about = {(e.system, e.code) for c in plan.use_context for e in c.value_codeable_concept.coding}
     reader = _Reader(leaves, unsupported, is_antenatal=(SNOMED, PREGNANT) in about)
     steps = list(reader.steps(plan.action, "", "", "", _Time()))

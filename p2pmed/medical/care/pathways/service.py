@@ -90,7 +90,8 @@ class Pathways:
                 put(rows, head, raw, package=package.name, now_ms=now)
 
         await self._node.desk.library.write(write)
-        return AllPathways(tuple(_told(plan) for plan, _ in plans))
+        others = package.left + len(package.resources) - len(plans)
+        return AllPathways(tuple(_told(plan) for plan, _ in plans), others)
 
     @act(name="list", words=words.listed)
     async def all(self) -> AllPathways:
@@ -147,7 +148,7 @@ class Pathways:
         if known is None or day not in (None, known):
             raise ConfigError(
                 "day: this pathway begins on the first day of the last period",
-                hint=f"the record says {begun}" if begun else "give that day",
+                hint=say("the record says {0}", begun) if begun else "give that day",
             )
         return known
 

@@ -17,6 +17,8 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             say("{0}  {1}  {2}", each["title"], say_count(each["steps"], "step"), each["url"])
         )
         lines += [say("  {0}", text) for text in each["unsupported"]]
+    if answer.get("others"):
+        lines.append(say("left out, as resources of other types: {0}", answer["others"]))
     return lines or [say("no pathway is loaded")]
 
 

@@ -67,6 +67,8 @@ class _Extension(_Element):
 
     url: str = ""
     value_decimal: Decimal | None = None
+    value_code: str = ""
+    extension: tuple[_Extension, ...] = ()
 
 
 class Concept(_Element):

@@ -303,6 +303,12 @@ def name_codings(rows: Rows, codings: Iterable[dict[str, Any]]) -> None:
 # code of which none speaks has no weight, which is not 0.
 
 NAMES: Final = ("ordinalValue", "itemWeight")
+PHQ_ANSWERS: Final = {
+    ("http://loinc.org", code): Decimal(score)
+    for score, code in enumerate(("LA6568-5", "LA6569-3", "LA6570-1", "LA6571-9"))
+}
+"""LOINC's answer list LL358-3, "Not at all" to "Nearly every day", which the PHQ scores 0 to 3.
+HL7's example offers it and leaves the scores to LOINC."""
 _Weights = Iterator[tuple[tuple[str, str], Decimal]]
 
 
@@ -316,7 +322,9 @@ def weights_of(
     for raw in beside:
         with suppress(InvalidTransaction):  # a form may hold resources of any type
             given.append(read(raw, "contained", needs_url=False))
-    found = dict(each for code in codes for each in _loaded(rows, code))
+    is_phq = {(code.system, code.code) for code in codes} == PHQ_ANSWERS.keys()
+    found = dict(PHQ_ANSWERS) if is_phq else {}
+    found.update(each for code in codes for each in _loaded(rows, code))
     for resource in given:
         if isinstance(resource, CodeSystem):
             found.update(_of_concepts(resource.url, resource.concept, resource.roles))
@@ -332,6 +340,9 @@ def _said(system: str, one: Concept | Contained, roles: Mapping[str, str]) -> _W
     for extension in one.extension:
         if extension.url.endswith(NAMES) and extension.value_decimal is not None:
             yield (system, one.code), extension.value_decimal
+        elif any(part.value_code in NAMES for part in extension.extension):  # R5's, in R4
+            numbers = (part.value_decimal for part in extension.extension)
+            yield from (((system, one.code), each) for each in numbers if each is not None)
 
 
 def _of_concepts(system: str, concepts: Sequence[Concept], roles: Mapping[str, str]) -> _Weights:

@@ -85,7 +85,7 @@ class Operations:
         """Patients who may be the person that was sent, the likeliest first."""
         if not called.resource:
             raise InvalidTransaction("resource: a Patient is needed to look for")
-        sent = self._writing.checked(PATIENT, called.resource, called.base)
+        sent = await self._writing.checked(PATIENT, called.resource, called.base)
         count = called.values.get("count", "20")
         if not count.isdecimal():
             raise InvalidTransaction("count: not a whole number")
@@ -112,7 +112,7 @@ class Operations:
             raw = (await self._store.read(called.type, called.id)).raw
         told: dict[str, Any]
         try:
-            self._writing.checked(called.type, raw, called.base)
+            await self._writing.checked(called.type, raw, called.base)
             told = outcome("valid", severity="information", code="informational")
         except P2pmedError as error:
             told = outcome_of(error, called.type)

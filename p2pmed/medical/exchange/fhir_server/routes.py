@@ -158,6 +158,8 @@ class _Server:
             if not token.allows(FHIR_READ):
                 raise RestError(403, f"this token does not allow {FHIR_READ}")
             asked = await read_asked(request, token)
+            with self._node.tokens.using(token):
+                asked = await self._by_own_ids(asked)
             if token.patient:
                 asked = confined(asked, token.patient)
             directory = directory_of(self._node) if token.patient else b""
@@ -165,7 +167,7 @@ class _Server:
                 self._node.tokens.using(token),
                 reading_only(token.patient, directory),
             ):
-                serve = partial(self._answer, asked)
+                serve = partial(self._by_chosen_ids, asked)
                 changes = bool(asked.path) and not only_reads(asked.path)
                 return await self._once.answer(
                     request, token.id, asked.body, serve, changes=changes
@@ -182,6 +184,24 @@ class _Server:
             log.debug("where it failed", exc_info=error)
             told = outcome("the node failed to answer", severity="fatal", code="exception")
             return json_answer(msgspec.json.encode(told), status=500)
+
+    async def _by_own_ids(self, asked: Asked) -> Asked:
+        """A request in whose address no id stands that a client chose."""
+        ids, path = self._writing.ids, asked.path
+        if len(path) > 1:
+            path = (path[0], await ids.own(*path[:2]), *path[2:])
+        kind = path[2] if len(path) == 3 and path[2] in types() else "".join(path[:1])
+        return replace(asked, path=path, pairs=tuple(await ids.pairs(kind, asked.pairs)))
+
+    async def _by_chosen_ids(self, asked: Asked) -> Answer:
+        """The answer, in which the ids stand that clients chose."""
+        answer, answered = await self._answer(asked), self._writing.ids.answered
+        if isinstance(answer, web.Response) and isinstance(answer.body, bytes):
+            answer.body = answered(answer.body)
+        for name in {"Location", "Content-Location"} if not answer.prepared else ():
+            if name in answer.headers:
+                answer.headers[name] = answered(answer.headers[name].encode()).decode()
+        return answer
 
     def _metadata(self, base: str) -> Answer:
         made = instant(self._node.inner.world.clock.wall_ms())
@@ -240,7 +260,7 @@ class _Server:
                 return self._read
             case "PUT" | "PATCH", [_]:
                 return self._update
-            case "DELETE", [_]:
+            case "DELETE", [] | [_]:
                 return self._delete
             case "GET", [_, "_history"]:
                 return self._history
@@ -313,10 +333,10 @@ class _Server:
 
     async def _update(self, asked: Asked) -> Answer:
         kind, name = asked.path
-        found = await self._writing.update(
+        found, new = await self._writing.update(
             kind, name, asked.body, asked.base, asked.match, patch=asked.method == "PATCH"
         )
-        return one(found, asked.base, asked=asked)
+        return one(found, asked.base, status=201 if new else 200, asked=asked)
 
     async def _update_found(self, asked: Asked) -> Answer:
         found, new = await self._writing.update_found(
@@ -330,8 +350,8 @@ class _Server:
         return one(found, asked.base, status=201 if new else 200, asked=asked)
 
     async def _delete(self, asked: Asked) -> Answer:
-        kind, name = asked.path
-        await self._writing.delete(kind, name, asked.match)
+        kind, name = asked.path[0], "".join(asked.path[1:])
+        await self._writing.delete(kind, name, asked.match, asked.query, asked.base)
         return web.Response(status=204)
 
     # --- several at once ----------------------------------------------------------------------
@@ -366,7 +386,7 @@ class _Server:
             request=None,
         )
         try:
-            answer = await self._answer(alone)
+            answer = await self._answer(await self._by_own_ids(alone))
         except P2pmedError as error:
             told = outcome_of(error, within(alone.method, alone.path))
             return {"response": {"status": str(status_of(error)), "outcome": told}}

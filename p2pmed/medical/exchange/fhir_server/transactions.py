@@ -17,6 +17,7 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.exchange.fhir_server.chosen_ids import can_be_chosen
 from p2pmed.medical.exchange.fhir_server.store import PATIENT
 from p2pmed.medical.exchange.fhir_server.writing import CHANGED, Writing
 from p2pmed.medical.exchange.resources.index_table import Row
@@ -24,7 +25,7 @@ from p2pmed.medical.exchange.resources.record import directory_of
 from p2pmed.medical.fhir.references import Links, Place, read_search
 from p2pmed.medical.fhir.resources import Bundle, BundleEntry, Resource
 from p2pmed.medical.fhir.rest.changes import Change, frame, in_order, refuse_doubles
-from p2pmed.medical.fhir.rest.given import instant, led_to, references
+from p2pmed.medical.fhir.rest.given import CHOSEN, instant, led_to, references
 from p2pmed.medical.fhir.rest.naming import THINGS
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.subject import subjects_of
@@ -96,6 +97,9 @@ class Transactions:
             await self._draft(plan)
             receipts = await self._node.submit_drafts(plan.drafts) if plan.drafts else []
         await self._writing.must_hold(*receipts)
+        tagged = (e for e in steps.values() if e.resource and CHOSEN.encode() in e.resource.raw)
+        if patients := {step.subject for step in tagged}:  # the answer finds their ids there
+            await self._node.resources.whole(patients)
         return {number: self._told(step, plan, receipts) for number, step in steps.items()}
 
     # --- looking ------------------------------------------------------------------------------
@@ -104,25 +108,29 @@ class Transactions:
         kind, _, rest = change.url.partition("?")
         kind, _, name = kind.strip("/").partition("/")
         try:
-            if rest and (name or change.method == "DELETE"):
+            if rest and name:
                 raise RestError(400, f"search: this condition is not known for {change.method}")
+            name = await self._writing.ids.own(kind, name)
+            is_new = change.method == "PUT" and can_be_chosen(name) and not change.match
             if change.method == "DELETE":
-                row = await self._writing.deletable(kind, name, change.match)
+                row = await self._writing.deletable(kind, name, change.match, rest, base)
                 return Step(change=change, row=row)
             unless, row, raw = change.unless or rest, None, change.raw
             if unless:
                 row = await self._writing.found(kind, unless, base, change.match)
             if change.method == "POST" and row:
                 return Step(change=change, row=row)
-            if meant := row.id if row else name:
+            if not is_new and (meant := row.id if row else name):
                 row = await self._writing.changeable(kind, meant, change.match)
             if change.method == "PATCH":
                 if row is None:
                     raise RestError(404, f"{kind}: there is none that fits")
                 raw = await self._writing.patched(row, raw)
-            resource = self._writing.checked(kind, raw, base, f"{change.path}.resource")
-            if name and resource.id != name:
+            resource = await self._writing.checked(kind, raw, base, f"{change.path}.resource")
+            if name and not self._writing.is_called(resource, name):
                 raise InvalidTransaction("resource.id: not the id of the address")
+            if is_new:
+                resource = self._writing.as_chosen(resource, name)
             if row:
                 if (said := await self._writing.changed(row, resource)) is None:
                     return Step(change=change, row=row)

@@ -14,6 +14,8 @@ from urllib.parse import urlencode
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.exchange.fhir_server.chosen_ids import ChosenIds, can_be_chosen
+from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
 from p2pmed.medical.exchange.fhir_server.requests import version_of
 from p2pmed.medical.exchange.fhir_server.searching import Searching
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store
@@ -24,7 +26,7 @@ from p2pmed.medical.fhir.references import names_of, read_pointer
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.rest.asking import escaped
 from p2pmed.medical.fhir.rest.changes import check_size
-from p2pmed.medical.fhir.rest.given import led_to, references, taken
+from p2pmed.medical.fhir.rest.given import led_to, references, taken, with_chosen
 from p2pmed.medical.fhir.rest.naming import THINGS, nameless, with_names, without_names
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import types
@@ -53,6 +55,7 @@ class Writing:
         self._node = node
         self._store = store
         self._find = searching.find
+        self.ids: Final = ChosenIds(node)
         self.one_by_one: Final = asyncio.Lock()
         """Held from checking a condition until the change is written."""
 
@@ -64,7 +67,7 @@ class Writing:
         ``unless`` is a search: what it finds is given instead. Raises ``RestError`` (412 if it
         finds several) or ``InvalidTransaction`` that names the element.
         """
-        resource = self.checked(kind, raw, base)
+        resource = await self.checked(kind, raw, base)
         async with self.one_by_one:
             if unless and (row := await self.only(kind, unless, base)):
                 return await self._store.read(kind, row.id), False
@@ -85,12 +88,14 @@ class Writing:
 
         What was entered in error counts: else a message that is sent again would bring it back.
         """
-        rows = await self._find(kind, asked, base, withdrawn=withdrawn)
+        rows = await self._find(
+            kind, await self.ids.condition(kind, asked), base, withdrawn=withdrawn
+        )
         if len(rows) > 1:
             raise RestError(412, f"{kind}: {len(rows)} fit", code="multiple-matches")
         return rows[0] if rows else None
 
-    def checked(self, kind: str, raw: bytes, base: str, path: str = "") -> Resource:
+    async def checked(self, kind: str, raw: bytes, base: str, path: str = "") -> Resource:
         """What a client sent, if it can be kept; ``path`` is where it stands in a larger document.
 
         Raises ``RestError`` or ``InvalidTransaction`` that names the element.
@@ -109,7 +114,18 @@ class Writing:
             )
         # The server's own address may be another tomorrow.
         own = {name: name.removeprefix(base) for name in references(raw) if name.startswith(base)}
-        return read_resource(led_to(raw, own)) if own else resource
+        stored = with_chosen(led_to(raw, own | await self.ids.links(raw, base)), ())
+        return resource if stored == raw else read_resource(stored)
+
+    def as_chosen(self, resource: Resource, name: str) -> Resource:
+        """A new resource with the id that its client chose. Raises ``InvalidTransaction``."""
+        if resource.id != name:
+            raise InvalidTransaction(say("{0}.id: not the id that it is sent to", resource.type))
+        return read_resource(with_chosen(resource.raw, [self.ids.tag(name)]))
+
+    def is_called(self, resource: Resource, name: str) -> bool:
+        """Whether a resource has the id ``name``, or the one that was chosen for it."""
+        return resource.id in (name, self.ids.chosen(resource.type, name))
 
     async def named(
         self, resource: Resource, beside: Callable[[str], bytes | None] = lambda _: None
@@ -187,15 +203,21 @@ class Writing:
 
     async def update(
         self, kind: str, name: str, raw: bytes, base: str, match: str = "", *, patch: bool = False
-    ) -> Given:
+    ) -> tuple[Given, bool]:
         """Write a new version in the place of the one that holds; nothing if it says the same.
 
         ``raw`` is the resource, or a ``patch`` of it; ``match`` is the version that it was made
-        from. Raises ``RestError``.
+        from. Tells also whether it is new, by an id that the client chose. Raises ``RestError``.
         """
         async with self.one_by_one:
-            receipt = await self._updated(kind, name, raw, base, match, patch=patch)
-        return await self._now(kind, name, receipt)
+            name = await self.ids.own(kind, name)
+            receipt: Receipt | None
+            if is_new := can_be_chosen(name) and not patch and not match:
+                resource = self.as_chosen(await self.checked(kind, raw, base), name)
+                name, receipt = await self._written(resource)
+            else:
+                receipt = await self._updated(kind, name, raw, base, match, patch=patch)
+        return await self._now(kind, name, receipt), is_new
 
     async def _now(self, kind: str, name: str, receipt: Receipt | None) -> Given:
         """A resource after a change, if any. Raises ``RestError`` if a rule refused that."""
@@ -208,13 +230,12 @@ class Writing:
     ) -> Receipt | None:
         """The change itself, under the lock; ``None`` if nothing would change."""
         row = await self.changeable(kind, name, match)
-        before = await self._store.read(kind, name)
         if patch:
             raw = await self.patched(row, raw)
-        resource = self.checked(kind, raw, base)
-        if resource.id != name:
+        resource = await self.checked(kind, raw, base)
+        if not self.is_called(resource, name):
             raise InvalidTransaction(say("{0}.id: not the id that it is sent to", kind))
-        if (said := _changed(before, resource)) is None:
+        if (said := await self.changed(row, resource)) is None:
             return None
         said = await self.named(said)
         if kind == PATIENT:
@@ -231,7 +252,9 @@ class Writing:
         if (inner := unwrapped(patch)) is not None:
             check_size(inner)
             patch = parse(inner, "document")
-        return spelled(patched(parse(before.raw, row.type), patch))
+        apply = path_patched if is_path_patch(patch) else patched
+        known = parse(self.ids.answered(before.raw), row.type)  # as its client knows it
+        return spelled(await asyncio.to_thread(apply, known, patch))
 
     async def found(self, kind: str, asked: str, base: str, match: str) -> Row | None:
         """The one resource that a change by a search is for. Raises ``RestError`` (412) if there
@@ -244,7 +267,10 @@ class Writing:
 
     async def changed(self, row: Row, resource: Resource) -> Resource | None:
         """What ``resource`` would put in the place of what holds; ``None`` if it says the same."""
-        return _changed(await self._store.read(row.type, row.id), resource)
+        before, said = await self._store.read(row.type, row.id), taken(resource.raw)
+        if canonical_json(said) == canonical_json(taken(before.raw)):
+            return None
+        return read_resource(with_chosen(said, self.ids.tags(row.type, row.id)))
 
     async def update_found(
         self, kind: str, raw: bytes, base: str, asked: str, match: str = "", *, patch: bool = False
@@ -253,7 +279,7 @@ class Writing:
 
         Raises ``RestError`` (412 if it finds several).
         """
-        resource = None if patch else self.checked(kind, raw, base)
+        resource = None if patch else await self.checked(kind, raw, base)
         async with self.one_by_one:
             row = await self.found(kind, asked, base, match)
             name, receipt = row.id if row else "", None
@@ -263,29 +289,35 @@ class Writing:
                 name, receipt = await self._written(resource)
             else:
                 if resource is not None:
-                    if resource.id not in (None, name):
+                    if resource.id is not None and not self.is_called(resource, name):
                         raise RestError(400, f"{kind}.id: the search finds one of another id")
                     raw = spelled({**parse(resource.raw, kind), "id": name})
                 receipt = await self._updated(kind, name, raw, base, match, patch=patch)
         return await self._now(kind, name, receipt), row is None
 
-    async def delete(self, kind: str, name: str, match: str = "") -> None:
+    async def delete(self, kind: str, name: str, match: str, asked: str, base: str) -> None:
         """Retract a resource, unless that was done already. Raises ``RestError``."""
         async with self.one_by_one:
-            if row := await self.deletable(kind, name, match):
+            if row := await self.deletable(kind, name, match, asked, base):
                 receipts = await self._node.submit_drafts(await self.deletion(row))
                 await self.must_hold(*receipts)
 
-    async def deletable(self, kind: str, name: str, match: str) -> Row | None:
-        """The row of a resource to be deleted; ``None`` if it was deleted. Raises ``RestError``."""
+    async def deletable(
+        self, kind: str, name: str, match: str, asked: str, base: str
+    ) -> Row | None:
+        """The row of a resource to be deleted, by its id or else by the search ``asked``; ``None``
+        if it was deleted, or the search finds none. Raises ``RestError``.
+        """
         if kind == PATIENT:
             raise RestError(
                 405,
                 "Patient: a patient is not deleted over FHIR",
                 hint="`p2pmed patient erase` destroys what a patient wants destroyed",
             )
-        row = await self._store.row(kind, name)
-        return None if row.how is How.DELETED else await self.changeable(kind, name, match)
+        row = await (self._store.row(kind, name) if name else self.found(kind, asked, base, match))
+        if row is None or row.how is How.DELETED:
+            return None
+        return await self.changeable(kind, row.id, match)
 
     async def deletion(self, row: Row) -> list[Draft]:
         """Drafts that retract every version of a resource: else an older one would hold again. A
@@ -307,6 +339,8 @@ class Writing:
 
     async def changeable(self, kind: str, name: str, match: str) -> Row:
         """The row of a resource that may be changed from here. Raises ``RestError``."""
+        if can_be_chosen(name):
+            raise RestError(412 if match else 404, f"{kind}: there is none that fits")
         if self._store.owner(kind, name) is None:
             raise RestError(
                 405, f"{kind}.id: ids are given here", hint=say("POST {0} writes a new one", kind)
@@ -338,10 +372,3 @@ class Writing:
 def _matches(tags: str, version: str) -> bool:
     """Whether ``If-Match`` allows a version: it is a list of entity tags, or ``*``."""
     return tags.strip() == "*" or version in map(version_of, tags.split(","))
-
-
-def _changed(before: Given, resource: Resource) -> Resource | None:
-    """A resource without what the server had added; ``None`` if it says what ``before`` did."""
-    said = taken(resource.raw)
-    same = canonical_json(said) == canonical_json(taken(before.raw))
-    return None if same else read_resource(said)

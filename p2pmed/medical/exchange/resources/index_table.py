@@ -19,6 +19,8 @@ import msgspec
 
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.exchange.resources.record import Held, How
+from p2pmed.medical.fhir.rest.given import CHOSEN
+from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.ranges import Begins
 from p2pmed.medical.fhir.rest.tables import SCHEMA, Part, purge
@@ -36,6 +38,11 @@ COUNTED_MAX: Final = 200_000
 A_PAGE: Final = 50
 GONE_MIN: Final = 20_000
 """Resources that are gone, before it is worth while to look for their terms."""
+
+
+_TAG: Final = parameters("Patient")["_tag"].number
+_IS_CHOSEN: Final = f"p = {_TAG} AND substr(system, 1, {len(CHOSEN)}) = '{CHOSEN}'"
+"""Of a token: it is a tag that holds an id which a client chose."""
 
 
 class Row(Discreet, kw_only=True):
@@ -78,6 +85,7 @@ class IndexTable:
         self._sql = sql
         self._sql.executescript(
             "PRAGMA temp_store = MEMORY;"
+            f"CREATE INDEX IF NOT EXISTS token_chosen ON token (n) WHERE {_IS_CHOSEN};"
             "CREATE TEMP TABLE former (n INTEGER PRIMARY KEY, type TEXT, id TEXT, updated INT);"
             "CREATE TEMP TABLE sorted (at INT, n INT, k, PRIMARY KEY (at, n)) WITHOUT ROWID"
         )
@@ -195,6 +203,28 @@ class IndexTable:
         """Where references of a resource lead here, by how they are written."""
         sql = "SELECT written, target FROM led JOIN resource USING (n) WHERE type = ? AND id = ?"
         return dict(self._sql.execute(sql, (kind, name)))
+
+    def has_chosen(self) -> bool:
+        """Whether a client chose the id of any resource."""
+        sql = f"SELECT 1 FROM token INDEXED BY token_chosen WHERE {_IS_CHOSEN}"  # noqa: S608
+        return bool(self._sql.execute(f"{sql} LIMIT 1").fetchall())
+
+    def chosen_tags(self, kind: str, name: str) -> list[tuple[str, str]]:
+        """System and code of the tags that hold a resource's chosen id."""
+        sql = (
+            "SELECT system, code FROM resource r CROSS JOIN token t INDEXED BY token_chosen "  # noqa: S608
+            f"ON t.n = r.n WHERE type = ? AND id = ? AND {_IS_CHOSEN}"
+        )
+        return self._sql.execute(sql, (kind, name)).fetchall()
+
+    def tagged(self, kind: str, system: str, code: str) -> str:
+        """The id of the resource with a tag, or empty; of several, the same on every node."""
+        sql = (
+            "SELECT id FROM token t CROSS JOIN resource r ON r.n = t.n "
+            "WHERE p = ? AND code = ? AND system = ? AND type = ? ORDER BY how, id"
+        )
+        found = self._sql.execute(sql, (_TAG, code, system, kind)).fetchall()
+        return found[0][0] if found else ""
 
     def referring(self, kind: str, parameter: int, target: str) -> list[Row]:
         """Resources of a type that refer to ``target`` by a search parameter."""

@@ -42,7 +42,11 @@ def capability(base: str, version: str, made: str) -> dict[str, Any]:
         "implementation": {"description": "Records of one p2pmed node", "url": base.rstrip("/")},
         "fhirVersion": "4.0.1",
         "format": ["json", "application/fhir+json"],
-        "patchFormat": ["application/json-patch+json", "application/merge-patch+json"],
+        "patchFormat": [
+            "application/json-patch+json",
+            "application/merge-patch+json",
+            "application/fhir+json",
+        ],
         "rest": [
             {
                 "mode": "server",
@@ -94,11 +98,11 @@ def _resource(name: str, referring: Mapping[str, Sequence[str]]) -> dict[str, An
         "interaction": _codes(set(INTERACTIONS) - NOT_FOR.get(name, frozenset())),
         "versioning": "versioned-update",
         "readHistory": True,
-        "updateCreate": False,
+        "updateCreate": True,
         "conditionalCreate": True,
         "conditionalRead": "full-support",
         "conditionalUpdate": True,
-        "conditionalDelete": "not-supported",
+        "conditionalDelete": "not-supported" if name == "Patient" else "single",
         "searchInclude": [f"{name}:{each.name}" for each in known if each.kind == "reference"],
         "searchRevInclude": list(referring[name]),
         "searchParam": [{"name": each.name, "type": each.kind} for each in known],

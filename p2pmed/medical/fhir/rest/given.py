@@ -19,6 +19,8 @@ from p2pmed.values import Discreet
 
 MARK: Final = "urn:p2pmed:mark"
 """The system of tags that say what a reader must know of a record, such as ``disputed``."""
+CHOSEN: Final = "urn:p2pmed:id"
+"""How the system of a tag begins that holds an id which a client chose."""
 WITHDRAWN: Final = "entered-in-error"
 SUBSETTED: Final = {
     "system": "http://terminology.hl7.org/CodeSystem/v3-ObservationValue",
@@ -66,7 +68,7 @@ def given(raw: bytes, version: Version, led: Mapping[str, str] | None = None) ->
     meta = _members(members.get("meta", msgspec.Raw(b"{}")))
     meta["versionId"] = _raw(version.version)
     meta["lastUpdated"] = _raw(instant(version.updated_ms))
-    tags = [tag for tag in _tags(meta) if tag.get("system") != MARK]
+    tags = [tag for tag in _tags(meta) if not _is_servers(tag)]
     tags += [{"system": MARK, "code": mark} for mark in version.marks]
     meta.pop("tag", None)
     if tags:
@@ -147,13 +149,30 @@ def _tags(meta: Mapping[str, msgspec.Raw]) -> list[dict[str, Any]]:
     return [tag for tag in tags if isinstance(tag, dict)]
 
 
+def _is_servers(tag: Mapping[str, Any]) -> bool:
+    return tag.get("system") == MARK or str(tag.get("system")).startswith(CHOSEN)
+
+
+def with_chosen(raw: bytes, chosen: Iterable[Mapping[str, str]]) -> bytes:
+    """A resource whose tags of chosen ids are these, and no others."""
+    chosen = list(chosen)
+    if not chosen and CHOSEN.encode() not in raw:
+        return raw
+    members = _members(raw)
+    meta = _members(members.pop("meta", msgspec.Raw(b"{}")))
+    tags = [*(tag for tag in _tags(meta) if not _is_servers(tag)), *chosen]
+    meta = {name: each for name, each in meta.items() if name != "tag"}
+    meta |= {"tag": _raw(tags)} if tags else {}
+    return msgspec.json.encode(members | ({"meta": _raw(meta)} if meta else {}))
+
+
 def taken(raw: bytes) -> bytes:
     """A resource that a client changed, without what the server had added when it gave it out."""
     members = _members(raw)
     members.pop("id", None)
     if "meta" in members:
         meta = {k: v for k, v in _members(members.pop("meta")).items() if k not in SERVERS}
-        tags = [tag for tag in _tags(meta) if tag.get("system") != MARK]
+        tags = [tag for tag in _tags(meta) if not _is_servers(tag)]
         meta.pop("tag", None)
         if tags:
             meta["tag"] = _raw(tags)

@@ -32,8 +32,6 @@ def patched(before: Any, patch: Any) -> Any:
 
     Raises ``InvalidTransaction`` that names the step.
     """
-    if isinstance(patch, Mapping) and patch.get("resourceType") == "Parameters":
-        raise InvalidTransaction("patch: FHIRPath Patch is not known here", hint="JSON Patch")
     if isinstance(patch, Mapping):
         return _merged(before, patch)
     if not isinstance(patch, Sequence) or isinstance(patch, str) or len(patch) > STEPS_MAX:

@@ -88,7 +88,9 @@ def _line(form: Mapping[str, str], number: int, policy: InsurancePolicy) -> Clai
     minor = minor_units(price, policy.currency)
     quantity = whole_number(count or "1", "quantity")
     if not item or quantity is None:
-        raise ConfigError(f"line {number + 1} is not whole", hint="what, how many, and the sum")
+        raise ConfigError(
+            say("line {0} is not whole", number + 1), hint="what, how many, and the sum"
+        )
     code = "-".join(item.split())
     return ClaimLine(item=code, quantity=quantity, amount=minor)
 

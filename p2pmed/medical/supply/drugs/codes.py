@@ -158,6 +158,11 @@ def pack_readings(text: str) -> tuple[PackCode, ...]:
         found = dict.fromkeys(code for each in meant for code in _codes(each, faults))
         if found:
             return tuple(found)
+    if re.match(r"(\]..)?\*?\+[A-Z][A-Z0-9]{3}", scan):
+        raise InvalidTransaction(
+            "scan: this label is in HIBCC, and only GS1 is read here",
+            hint="leave the code out, and type the serial number (--serial)",
+        )
     raise faults[0]
 
 

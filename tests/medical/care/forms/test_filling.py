@@ -293,7 +293,8 @@ def test_the_specification_s_examples_are_forms() -> None:
         if found.url:
             check_form(found)
             assert {each.partition(" ")[2] for each in lacking(found)} <= {
-                "additional-information has no effect"
+                "it offers no answer to choose",
+                "additional-information has no effect",
             }
             taken.append(answered(found))
     assert len(taken) == 4

@@ -158,7 +158,7 @@ REFUSED = (
     ("POST", "Observation", {**RESULT, "status": "fina"}, 400, "Observation.status"),
     ("POST", "Observation", NOBODYS, 422, "Observation.subject"),
     ("POST", "Patient", RESULT, 400, "Patient.resourceType"),
-    ("PUT", "Patient/mine", {"resourceType": "Patient", "id": "mine"}, 405, "Patient.id"),
+    ("PUT", "Patient/17", {"resourceType": "Patient", "id": "17"}, 405, "Patient.id"),
     ("POST", "ValueSet", {"resourceType": "ValueSet", "status": "draft"}, 404, "ValueSet"),
 )
 

@@ -8,6 +8,7 @@ import json
 from typing import Any
 
 RESULT = {"resourceType": "Observation", "status": "final", "code": {"text": "Potassium"}}
+NOW = "2026-01-05T10:00:00Z"
 NAME = "urn:uuid:5f0c1f3e-0000-4000-8000-000000000001"
 
 
@@ -134,3 +135,89 @@ async def test_what_is_too_large_is_refused_with_its_bound(fhir: Any) -> None:
     made = await fhir.ask("POST", "Observation", 201, json={**RESULT, **await about(fhir)})
     steps = [{"op": "copy", "from": "", "path": f"/a{n}"} for n in range(40)]
     assert "262144" in str(await fhir.ask("PATCH", f"Observation/{made['id']}", 400, json=steps))
+
+
+async def test_what_androids_library_sends_is_taken_by_its_own_ids(fhir: Any) -> None:
+    """Entries as its ``BundleEntryComponentGenerator`` makes them; it reads its ids back."""
+    who, what = f"Patient/{NAME[9:]}", "Observation/result-1"
+
+    def put(at: str, **members: Any) -> dict[str, Any]:
+        kind, name = at.split("/")
+        return entry({**members, "resourceType": kind, "id": name}, at, method="PUT", url=at)
+
+    def patch(at: str, path: str, value: str, **more: str) -> dict[str, Any]:
+        steps = json.dumps([{"op": "replace", "path": path, "value": value}]).encode()
+        binary = {"resourceType": "Binary", "contentType": "application/json-patch+json"}
+        binary["data"] = base64.b64encode(steps).decode()
+        return entry(binary, at, method="PATCH", url=at, **more)
+
+    result = {**RESULT, "subject": {"reference": who}}
+    first = put(who, name=[{"family": "Htun"}], gender="male"), put(what, **result)
+    assert await transaction(fhir, *first) == [who, what]
+    version = (await fhir.ask("GET", what))["meta"]["versionId"]
+    assert await transaction(fhir, *first) == [who, what]
+    changes = patch(who, "/gender", "female"), patch(what, "/status", "amended", ifMatch=version)
+    assert await transaction(fhir, *changes) == [who, what]
+    await transaction(fhir, patch(what, "/status", "final", ifMatch=version), status=412)
+    second = {**result, "id": "result-2"}
+    made = await fhir.ask("PUT", "Observation/result-2", 201, json=second)
+    assert {name: made[name] for name in second} == second
+    assert await fhir.ask("PUT", "Observation/result-2", json=second) == made
+    assert await fhir.found("Patient?gender=female") == [NAME[9:]]
+    for asked in (f"Observation?patient={NAME[9:]}", f"{who}/Observation"):
+        assert sorted(await fhir.found(asked)) == ["result-1", "result-2"]
+    assert len((await fhir.ask("GET", f"{who}/$everything"))["entry"]) == 3
+    await fhir.ask("DELETE", what, 204)
+    assert await fhir.found(f"Observation?subject={who}") == ["result-2"]
+
+
+async def test_a_conditional_delete_takes_one_or_none(fhir: Any) -> None:
+    """Several that fit, no condition, or an unknown one delete nothing."""
+    result = {**RESULT, **await about(fhir)}
+    for number in "123":
+        await fhir.ask(
+            "POST", "Observation", 201, json=result | {"identifier": [{"value": number}]}
+        )
+    for asked, status in (("status=final", 412), ("", 412), ("identifier=1&zzz=1", 400)):
+        await fhir.ask("DELETE", f"Observation?{asked}", status)
+    for _ in range(2):
+        await fhir.ask("DELETE", "Observation?identifier=1", 204)
+    entries = [{"request": {"method": "DELETE", "url": "Observation?identifier=2"}}]
+    await fhir.ask(
+        "POST", "", json={"resourceType": "Bundle", "type": "transaction", "entry": entries}
+    )
+    assert await fhir.found("Observation?status=final") == await fhir.found(
+        "Observation?identifier=3"
+    )
+
+
+async def test_a_fhirpath_patch_changes_what_its_paths_name(fhir: Any) -> None:
+    """All five operations; a path that finds several, or no such element, changes nothing."""
+    sides = [{"text": "left"}, {"text": "right"}]
+    result = {**RESULT, **await about(fhir), "note": sides, "valueString": "high", "issued": NOW}
+    at = f"Observation/{(await fhir.ask('POST', 'Observation', 201, json=result))['id']}"
+
+    def operation(kind: str, path: str, **more: dict[str, Any]) -> dict[str, Any]:
+        parts = {"type": {"valueCode": kind}, "path": {"valueString": f"Observation{path}"}, **more}
+        return {"name": "operation", "part": [{"name": k, **v} for k, v in parts.items()]}
+
+    async def patched(status: int, *operations: dict[str, Any]) -> Any:
+        patch = {"resourceType": "Parameters", "parameter": operations}
+        return await fhir.ask("PATCH", at, status, json=patch)
+
+    zero, two = {"valueInteger": 0}, {"valueInteger": 2}
+    code = {"part": [{"name": "code", "valueCodeableConcept": {"text": "Sodium"}}]}
+    for path in (".note", ".nose"):
+        await patched(400, operation("delete", ".issued"), operation("delete", path))
+    now = await patched(
+        200,
+        operation("replace", ".value", value={"valueQuantity": {"value": 6.9}}),
+        operation("replace", ".note.where(text = 'left').text", value={"valueString": "arm"}),
+        operation("insert", ".note", index=two, value={"valueAnnotation": {"text": "new"}}),
+        operation("move", ".note", source=two, destination=zero),
+        operation("delete", ".note[2].text"),
+        operation("add", "", name={"valueString": "component"}, value=code),
+    )
+    assert (now["valueQuantity"], now["issued"]) == ({"value": 6.9}, NOW)
+    assert now["note"] == [{"text": "new"}, {"text": "arm"}]
+    assert now["component"] == [{"code": {"text": "Sodium"}}]

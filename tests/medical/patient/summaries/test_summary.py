@@ -257,3 +257,19 @@ def test_letters_that_need_shaping_are_marked_though_a_font_has_them() -> None:
     """Unshaped, the Burmese vowel ေ stands after its consonant. Thai needs no shaping."""
     assert sheets._is_doubtful("ဆေး", dict.fromkeys("ဆေး", "a font"))
     assert not sheets._is_doubtful("ยา", dict.fromkeys("ยา", "a font"))
+
+
+def test_burmese_is_shaped(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The vowel ေ is drawn before its consonant, and the line needs no mark."""
+    pytest.importorskip("uharfbuzz")
+    font = next((each for each in sheets.FONTS if "Padauk" in each and Path(each).is_file()), "")
+    if not font:
+        pytest.skip("fonts-sil-padauk is not installed")
+    from reportlab.pdfgen.textobject import PDFTextObject
+
+    written, write = [], PDFTextObject.textOut
+    monkeypatch.setattr(PDFTextObject, "textOut", lambda s, t: (written.append(t), write(s, t)))
+    person, headings = {"name": "Mya", "birth_date": "", "gender": ""}, [("Allergies", ["ဆေး"])]
+    sheet = Sheet(person=person, made_ms=0, maker="clinic A", headings=headings, notes=[], code="A")
+    assert print_sheet(sheet) == print_sheet(sheet)
+    assert (written[0], sheets.marked_lines(sheet)) == ("ေဆး", 0)
