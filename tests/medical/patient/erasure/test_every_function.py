@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
+
+import pytest
+from nacl import bindings
 
 from p2pmed.errors import P2pmedError
 from p2pmed.identity.persons import PersonKeys
@@ -108,6 +113,10 @@ async def story(
     link = await node.linking.link(patient, twin, reason="same-card")
     await node.linking.undo(patient, link.id.hex(), reason="mistake")
     yield "patient.linking"
+    (folder / "more.json").write_bytes(resource("Condition", subject={"display": WORD}))
+    await ask(node, "import.fhir", paths=[str(folder / "more.json")], patient=patient.hex())
+    (folder / "more.json").unlink()
+    await node.visits.arrive(patient, reasons=(WORD,))
     await node.search.index()
     await node.phones.lend((patient,), pin="314159")
 
@@ -148,11 +157,40 @@ async def telling(node: Any, ask: Any, patient: bytes) -> set[str]:
     return found
 
 
+async def exported(node: Any, ask: Any) -> bool:
+    """Whether an export of all records has the word."""
+    with TemporaryDirectory() as folder:
+        await ask(node, "export.fhir", folder=f"{folder}/all")
+        return any(WORD in file.read_text() for file in Path(folder).rglob("*json"))
+
+
+@pytest.fixture
+def sealed(monkeypatch: pytest.MonkeyPatch) -> dict[bytes, str]:
+    """The first bytes of each ciphertext of the word, or of such a ciphertext, and who made it."""
+    found: dict[bytes, str] = {}
+    encrypt = bindings.crypto_aead_xchacha20poly1305_ietf_encrypt
+
+    def noted(plain: bytes, *more: bytes) -> bytes:
+        made: bytes = encrypt(plain, *more)
+        if WORD.lower().encode() in plain.lower() or any(each in plain for each in tuple(found)):
+            found[made[:16]] = sys._getframe(2).f_globals["__name__"]
+        return made
+
+    monkeypatch.setattr(bindings, "crypto_aead_xchacha20poly1305_ietf_encrypt", noted)
+    return found
+
+
+def copies(sealed: dict[bytes, str], files: bytes, blank: bytes) -> set[str]:
+    """Who made ciphertexts that lie in ``files``, outside the transactions that lost their keys."""
+    return {maker for each, maker in sealed.items() if each in files and each not in blank}
+
+
 async def test_nothing_is_found_of_a_patient_about_whom_every_function_wrote(
-    opened_at: Any, meet: Any, ask: Any, tmp_path: Path
+    opened_at: Any, meet: Any, ask: Any, tmp_path: Path, sealed: dict[bytes, str]
 ) -> None:
     """At the clinic and at the hospital: no entry keeps its key, no key is in any file, and no
-    operation tells a word of it. A new function that writes about patients must join the story.
+    operation or export tells a word of it; no encrypted copy of it is left elsewhere in the homes.
+    A new function that writes about patients must join the story.
     """
     clinic = await opened_at("clinic", ("clinic", "county"), "shan/mu")
     hospital = await opened_at("County hospital", ("hospital", "insurer"), "shan/county")
@@ -183,6 +221,9 @@ async def test_nothing_is_found_of_a_patient_about_whom_every_function_wrote(
     assert len(hers) > len(wrote)
     for node in nodes:
         assert {"patient.timeline", "refer.list"} <= await telling(node, ask, patient)
+        assert await exported(node, ask)
+    files = b"".join(file.read_bytes() for file in tmp_path.rglob("*") if file.is_file())
+    assert copies(sealed, files, b"".join(each.raw for each in hers))  # lists, drafts, indexes
 
     staff = [PersonKeys.generate(clinic.desk.entropy) for _ in range(2)]
     await clinic.erasure.shred(patient, reason=ShredReason.PATIENT_WISH, staff=staff)
@@ -194,9 +235,11 @@ async def test_nothing_is_found_of_a_patient_about_whom_every_function_wrote(
     for node in nodes:
         assert [each.kind for each in hers if not node.find(each.id).is_blank] == []
         assert await telling(node, ask, patient) == set()
+        assert not await exported(node, ask)
     files = b"".join(file.read_bytes() for file in tmp_path.rglob("*") if file.is_file())
     assert [each.kind for each in hers if each.loose in files] == []
     assert WORD.encode() not in files
+    assert copies(sealed, files, b"".join(each.raw for each in hers)) == set()
 
 
 async def test_a_reaction_is_still_reported_under_older_rules(opened_at: Any) -> None:
