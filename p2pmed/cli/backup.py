@@ -50,7 +50,7 @@ def _backup(parsed: argparse.Namespace) -> int:
 
 
 def _restore(parsed: argparse.Namespace) -> int:
-    """Make a home from a backup; it does not vote until `mesh resume`."""
+    """Restore a data directory from a backup; it does not vote until `mesh resume`."""
     from p2pmed.node.home.backup import restore_home
 
     answer = restore_home(parsed.file, parsed.folder)

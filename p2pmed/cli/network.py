@@ -138,7 +138,7 @@ def _answer(parsed: argparse.Namespace) -> int:
 
 
 def _init(parsed: argparse.Namespace) -> int:
-    """Make a node's home with new keys, and its request for a credential."""
+    """Create a node's data directory, its keys and its credential request."""
     from p2pmed.node.home.config import DEFAULT_PORT, Config
     from p2pmed.node.home.setup import init_home
     from p2pmed.sync.founding import MeshPolicy
@@ -165,7 +165,7 @@ def _init(parsed: argparse.Namespace) -> int:
 
 
 def _enrol(parsed: argparse.Namespace) -> int:
-    """Take in the authority's answer."""
+    """Install the credential that the authority issued."""
     from p2pmed.identity.keys import short_id
     from p2pmed.node.home.setup import enrol
 

@@ -43,7 +43,7 @@ def add(commands: Any) -> None:
 
 
 def run(parsed: argparse.Namespace) -> int:
-    """Run the node of a home until interrupted.
+    """Run the node of a data directory until interrupted.
 
     It ends at SIGINT or SIGTERM; 0 if it was told to stop.
     """

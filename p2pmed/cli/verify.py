@@ -71,7 +71,7 @@ def add(commands: Any) -> None:
 
 
 def _verify(parsed: argparse.Namespace) -> int:
-    """Check a stopped home, a bundle or a proof from its bytes; no passphrase is needed."""
+    """Verify a stopped node's data directory, a bundle or a proof; no passphrase is needed."""
     if parsed.proof is not None:
         return _verify_proof(parsed)
     if parsed.qr is not None:

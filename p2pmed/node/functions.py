@@ -39,7 +39,7 @@ OWN: Final = (
     ),
     Function(
         name="mesh",
-        help="found, follow and see a mesh's ledger; change who votes",
+        help="create, follow and inspect a mesh's ledger; change its validators",
         service="p2pmed.node.meshes:Meshes",
         attribute="mesh",
         context="machine",
@@ -53,7 +53,7 @@ OWN: Final = (
     ),
     Function(
         name="import",
-        help="take in files",
+        help="import files",
         service="p2pmed.medical.exchange.fhir_files.exchange:Imports",
         attribute="imports",
         context="records",
@@ -61,7 +61,7 @@ OWN: Final = (
     ),
     Function(
         name="export",
-        help="write files",
+        help="export files",
         service="p2pmed.medical.exchange.fhir_files.exchange:Exports",
         attribute="exports",
         context="records",
@@ -76,7 +76,7 @@ OWN: Final = (
     ),
     Function(
         name="update",
-        help="new versions of p2pmed: offer, see, take, go back",
+        help="new versions of p2pmed: offer, list, install, roll back",
         service="p2pmed.node.home.updates.service:Updates",
         attribute="updates",
         context="machine",
@@ -146,7 +146,7 @@ AT_HOME: Final = (
     ),
     Function(
         name="bundle",
-        help="carry records and ledgers by stick",
+        help="transfer records and ledgers by USB drive",
         service="p2pmed.node.stick.service:Bundles",
         attribute="bundles",
         context="machine",

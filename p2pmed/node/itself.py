@@ -82,12 +82,12 @@ class Itself:
 
     @act(alone=True)
     def status(self) -> dict[str, Any]:
-        """What the node is doing."""
+        """Show the node's status."""
         return self._node.status()
 
     @act(alone=True, example="3f2a...")
     def show(self, id: TransactionDigits) -> dict[str, Any]:
-        """One transaction: how far it has come, and its verdict.
+        """Show a transaction's progress and verdict.
 
         Its envelope and the packs or visits that it names are told, never a sealed body's contents.
         """

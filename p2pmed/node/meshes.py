@@ -109,7 +109,7 @@ class Meshes:
         ] = "",
         report: Annotated[Report, Says(hidden=True)] = _silent,
     ) -> Founded:
-        """Found a ledger with devices in sight, or alone."""
+        """Create a ledger with connected devices, or alone."""
         devices = [self.connected(text) for text in members]
         telling = asyncio.create_task(self._tell_signed(report))
         try:
@@ -167,7 +167,7 @@ class Meshes:
 
     @act(words=words.offers)
     def offers(self) -> Offers:
-        """Foundings that others offered to this node."""
+        """List invitations to create a ledger."""
         return Offers(
             tuple(
                 Offer(
@@ -187,7 +187,7 @@ class Meshes:
             str, Says(help="first digits of the key that `mesh offers` shows", limit=64)
         ],
     ) -> HomeLedgerNow:
-        """Sign a founding that another device offered."""
+        """Accept another device's invitation to create a ledger."""
         return HomeLedgerNow(await self._node.accept_mesh(self.connected(proposer)))
 
     @act(example="5512f2", does="Start")
@@ -219,7 +219,7 @@ class Meshes:
 
     @act(words=words.resumed, does="Start")
     async def resume(self) -> Resumed:
-        """Let a home that was restored from a backup vote again."""
+        """Let a node that was restored from a backup vote again."""
         was_muted = self._node.inner.replica.identity.muted
         await self._node.resume_voting()
         return Resumed(was_muted=was_muted, muted=self._node.inner.replica.identity.muted)
@@ -276,24 +276,24 @@ class Meshes:
 
     @act(example="--wait 10", words=words.moved, refusal=words.moved)
     async def leave(self) -> Receipt:
-        """Give up this device's seat."""
+        """Stop being a validator."""
         return await self._node.submit(MeshLeave(epoch=self._home().epoch.number))
 
     @act(example="b1e2", words=words.moved, refusal=words.moved)
     async def add(self, devices: Devices, *, liars: Faulty = None) -> Moved:
-        """Give seats to devices that joined."""
+        """Make devices that joined validators."""
         return await self.change(add=devices, liars=liars)
 
     @act(example="b1e2", words=words.moved, refusal=words.moved)
     async def remove(self, devices: Devices, *, liars: Faulty = None) -> Moved:
-        """Take seats away."""
+        """Remove validators."""
         return await self.change(remove=devices, liars=liars)
 
     @act(example="--add b1e2 --remove 90ff --faulty 1", words=words.moved, refusal=words.moved)
     async def change(
         self, *, add: Together = (), remove: Together = (), liars: Faulty = None
     ) -> Moved:
-        """Give and take seats at once, in BFT."""
+        """Add and remove validators at once, in BFT."""
         home, new, gone = self._home(), frozenset(add), frozenset(remove)
         seats = len(home.epoch.validators) + len(new) - len(gone)
         most = 0 if home.founding.genesis.engine == "raft" else max(0, (seats - 1) // 3)
@@ -316,7 +316,7 @@ class Meshes:
 
     @act(example="46f6 bc26 b1e2", words=words.moved, refusal=words.moved)
     async def ballot(self, approve: Devices = ()) -> Receipt:
-        """Vote for the devices that should have a seat."""
+        """Vote for the devices that should be validators."""
         body = MeshBallot(epoch=self._home().epoch.number, approve=tuple(sorted(set(approve))))
         return await self._node.submit(body)
 

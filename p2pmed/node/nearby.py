@@ -139,7 +139,7 @@ class Nearby:
 
     @act(alone=True, words=words.figures)
     def metrics(self) -> Text:
-        """The node's figures, as a scraper reads them."""
+        """Print the node's metrics for a scraper."""
         from p2pmed.node.metrics import metrics
 
         return Text(metrics(self._node))

@@ -139,7 +139,7 @@ class Backups:
         *,
         force: Annotated[bool, Says(help="replace the file if it is there")] = False,
     ) -> dict[str, Any]:
-        """Copy a home to one file, while its node runs or not."""
+        """Back up a data directory to one file, even while its node runs."""
         home = _disk(self._node).path.parent
         path = await in_thread(place_of, home, file, self._node.inner.world.clock.wall_ms())
         return await in_thread(lambda: copy_home(home, path, force=force))

@@ -213,7 +213,7 @@ class Tokens:
 
     @act(example="'lab program'", does="Stop")
     def revoke(self, name: Annotated[str, Says(help="the program's")]) -> AllTokens:
-        """End a program's right at once."""
+        """Revoke a program's token at once."""
         kept = self._kept()
         rest = [row for row in kept if row.name != name]
         if len(rest) == len(kept):

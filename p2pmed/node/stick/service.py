@@ -82,7 +82,7 @@ class Bundles:
         *,
         report: Report = silent,
     ) -> dict[str, Any]:
-        """Take in a bundle; what is new goes on to the peers."""
+        """Import a bundle; what is new is passed on to the peers."""
         told = await import_bundle(self._node, file, report=lambda told: tell(report, told))
         left_out = told["refusals"] or told["waiting"] or told["halted"]
         return {**told, "whole": told["complete"] and not left_out}

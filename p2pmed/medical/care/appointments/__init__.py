@@ -18,7 +18,7 @@ __all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="appointment",
-    help="times and beds at a hospital: give, book, print, receive",
+    help="appointment slots and beds at a hospital: offer, book, print, check in",
     service="p2pmed.medical.care.appointments.service:Appointments",
     attribute="appointments",
     places=CLINICS,

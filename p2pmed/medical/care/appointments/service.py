@@ -140,7 +140,7 @@ class Appointments:
             str, Says(seen_by="members", help="what patients bring along", limit=200)
         ] = "",
     ) -> Offered:
-        """Give a village's device times of its own; only that device books them."""
+        """Allocate appointment slots to a village's device; only that device books them."""
         days = self._desk.days
         starts = [
             days.clock_ms(day + 7 * week, minute)
@@ -170,7 +170,7 @@ class Appointments:
 
     @act(example="3f2a91c7 surgeon-ill", does="Withdraw")
     async def withdraw(self, slot: SlotName, reason: ReasonCode) -> Receipt:
-        """Take a time back. Who has it keeps a place in line, and the village is told."""
+        """Withdraw a slot; its patient keeps a place in line, and the village is notified."""
         return await self._note(slot, Note.WITHDRAWN, reason=reason)
 
     @act(words=words.visits)
@@ -205,7 +205,7 @@ class Appointments:
 
     @act(example="3f2a91c7", words=words.received)
     async def arrive(self, booking: Booking) -> Received:
-        """Somebody shows a slip at the desk, also one that has not arrived here."""
+        """Check a patient in by their slip, even if the booking has not arrived here."""
         slot, name = self._at_desk(booking)
         row = self._row(slot, booking)
         known = self._desk.find(name) is not None
@@ -273,7 +273,7 @@ class Appointments:
     def free(
         self, service: Annotated[str, Says(help="part of its name; else all", limit=80)] = ""
     ) -> Free:
-        """Times at hospitals that this device can book."""
+        """List hospital slots that this device can book."""
         free, kept = free_slots(self._desk)
         wanted = service.casefold()
         return Free(
@@ -302,13 +302,13 @@ class Appointments:
 
     @act(name="pass", command="pass", example="3f2a91c7 'Mu tablet'")
     async def hand_on(self, slot: SlotName, to: DeviceKey) -> Receipt:
-        """Let another device book a time from now on."""
+        """Transfer a slot to another device."""
         self._refuse(slot)
         return await self._note(slot, Note.PASSED, to)
 
     @act(name="return", example="3f2a91c7 nobody-needs-it")
     async def give_back(self, slot: SlotName, reason: ReasonCode) -> Receipt:
-        """Give a free time back to the hospital."""
+        """Return a free slot to the hospital."""
         self._refuse(slot)
         return await self._note(slot, Note.RETURNED, reason=reason)
 
@@ -342,7 +342,7 @@ class Appointments:
         *,
         why: Annotated[str, Says(help="what the hospital should know beforehand", limit=200)] = "",
     ) -> Booked:
-        """Take one of this device's times for a patient.
+        """Book one of this device's slots for a patient.
 
         The hospital is told who comes. Raises ``ConfigError`` for a time that is taken, over, or
         kept for somebody else.
@@ -356,7 +356,7 @@ class Appointments:
 
     @act(example="77c0 91c7e0d2", words=words.booked)
     async def move(self, booking: Booking, slot: SlotName) -> Booked:
-        """Give somebody another time in place of their own."""
+        """Reschedule an appointment."""
         before, name = find_booking(self._desk, booking)
         visitor = visitor_of(self._desk, name)
         if visitor is None:
@@ -367,7 +367,7 @@ class Appointments:
 
     @act(example="77c0 cannot-travel", does="End")
     async def cancel(self, booking: Booking, reason: ReasonCode) -> Receipt:
-        """End an appointment; its time is free again for the device that owns it."""
+        """Cancel an appointment; its slot is free again for the device that owns it."""
         slot, name = find_booking(self._desk, booking)
         return await self._note(slot.id, Note.CANCELLED, name, reason=reason)
 

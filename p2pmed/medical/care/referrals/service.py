@@ -370,7 +370,7 @@ class Referrals:
             int | None, Says(metavar="DAYS", help="change that of all other codes", limit=DAYS_MAX)
         ] = None,
     ) -> AgreedWindows | ChangedWindows:
-        """For how many days a result makes another examination superfluous.
+        """Set for how many days a result makes a repeat examination unnecessary.
 
         What is given changes the table of this device's place, and the rest of it stays.
         """
@@ -422,7 +422,7 @@ class Referrals:
     async def close(
         self, referral: ReferralId, *, reason: ReasonCode = "done", actor: Hidden = b""
     ) -> Receipt:
-        """Close a referral: nothing is read by it any more.
+        """Close a referral, and end the access that it gave.
 
         That holds here and on every honest node that hears of it. The grants that came along end
         first: what is cut short here can be closed again. Where this device does not manage the

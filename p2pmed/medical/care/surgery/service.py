@@ -459,7 +459,7 @@ class Surgery:
         occurred_ms: When = None,
         actor: Hidden = b"",
     ) -> Receipt:
-        """Write a sealed note about an operation.
+        """Write an encrypted note about an operation.
 
         Of ``media`` (whole files) salted commitments are written, their salts sealed too.
         """

@@ -345,7 +345,7 @@ class Vaccines:
         ] = "",
         diluent: Annotated[str, Says(seen_by="county", help="lot of the diluent", limit=80)] = "",
     ) -> Reported:
-        """Report that somebody fell ill after a dose.
+        """Report an adverse event after a vaccination.
 
         The county is told at once if it is serious, and nothing of the lot is given here until it
         was investigated. The record has it too.
@@ -542,7 +542,7 @@ class Vaccines:
         given: Annotated[bool, Says(help="it was given after all")] = False,
         not_given: Annotated[NotVaccinated | None, Says(help="it was not given after all")] = None,
     ) -> Vaccinated:
-        """Put a dose right; what was there stays readable."""
+        """Correct a dose; the earlier entry stays readable."""
         entry = self._node.find(record)
         child = await self._child(entry.envelope.subject) if entry else None
         before = (
@@ -583,7 +583,7 @@ class Vaccines:
 
     @act(example="77c0")
     async def undo(self, dose: Record) -> Receipt:
-        """Take back a dose that was recorded by mistake, as of the wrong child."""
+        """Retract a dose that was recorded by mistake, such as for the wrong child."""
         _, before = await self._dose(dose)
         receipt = await self._node.patients.retract(dose, reason="typing-error")
         if before.vial and not before.not_given:

@@ -397,7 +397,7 @@ class Visits:
     async def call(
         self, patient: Patient, result: CallResult, *, until: NextVisit = None
     ) -> Receipt:
-        """Say what came of a call to somebody who missed a visit."""
+        """Record the outcome of a call to a patient who missed a visit."""
         now = await self._standing(patient, None)
         day = self._date(until) if until is not None else ""
         written = Together(self._node, patient)
@@ -406,7 +406,7 @@ class Visits:
 
     @act(example="77c0 --then call")
     async def seen(self, record: Record, *, then: Then = Then.NOTHING) -> Receipt:
-        """Say that somebody has read a result, and what follows."""
+        """Mark a result as reviewed, and record the next step."""
         entry = self._node.find(record)
         assert entry is not None  # it was found here
         patient = entry.envelope.subject
@@ -439,7 +439,7 @@ class Visits:
         pregnant: Pregnant = False,
         at: When = None,
     ) -> Receipt:
-        """Somebody has come, and waits; people with a danger sign are seen first."""
+        """Check a patient in; patients with a danger sign are seen first."""
         now = await self._standing(patient, self._undoubted(at))
         reasons = reasons or now.came_for or now.planned_for
         pregnancy = (
@@ -478,7 +478,7 @@ class Visits:
 
     @act(example="3f2a treated")
     async def settle(self, patient: Patient, done: Ended) -> Receipt:
-        """End the mark of somebody who was to be seen first, by what was done."""
+        """Clear a patient's urgent flag by recording what was done."""
         now = await self._standing(patient, None)
         written = Together(self._node, patient)
         self._unmark(written, now, done)
@@ -488,7 +488,7 @@ class Visits:
 
     @act(example="3f2a 4w")
     async def plan(self, patient: Patient, day: ComingDay) -> Receipt:
-        """Say when somebody comes again, without a visit."""
+        """Schedule a follow-up without recording a visit."""
         now = await self._standing(patient, None)
         written = Together(self._node, patient)
         before = await self.before(patient)
@@ -725,7 +725,7 @@ class Visits:
     async def correct(
         self, record: Record, *, sure: Sure = False, **numbers: Unpack[Numbers]
     ) -> Corrected:
-        """Put a measured number right, or say that it is; what was there stays readable."""
+        """Correct or confirm a measurement; the earlier value stays readable."""
         patient, members = await self._measured(record)
         now = await self._standing(patient, None, without=record)
         before = fhir.readings_of(members)

@@ -81,7 +81,7 @@ class Epcis:
         *,
         proceed: Annotated[bool, Says(help="keep the good events of a document, too")] = False,
     ) -> CapturedEvents:
-        """Keep the events of a file.
+        """Capture the events in a file.
 
         All or none are kept. Packs that they commission, ship or receive here move in the ledger.
         """

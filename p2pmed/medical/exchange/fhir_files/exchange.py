@@ -120,7 +120,7 @@ class Imports:
         ] = "",
         report: Report = silent,
     ) -> Imported:
-        """Take in FHIR R4: folders or files of JSON, packed or not; again adds nothing.
+        """Import FHIR R4 from JSON files or folders, compressed or not; repeating it adds nothing.
 
         What is refused is listed, the rest is kept.
         """
@@ -183,7 +183,7 @@ class Exports:
         *,
         report: Report = silent,
     ) -> Exported:
-        """Write all that this device reads into a new folder, in clear, as it came in."""
+        """Export all that this device can read to a new folder, unencrypted and unchanged."""
         exporter = Exporter(self._node, folder, lambda told: tell(report, told))
         await exporter.run()
         return Exported(

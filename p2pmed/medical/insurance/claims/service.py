@@ -324,7 +324,7 @@ class Claims:
 
     @act(example="c4c4", words=words.shown, ignored=("--wait S",))
     def show(self, claim: ClaimId | None = None) -> Claim | AllClaims:
-        """One claim, or all there is."""
+        """Show one claim, or all of them."""
         state = self._desk.state()
         if claim is None:
             return AllClaims(

@@ -10,7 +10,7 @@ __all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="case",
-    help="hand a case to reviewers as one sealed file",
+    help="send a case to reviewers as one encrypted file",
     service="p2pmed.medical.oversight.cases.service:Cases",
     attribute="cases",
     context="records",

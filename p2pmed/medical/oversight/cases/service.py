@@ -211,7 +211,7 @@ class Cases:
         ] = False,
         force: Annotated[bool, Says(help="replace the file if it is there")] = False,
     ) -> WrittenCase:
-        """Write the case's file, sealed to its reviewers.
+        """Export the case's file, encrypted for its reviewers.
 
         Raises as ``export``, and ``ConfigError`` for a file that is there.
         """

@@ -115,7 +115,7 @@ class Qualifications:
         until_ms: Annotated[Until | None, Says(name="until", help="the last day")] = None,
         days: Annotated[int, Says(help="instead of the last day", limit=36_500)] = 365,
     ) -> Issued:
-        """Let a person do certain acts."""
+        """Issue a qualification for certain tasks."""
         begin = self._node.desk.now_ms() - DAY_MS if since_ms is None else since_ms
         body = built(
             lambda: QualificationIssue(
@@ -167,7 +167,7 @@ class Qualifications:
 
     @act(example="77c0 --reason struck-off", does="Withdraw")
     async def revoke(self, qualification: QualificationId, *, reason: ReasonGiven) -> Receipt:
-        """Withdraw a qualification for good."""
+        """Revoke a qualification permanently."""
         return await self._node.submit(
             built(lambda: QualificationRevoke(qualification=qualification, reason=reason))
         )

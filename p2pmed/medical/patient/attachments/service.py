@@ -414,7 +414,7 @@ class Attachments:
 
     @act()
     def status(self) -> dict[str, Any]:
-        """Room, copies, and what is on its way."""
+        """Show disk space, copies and transfers of attachments."""
         engine, now = self._engine, self._node.desk.clock.now()
         lacking = unreachable = 0
         for file, wish in engine.wanted.items():
@@ -528,7 +528,7 @@ class Attachments:
 
     @act(name="drop", example="3f2a 77c0", does="Delete")
     async def delete(self, patient: Patient, attachment: Digits) -> DeletedFile:
-        """Delete an attachment on every node, for good.
+        """Permanently delete an attachment on every node.
 
         Its record stays, and opens nothing.
         """

@@ -617,7 +617,7 @@ class Cards:
     def whose(
         self, number: Annotated[Short, Says(help="the seven digits under the code")]
     ) -> CardsFound:
-        """Whose card, by its number."""
+        """Find a card's owner by its number."""
         found = self.by_number(read_digits(number))
         return CardsFound(
             tuple(
@@ -637,7 +637,7 @@ class Cards:
         allergies: Annotated[tuple[str, ...], Says(option="allergy", items=8)] = (),
         drugs: Annotated[tuple[str, ...], Says(help="taken for long", items=8)] = (),
     ) -> EmergencyCode:
-        """Print what saves a life.
+        """Print an emergency card.
 
         Anybody can read it, so a medicine that tells a secret is on it only if it is typed.
         """
@@ -703,7 +703,7 @@ class Cards:
 
     @act(name="reissue", example="77c0 --out card.svg", does="Make")
     async def make_again(self, request: LostCard, *, pin: NewPin = "") -> MadeCard:
-        """Make the new card, after two releases.
+        """Issue the replacement card after two custodians have released their shares.
 
         Older cards are revoked.
         """

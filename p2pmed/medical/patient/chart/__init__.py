@@ -73,7 +73,7 @@ __all__ = [
 
 FUNCTION: Final = Function(
     name="chart",
-    help="what is true of a patient today",
+    help="show a patient's current chart",
     service="p2pmed.medical.patient.chart.service:Charts",
     attribute="charts",
     context="records",

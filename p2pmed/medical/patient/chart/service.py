@@ -66,7 +66,7 @@ class Charts:
 
     @act(example="3f2a", words=words.chart, reads=True)
     async def show(self, patient: Patient) -> PatientChart:
-        """What is true of a patient today."""
+        """Show a patient's current chart."""
         opened, day = await self.open(patient), today(self._node)
         who, chart = describe_person(opened.registration, day.isoformat()), self.of(opened)
         age, pregnancy, weight = chart.age, chart.pregnancy, chart.weight

@@ -469,7 +469,7 @@ class Consent:
         request: RequestId = b"",
         card: Card | None = None,
     ) -> Receipt:
-        """Let another device or facility read.
+        """Grant read access to another device or facility.
 
         With ``request``, what was asked for, until when it was asked for, unless told otherwise.
         """
@@ -501,7 +501,7 @@ class Consent:
         ] = False,
         card: Card | None = None,
     ) -> Receipt:
-        """Stop somebody reading a patient's record, with new keys.
+        """Revoke access to a patient's record, and rotate its keys.
 
         Its reader opens nothing here any more, and nothing new anywhere. The last one by which
         this device reads ends only with ``own``: it could not give it back.
@@ -580,7 +580,7 @@ class Consent:
         until_ms: LeaveEnd = 0,
         may_hand_on: Annotated[bool, Says(help="the guardian may name another")] = False,
     ) -> Delegated:
-        """Make a guardian, with both cards."""
+        """Appoint a guardian; both cards are needed."""
         if card is None:
             raise ConfigError("the patient's card is needed", hint="give --card")
         guardian: Hand = guardian_card
@@ -617,7 +617,7 @@ class Consent:
         until_ms: LeaveEnd = 0,
         words: Words = "",
     ) -> Receipt:
-        """Ask for leave to read."""
+        """Request permission to read."""
         wanted = tuple(categories) or EVERY_CATEGORY
         return await self.requests.ask(
             patient, wanted, purpose=purpose, until_ms=until_ms, words=words

@@ -97,7 +97,7 @@ class Disputes:
         ] = None,
         card: Card | None = None,
     ) -> Raised:
-        """The patient questions a record."""
+        """Record that the patient disputes a record."""
         if card is None:
             raise ConfigError("the patient's card is needed", hint="give --card FILE, or --card -")
         with at_hand(self._node, ward or card.patient, card) as hand:
@@ -112,7 +112,7 @@ class Disputes:
         self,
         patient: Annotated[Patient | None, Says(help="of this one, answered ones too")] = None,
     ) -> DisputesFound:
-        """What patients question, the oldest first."""
+        """List patients' disputes, the oldest first."""
         found = await (self.waiting() if patient is None else self.of(patient))
         return DisputesFound(tuple(map(self._row, found)))
 

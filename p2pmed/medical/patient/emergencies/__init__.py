@@ -13,7 +13,7 @@ __all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="emergency",
-    help="open a record by two people's word",
+    help="emergency access to a record, approved by two people",
     service="p2pmed.medical.patient.emergencies.service:Emergencies",
     attribute="emergency",
     context="records",

@@ -488,7 +488,7 @@ class Emergencies:
             Categories, Says(option="exclude", help="a category that stays shut")
         ] = (),
     ) -> Admitted:
-        """Let the key open patients who were here before it.
+        """Extend the emergency key to patients who were registered before it.
 
         With ``all``, everybody whose consent this device manages; what a patient excluded before
         stays excluded. Whoever may have excluded something that cannot be read here is left out.
@@ -531,7 +531,7 @@ class Emergencies:
         minutes: Minutes = 60,
         people: Annotated[People, Says(help="the two who open it")],
     ) -> EmergencyRow:
-        """Open a record by two people's word, for hours."""
+        """Open a record for some hours, with two people's approval."""
         if len(people) < 2:
             raise ConfigError("key files of two people are needed", hint="give --person twice")
         event = await self.open(
@@ -558,7 +558,7 @@ class Emergencies:
         ] = 300,
         people: Signer = (),
     ) -> Seconded | Waiting:
-        """Ask a colleague at another device to be the second.
+        """Ask a colleague at another device for the second approval.
 
         The record opens here if one agrees in time.
         """
@@ -606,7 +606,7 @@ class Emergencies:
 
     @act(name="holder", words=holder)
     def code(self) -> HolderCode:
-        """Your code, to become a holder of the key."""
+        """Show your code for becoming a holder of the emergency key."""
         who = self._node.sessions.status()
         if not who["person"]:
             raise ConfigError(

@@ -10,7 +10,7 @@ __all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="erase",
-    help="destroy what opens a record, everywhere",
+    help="erase records on every node by destroying their keys",
     service="p2pmed.medical.patient.erasure.service:Erasure",
     attribute="erasure",
     context="records",

@@ -123,7 +123,7 @@ class Erasure:
         by: Spoken = None,
         people: Two = (),
     ) -> ErasureRow:
-        """Delete everything about a patient, for good.
+        """Permanently delete everything about a patient.
 
         The patient's card says it, or a guardian's; else two people do, of whom one may be who is
         unlocked. Raises as ``shred``, and ``ConfigError`` unless it is ``for_good``.
@@ -149,7 +149,7 @@ class Erasure:
         by: Spoken = None,
         people: Two = (),
     ) -> ErasureRow:
-        """Delete single records with all their versions, for good.
+        """Permanently delete single records with all their versions.
 
         As ``erase_patient``.
         """
@@ -191,7 +191,7 @@ class Erasure:
     def overview(
         self, patient: Annotated[Patient, Says(help="of one patient")] = b""
     ) -> AllErasures:
-        """What was erased, and who has not answered yet."""
+        """List erasures, and the devices that have not confirmed them."""
         return AllErasures(tuple(_row(each) for each in self.known(patient)))
 
     async def shred(

@@ -59,7 +59,7 @@ class Linking:
         *,
         score: Annotated[int, Says(help="the least, of 100", limit=100)] = CANDIDATE_SCORE_MIN,
     ) -> Candidates:
-        """Pairs that may be one person.
+        """List registrations that may be the same person.
 
         Whomever this device may open is made comparable first. Raises as ``candidates``.
         """
@@ -108,7 +108,7 @@ class Linking:
         *,
         reason: ReasonCode,
     ) -> Receipt:
-        """Take a link back."""
+        """Undo a link."""
         held = [each.id for each in self.links(patient) if each.in_force]
         return await self.unlink(
             find_one(held, link, "link", "see `p2pmed link show`"), reason=reason

@@ -13,7 +13,7 @@ __all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="patient",
-    help="register, read, share",
+    help="register patients, read and share their records",
     service="p2pmed.medical.patient.registration.service:Registration",
     attribute="registration",
     aliases=("patients",),

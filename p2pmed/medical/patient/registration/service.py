@@ -516,7 +516,7 @@ class Registration:
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
     ) -> Corrected:
-        """Put right who a patient is."""
+        """Correct a patient's demographics."""
         days = self._node.desk.days
         change = fhir or correction(typed, days, ahead=clock_behind, renamed=renamed)
         reason = "renamed" if renamed else "corrected"
@@ -620,7 +620,7 @@ class Registration:
         dispute: Settled = b"",
         **sure: Unpack[Sure],
     ) -> Amended:
-        """Put a new version in a record's place."""
+        """Amend a record with a new version."""
         earlier = rivals_of(self._node.state(), record)
         receipt = await self.amend(record, fhir, reason=reason, answers=dispute, **sure)
         is_person = self._node.people.is_about(receipt.entry)  # corrections of a person add up

@@ -12,7 +12,7 @@ __all__ = ["FUNCTION", "PersonFound", "alike"]
 
 FUNCTION: Final = Function(
     name="find",
-    help="search sealed records",
+    help="search encrypted records",
     service="p2pmed.medical.patient.search.service:Search",
     attribute="search",
     context="records",

@@ -316,7 +316,7 @@ class Search:
         phone: Annotated[str, Says(limit=64)] = "",
         limit: Annotated[int, Says(help="so many of the surest", limit=FOUND_MAX)] = 20,
     ) -> PeopleFound:
-        """People, in any script.
+        """Find patients, in any script.
 
         The birth date is in the clinic's calendar. Raises as ``patients``.
         """
@@ -365,7 +365,7 @@ class Search:
         ] = "",
         limit: Annotated[int, Says(help="so many at most", limit=FOUND_MAX)] = FOUND_MAX,
     ) -> RecordsFound:
-        """Records by a code."""
+        """Find records by a code."""
         found = await self.records(code=code, drug=drug, limit=limit)
         return RecordsFound(tuple(RecordFound(patient=r.patient, record=r.record) for r in found))
 
@@ -398,7 +398,7 @@ class Search:
     async def expel(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> PutOut:
-        """Shut a device out of the search, with new index keys for all others."""
+        """Exclude a device from the search, and rotate the index keys."""
         where = self.keys.own_place() if place is None else place
         receipt = await self.keys.expel(_use(linkage), where, self._reader(device))
         again = await (self._node.linking.encode() if linkage else self.index())

@@ -272,7 +272,7 @@ class Timelines:
 
     @act(name="show", example="3f2a 77c0", reads=True, words=words.shown)
     async def in_full(self, patient: Patient, record: PatientRecord) -> ShownRecord:
-        """All that one record says."""
+        """Show one record in full."""
         node = self._node
         items = await self.of(patient, person=True, only={record})
         [item] = items

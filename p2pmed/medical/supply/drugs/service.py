@@ -146,7 +146,7 @@ class Drugs:
             DeviceKey | None, Says(help="the manufacturer's device (default: this one)")
         ] = None,
     ) -> TakenIn:
-        """Take packs into the ledger."""
+        """Register new packs in the ledger."""
         needed = ("lot", "expiry")
         code = read_code(self._desk, gtin, serial=serial, lot=lot, expiry=expiry, needed=needed)
         packs = (code.serial,) if code.serial else _numbered(serials, count, prefix)
@@ -247,7 +247,7 @@ class Drugs:
         lot: str | None,
         reason: ReasonCode,
     ) -> RecalledLot:
-        """Stop a lot: nothing of it may be handed out any more.
+        """Recall a lot: none of it may be dispensed.
 
         Its manufacturer, a county, an authority or a regulator can. Others set its packs aside.
         """
@@ -334,7 +334,7 @@ class Drugs:
         second: Second = (),
         card: Card | None = None,
     ) -> HandedOut:
-        """Hand a pack to a patient, or some of what is in it.
+        """Dispense a pack, or part of one, to a patient.
 
         Other members learn that it was handed out, and not to whom. It stands in the patient's
         record where a key for medicines is here, or the patient's card. Raises ``ConfigError`` if

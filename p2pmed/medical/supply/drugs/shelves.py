@@ -227,7 +227,7 @@ class Shelves:
     def expiring(
         self, *, days: Annotated[int, Says(help="look so far ahead", limit=3_660)] = SOON_DAYS
     ) -> Ending:
-        """What on this shelf ends soon, or has ended."""
+        """List packs here that expire soon or have expired."""
         until = day_text(self._desk.days.this_day() + days)
         lots = lots_on(self._desk, shelf_of(self._desk.state(), self._desk.key))
         soon = [lot for lot in lots if lot.expiry is not None and lot.expiry <= until]
@@ -247,7 +247,7 @@ class Shelves:
         *,
         days: Annotated[int, Says(help="that the treatment takes", limit=1_000)] = 1,
     ) -> Picks:
-        """Which packs to take: what ends first, unless the treatment is longer."""
+        """Pick packs: first to expire first, unless the treatment lasts longer."""
         return picks(self._desk, read_code(self._desk, gtin).gtin, quantity, days)
 
     @act(example="77c0", words=words.handed_over)

@@ -127,7 +127,7 @@ __all__ = [
 
 FUNCTION: Final = Function(
     name="stock",
-    help="what lies where: receive, move, count",
+    help="stock by location: receive, move, count",
     service="p2pmed.medical.supply.stockbook.service:Stockbook",
     attribute="stockbook",
     aliases=("stock",),

@@ -140,7 +140,7 @@ class Stockbook:
 
     @act(example="gloves-m 200")
     async def least(self, item: Item, quantity: Amount) -> Receipt:
-        """Say how much of an item the store here should always have."""
+        """Set the minimum stock of an item here."""
         goods = await self._goods(item)
         return await write(
             self._desk, StockLevel(item=goods.code, least=read_quantity(quantity, goods.item))
@@ -161,7 +161,7 @@ class Stockbook:
         evidence: Evidence = "",
         day: Day | None = None,
     ) -> Moved:
-        """Goods have come into the store."""
+        """Receive goods into the store."""
         place = own_place(self._desk)
         goods = await self._goods(item, lot, expiry)
         source = End(place=place, kind=Kept.WAY if sent else Kept.OUTSIDE)
@@ -279,7 +279,7 @@ class Stockbook:
         reason: Annotated[Why, Says(help="if it differs from the book")] = Why.COUNT,
         evidence: Evidence = "",
     ) -> CountedShelf:
-        """So much lies on a shelf: the book follows, and keeps the difference."""
+        """Record a stock count; the stock book is adjusted, and keeps the difference."""
         desk, place = self._desk, own_place(self._desk)
         end, goods = find_end(desk, at, place), await self._goods(item, lot)
         if end.kind not in SHELVES:

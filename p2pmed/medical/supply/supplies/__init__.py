@@ -18,7 +18,7 @@ __all__ = ["FUNCTION"]
 
 FUNCTION: Final = Function(
     name="supplies",
-    help="gifts: pledge, accept, allocate, follow",
+    help="donations: pledge, accept, allocate, track",
     service="p2pmed.medical.supply.supplies.service:Supplies",
     attribute="supplies",
     public=True,

@@ -75,7 +75,7 @@ class Supplies:
 
     @act(words=words.listed)
     def gifts(self) -> Gifts:
-        """Gifts to this place, how far each is, and who asks for some."""
+        """List donations to this facility, their status and requests."""
         return Gifts(tuple(gifts_here(self._desk)))
 
     @act(example='"Rotary Kengtung" net=200 --fact asked-for', words=words.pledged)
@@ -98,7 +98,7 @@ class Supplies:
         ] = (),
         place: Annotated[str, Says(help="to which it is given (default: this one)")] = "",
     ) -> Pledge:
-        """Somebody wants to give something: note it before it travels."""
+        """Record a pledged donation before it is shipped."""
         desk = self._desk
         body = built(
             lambda: GiftPledge(
@@ -133,7 +133,7 @@ class Supplies:
         *,
         reason: Annotated[str, Says(help="if something speaks against it", limit=160)] = "",
     ) -> Decided:
-        """Accept a gift; what speaks against it needs a reason."""
+        """Accept a donation; a reason is needed to override a warning."""
         row = self._row(gift)
         found = against(self._desk, row.pledge)
         if found and not reason.strip():
@@ -146,7 +146,7 @@ class Supplies:
     async def decline(
         self, gift: GiftId, reason: Annotated[str, Says(help="the giver is told", limit=160)]
     ) -> Decided:
-        """Decline a gift."""
+        """Decline a donation."""
         return await self._decide(gift, self._row(gift), accepted=False, reason=reason, found=())
 
     async def _decide(
@@ -169,7 +169,7 @@ class Supplies:
         expiry: Annotated[str, Says(help="the last day of use, as the pack shows it")] = "",
         evidence: Annotated[str, Says(help="such as a delivery note's number", limit=160)] = "",
     ) -> Moved:
-        """Some of a gift has come."""
+        """Receive part or all of a donation."""
         row, place = self._row(gift), own_place(self._desk)
         if not row.accepted:
             raise ConfigError(GiftRefusal.NOT_ACCEPTED.meaning, hint="`p2pmed supplies accept`")
@@ -192,7 +192,7 @@ class Supplies:
 
     @act(example='3f2a91c7 net 20 "ward 2"')
     async def request(self, gift: GiftId, item: Item, quantity: Amount, to: EndTyped) -> Receipt:
-        """Ask for some of a gift; another person approves it."""
+        """Request part of a donation; another person approves it."""
         goods, end = find_goods(self._desk, item), self._end(to)
         wanted = read_quantity(quantity, goods.item)
         self._refuse_ward(self._row(gift), end)
@@ -207,7 +207,7 @@ class Supplies:
         *,
         second: Second = (),
     ) -> Allocated:
-        """Let somebody else who asked have some of a gift."""
+        """Approve another person's request for part of a donation."""
         state = self._desk.state()
         row = REQUESTS.get(state, request)
         assert row is not None  # it was found
@@ -224,7 +224,7 @@ class Supplies:
 
     @act(example="3f2a91c7 net 50 shan/north", words=words.allocated)
     async def quota(self, gift: GiftId, item: Item, quantity: Amount, place: EndTyped) -> Allocated:
-        """Let another place use so much of a gift without asking, also while it is cut off."""
+        """Give another facility a quota of a donation, which it can use offline."""
         goods, end = find_goods(self._desk, item), self._end(place)
         if end.place == own_place(self._desk):
             raise ConfigError(

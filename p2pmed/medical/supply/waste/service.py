@@ -146,7 +146,7 @@ class Waste:
         at: When = None,
         second: Second = (),
     ) -> HandedOver:
-        """Bags have come: the second signature, by another person than the first."""
+        """Receive bags; the second signature must be another person's."""
         desk, row = self._desk, GIVEN.get(self._desk.state(), hand_over)
         assert row is not None  # it was found
         rows = [(bag, found) for bag in row.give.bags if (found := BAGS.get(desk.state(), bag))]
