@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from p2pmed.sentences import say, say_count
+from p2pmed.sentences import error_text, say, say_count
 from p2pmed.web.catalogues import catalogue
 from p2pmed.web.pages.languages import Language
 from tests.medical.care.prescriptions.test_pages import _patient
@@ -38,15 +38,15 @@ def test_a_refusal_says_its_field_and_its_noun_in_the_language() -> None:
     """An error is made of a name and a sentence, and a question may have a colon itself."""
     arabic = catalogue("ar")
     for english, name in (
-        ("birth date: not a date", "تاريخ الميلاد: "),
+        (error_text(say("{0}: not a date", "birth date")), "تاريخ الميلاد: "),
         ("Surgeon: the critical steps are told: not answered", "الجرّاح: أخبر الفريق"),
     ):
         assert arabic.told(english).startswith(name)
     for english in (
-        "0 vials have a number that begins with ffff",
-        "prescription: at least 4 digits of its number are needed",
+        error_text(say("{0} vials have a number that begins with {1}", 0, "ffff")),
+        error_text(say("{0}: at least {1} digits of its number are needed", "prescription", 4)),
         "age: not an age",
-        "date of death: 2050-01-01 is still to come",
+        error_text(say("{0}: {1} is still to come", "date of death", "2050-01-01")),
         "Let one of these write it: authority, county.",
         "Measles-rubella, lot mr1: 9 of 10 doses left",
     ):

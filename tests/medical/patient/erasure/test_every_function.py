@@ -113,7 +113,7 @@ async def story(
     link = await node.linking.link(patient, twin, reason="same-card")
     await node.linking.undo(patient, link.id.hex(), reason="mistake")
     yield "patient.linking"
-    (folder / "more.json").write_bytes(resource("Condition", subject={"display": WORD}))
+    (folder / "more.json").write_bytes(resource("Condition", subject={"reference": "Patient/7"}))
     await ask(node, "import.fhir", paths=[str(folder / "more.json")], patient=patient.hex())
     (folder / "more.json").unlink()
     await node.visits.arrive(patient, reasons=(WORD,))
