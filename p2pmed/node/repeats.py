@@ -26,7 +26,7 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.functions.hooks import Erased
     from p2pmed.ledger.drafts import Draft, LocalRows
-    from p2pmed.node.node import Node
+    from p2pmed.node.ports import Machine
 
 NOTES: Final = b"once."
 ANSWERS: Final = b"answer."
@@ -50,7 +50,7 @@ class Before(Discreet, kw_only=True):
 class Attempt:
     """One request while it is served."""
 
-    def __init__(self, node: Node, key: bytes, digest: bytes) -> None:
+    def __init__(self, node: Machine, key: bytes, digest: bytes) -> None:
         self.node, self.key, self.digest = node, key, digest
         self.ends: list[bytes] = []
         """Keys of rows that are deleted with the first booking, such as a draft's."""
@@ -72,7 +72,7 @@ _running: Final[dict[bytes, tuple[bytes, asyncio.Event]]] = {}
 _attempt: Final[ContextVar[Attempt | None]] = ContextVar("attempt", default=None)
 
 
-def noting(node: Node, drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
+def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
     """``local``, with the note of the request for which ``drafts`` are submitted."""
     attempt = _attempt.get()
     if attempt is None or attempt.is_over or attempt.node is not node:
@@ -86,7 +86,7 @@ def noting(node: Node, drafts: Sequence[Draft], local: LocalRows | None) -> Loca
     ]
 
 
-def _is_by_the_way(node: Node, draft: Draft) -> bool:
+def _is_by_the_way(node: Machine, draft: Draft) -> bool:
     if callable(draft.body):
         return False
     return node.inner.replica.registry.of(draft.body).name.startswith(BY_THE_WAY)
@@ -102,7 +102,7 @@ def erase(erased: Erased) -> None:
 class Repeats:
     """The requests of the last week that booked something."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Machine) -> None:
         self._node = node
         self._secret = derive(node.keys.signing_seed, salt=b"", info=b"p2pmed requests")[:32]
         self._swept_ms = 0

@@ -404,6 +404,22 @@ class Sessions:
         finally:
             vault.end()
 
+    @contextlib.asynccontextmanager
+    async def visiting(self, words: str, name: str) -> AsyncIterator[None]:
+        """Work for a colleague who types their PIN at this screen, while the block runs.
+
+        Raises as ``unlock``.
+        """
+        self.must_be_open()
+        async with self._changing:
+            who = self._joined(*await self._opened(words, name, by_pin=self.is_pin(words, name)))
+        try:
+            with self.serving(who):
+                yield
+        finally:
+            if not who.on_pages and who is not self._terminal:
+                self.sign_out(who)
+
     def is_pin(self, words: str, name: str) -> bool:
         """Whether somebody who has a PIN typed digits only."""
         file, _ = files.file_of(self.folder, name)

@@ -35,6 +35,7 @@ class StaffRole(StrEnum):
     NURSE = "nurse"
     PRESCRIBER = "prescriber"
     PHARMACIST = "pharmacist"
+    STOREKEEPER = "storekeeper"
     ADMINISTRATOR = "administrator"
 
 
@@ -48,6 +49,7 @@ PRESCRIBER: Final = (StaffRole.PRESCRIBER,)
 CARE: Final = (StaffRole.NURSE, *PRESCRIBER)
 DESK: Final = (StaffRole.RECEPTION, *CARE)
 COUNTER: Final = (*CARE, StaffRole.PHARMACIST)
+STORE: Final = (*COUNTER, StaffRole.STOREKEEPER, *ADMINISTRATOR)
 
 ALWAYS: Final = "export.* bundle.* backup.* audit.* case.export evidence.export staff.*"
 """Acts that are held against the table though they write no transaction and have no button."""
@@ -62,8 +64,8 @@ TABLE: Final[_Table] = (
     ((*DESK, StaffRole.PHARMACIST, *ADMINISTRATOR), "claim.submit claim.withdraw"),
     (PRESCRIBER, "medicines.confirm"),
     (COUNTER, "prescription.* drugs.dispense medicines.give medicines.undo"),
-    ((*COUNTER, *ADMINISTRATOR), "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
-    ((*COUNTER, *ADMINISTRATOR), "price.* medicines.*"),
+    (STORE, "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
+    (STORE, "price.* medicines.*"),
     (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
     (CARE, "episodes.* consult.* surgery.* forms.* pathways.* import.card"),
 )
@@ -75,7 +77,7 @@ READING: Final[_Table] = (
     (CARE, "patient.timeline patient.disputes find.record card.emergency proofs.* phone.waiting"),
     (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations"),
     (CARE, "vaccines.due vaccines.day"),
-    ((*COUNTER, *ADMINISTRATOR), "vaccines.events"),
+    (STORE, "vaccines.events"),
 )
 """Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""
 
@@ -108,13 +110,18 @@ def _fits(operation: str, patterns: str) -> bool:
     return any(fnmatchcase(operation, each) for each in patterns.split())
 
 
+def own_roles(sessions: Sessions) -> tuple[StaffRole, ...]:
+    """The roles of the person for whom this task works; none if that person is not limited."""
+    if not (person := sessions.actor) or not (roles := roles_at(sessions.folder)):
+        return ()
+    return next(
+        (roles.get(file.name, ()) for file in sessions.staff() if file.person == person), ()
+    )
+
+
 def has_role(sessions: Sessions, needed: Collection[StaffRole]) -> bool:
     """Whether the person for whom this task works has one of these roles, or is not limited."""
-    if needed == ANYBODY or not (person := sessions.actor):
-        return True
-    if not (roles := roles_at(sessions.folder)):
-        return True
-    own = next((roles.get(file.name) for file in sessions.staff() if file.person == person), ())
+    own = () if needed == ANYBODY else own_roles(sessions)
     return not own or not set(own).isdisjoint(needed)
 
 

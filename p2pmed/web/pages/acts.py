@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from itertools import islice
 from typing import Any, TypeAlias
 
 from aiohttp import web
@@ -19,8 +20,9 @@ from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions
 from p2pmed.node.operations import Arguments, carry_out
-from p2pmed.node.staff_roles import allowed_for, require_role
+from p2pmed.node.staff_roles import ANYBODY, allowed_for, own_roles, require_role
 from p2pmed.sentences import joined, say
+from p2pmed.web.pages import pickers
 from p2pmed.web.pages.field_words import asked, called, offered, passed_over
 from p2pmed.web.pages.outcomes import outcome
 from p2pmed.web.pages.site import Site
@@ -34,12 +36,31 @@ def add_acts(site: Site) -> None:
     """The list of acts at ``/acts``, and a form for each."""
 
     async def listed(request: web.Request) -> web.StreamResponse:
-        own = member(site.node.state(), site.node.key)
+        own, words = (
+            member(site.node.state(), site.node.key),
+            (await request.post()).get("look", ""),
+        )
+        roles = set(own_roles(site.node.sessions) or ANYBODY)
+        handle = request.query.get("for", "")
         here, elsewhere = list[Listed](), list[Listed]()
         for each in site.node.offered():
+            acts = [
+                act
+                for act in each.acts()
+                if roles.intersection(allowed_for(act))
+                and (not handle or any(map(pickers.is_patient, act.parameters)))
+            ]
             needed = own is None or each.is_offered(own.roles, ())
-            (here if needed else elsewhere).append((each, list(each.acts())))
-        return site.show(request, "acts.html", here=here, elsewhere=elsewhere)
+            (here if needed else elsewhere).append((each, acts))
+        return site.show(
+            request,
+            "acts.html",
+            here=here,
+            elsewhere=elsewhere,
+            look=str(words).strip(),
+            fits=partial(_fits, str(words)),
+            chosen=handle if handle in site.handles else "",
+        )
 
     async def form(request: web.Request) -> web.StreamResponse:
         function, act = _act(site, request)
@@ -48,14 +69,22 @@ def add_acts(site: Site) -> None:
             for each in act.parameters
             if each.usual is not None and not asked(act, each)
         }
-        return _form(site, request, function, act, usual, "")
+        for each in islice(filter(pickers.is_patient, act.parameters), 1):
+            usual[pickers.CHOSEN.format(each.name)] = request.query.get("for", "")
+        return await _form(site, request, function, act, usual, "")
 
     async def done(request: web.Request) -> web.StreamResponse:
         async with sent(request) as form:
             return await _done(site, request, form)
 
-    site.add("/acts", listed)
+    site.add("/acts", listed, changes=listed)
     site.add("/acts/{operation}", form, changes=done)
+
+
+def _fits(words: str, *texts: str) -> bool:
+    """Whether each of ``words`` stands in one of ``texts``."""
+    whole = " ".join(texts).casefold()
+    return all(word in whole for word in words.casefold().split())
 
 
 def _act(site: Site, request: web.Request) -> tuple[Function, Act]:
@@ -69,7 +98,7 @@ def _act(site: Site, request: web.Request) -> tuple[Function, Act]:
     raise web.HTTPNotFound
 
 
-def _form(
+async def _form(
     site: Site,
     request: web.Request,
     function: Function,
@@ -77,7 +106,18 @@ def _form(
     given: Mapping[str, Any],
     fault: str,
     asks: Sequence[str] = (),
+    *,
+    is_unclear: bool = False,
 ) -> web.StreamResponse:
+    given, patients = dict(given), {}
+    for each in filter(pickers.is_patient, act.parameters):
+        chosen, typed = pickers.CHOSEN.format(each.name), given.get(each.name, "").strip()
+        patients[each.name] = await pickers.patients_for(
+            site, typed if is_unclear else "", "" if typed else given.get(chosen, "")
+        )
+        if typed and patients[each.name]:  # nobody is chosen for being likelier
+            given |= {each.name: "", chosen: ""}
+            fault = say("which of these is it?")
     return site.show(
         request,
         "act.html",
@@ -88,6 +128,9 @@ def _form(
         fault=fault,
         asks=asks,
         kind=_kind,
+        patients=patients,
+        options=partial(pickers.options, site.node, act),
+        suggestions=partial(pickers.suggestions, site.node, act),
         fields=sorted(act.parameters, key=lambda each: each.is_document and not each.needed),
         called=partial(called, act),
         offered=offered,
@@ -123,9 +166,15 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
     given: dict[str, Any] = {
         each.name: form.texts.getall(each.name, [])
         if _kind(each) == "choices"
+        else "\n".join(form.texts.getall(each.name, []))
+        if each.many
         else form.texts.get(each.name, "")
         for each in shown
     }
+    picked = {
+        each.name: pickers.CHOSEN.format(each.name) for each in shown if pickers.is_patient(each)
+    }
+    given |= {field: form.texts.get(field, "") for field in picked.values()}
     try:
         for each in shown:
             if each.is_document and each.name in form.files:
@@ -135,16 +184,21 @@ async def _done(site: Site, request: web.Request, form: Sent) -> web.StreamRespo
         if passed_over(act, given):
             raise ConfigError("choose one of the answers")
         values = {each.name: _value(each, given[each.name], form) for each in shown}
+        for name, field in picked.items():
+            if given[field] and not values[name]:
+                values[name] = site.handles.patient(given[field]).hex()
         pins = [each.pin for each in shown if each.says.form == "card"]
         values |= {name: form.texts.get(name, "") for name in pins}  # never shown again
         given |= {each.name: "" for each in shown if _kind(each) == "secret"}
         asks = await _asked_first(site, function, act, values)
         if asks and form.texts.get("agreed", "") != "; ".join(asks):  # or it was changed since
-            return _form(site, request, function, act, given, "", asks)
+            return await _form(site, request, function, act, given, "", asks)
         arguments = Arguments(values)  # its only paths are those of files that came along
         answer = await carry_out(function, act, site.node, arguments, lambda progress: None)
     except P2pmedError as error:
-        return _form(site, request, function, act, given, error.with_hint)
+        return await _form(
+            site, request, function, act, given, error.with_hint, is_unclear=bool(error.patients)
+        )
     told = await outcome(site, act, answer)
     return site.show(request, "answer.html", function=function, act=act, answer=answer, **told)
 

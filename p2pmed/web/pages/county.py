@@ -13,6 +13,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.columns import money
+from p2pmed.functions.function import Act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.insurance.claims.adjudication import PRODUCTS
 from p2pmed.medical.insurance.claims.answers import AllClaims, Claim
@@ -24,10 +25,12 @@ from p2pmed.medical.supply.drugs.rows import LOTS
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
+from p2pmed.node.staff_roles import ADMINISTRATOR, allowed_for
 from p2pmed.values import Value
 from p2pmed.web.pages.mesh import news_of
 from p2pmed.web.pages.rights import may_write
 from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.tables import tables_of
 
 SILENT_DAYS: Final = 3
 WEEK_MS: Final = 7 * DAY_MS
@@ -144,6 +147,8 @@ def _page(
         may_sign=may_write(node, "product.approve"),
         may_settle=may_write(node, "claim.adjudicate"),
         may_recall=may_write(node, "drug.recall"),
+        may_insure=may_write(node, "policy.issue"),
+        tables=_to_publish(site),
         stopped=stopped,
         typed=typed or {},
         recalled=_recalled(node),
@@ -154,6 +159,17 @@ def _page(
         settled=settled,
         refused=refused or [],
     )
+
+
+def _to_publish(site: Site) -> list[Act]:
+    """The tables that a county publishes for the places below it."""
+    if not may_write(site.node, "price.list"):
+        return []
+    return [
+        act
+        for act, _, _ in tables_of(site).values()
+        if allowed_for(act) == ADMINISTRATOR and act.writes and act.function != "claim"
+    ]
 
 
 def _contracts(node: Node) -> list[Contract]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Final
 
 from p2pmed.node.functions import functions
@@ -27,7 +28,10 @@ ACTS: Final = {
     "/starter": "medicines.adopt",
     "/starter/confirm": "medicines.confirm",
     "/dispense": "prescription.give",
-    "/medicines": "drugs.dispense",
+    "/medicines": "drugs.commission",
+    "/store": "drugs.ship",
+    "/p/{handle}/emergency": "emergency.ask",
+    "/p/{handle}/insure": "claim.submit",
     "/shelf": "stock.move",
     "/cold": "cold.read",
     "/supplies": "supplies.receive",
@@ -40,16 +44,30 @@ ACTS: Final = {
 }
 OPEN: Final = frozenset(
     {"/find", "/codes", "/certificate", "/p/{handle}", "/patients", "/smart/authorize"}
-    | {"/drafts", "/tables/{operation}", "/acts/{operation}"}
+    | {"/drafts", "/emergencies", "/acts", "/tables/{operation}", "/acts/{operation}"}
 )
-"""Forms that only look something up; the last is held against its own act."""
-CLINICAL: Final = ("/p/", "/refer", "/consult", "/theatre", "/vaccines", "/phones", "/smart/")
+"""Forms that only look something up; or whose pages hold each button against its act."""
+CLINICAL: Final = (
+    "/p/",
+    "/ward",
+    "/refer",
+    "/consult",
+    "/theatre",
+    "/vaccines",
+    "/phones",
+    "/smart/",
+)
 """How the addresses begin that show a record."""
 
 
 def act_of(path: str) -> str:
     """Empty if anybody may send the form; one that is not listed is for those who treat."""
     return "" if path in OPEN else ACTS.get(path, "visits.record")
+
+
+def act_for(path: str, query: Collection[str]) -> str:
+    """The act of a storeroom's form that gives something to a patient; else empty."""
+    return "drugs.dispense" if path in ("/medicines", "/supplies") and "for" in query else ""
 
 
 def readers_of(path: str) -> tuple[StaffRole, ...]:
@@ -60,4 +78,6 @@ def readers_of(path: str) -> tuple[StaffRole, ...]:
         return allowed(ACTS[path])
     if path == "/dispense":
         return COUNTER
+    if path == "/emergencies":
+        return (*CARE, StaffRole.ADMINISTRATOR)
     return CARE if path.startswith(CLINICAL) else ANYBODY

@@ -13,11 +13,12 @@ from p2pmed.web.pages.find import add_finding
 from p2pmed.web.pages.mesh import add_mesh
 from p2pmed.web.pages.own import add_own
 from p2pmed.web.pages.record import add_record
-from p2pmed.web.pages.rights import desk_of
+from p2pmed.web.pages.rights import desks_of
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.smart import add_smart
 from p2pmed.web.pages.tables import add_tables
 from p2pmed.web.pages.today import Saved, add_today
+from p2pmed.web.pages.ward import add_ward
 
 
 def add_pages(app: web.Application, node: Node) -> Site:
@@ -29,6 +30,7 @@ def add_pages(app: web.Application, node: Node) -> Site:
     add_today(site, site.shared(Saved))
     add_mesh(site)
     add_county(site)
+    add_ward(site)
     add_own(site)
     for function in site.functions:
         for name in function.pages:
@@ -38,7 +40,7 @@ def add_pages(app: web.Application, node: Node) -> Site:
     add_smart(site, app)
 
     async def first(request: web.Request) -> web.StreamResponse:
-        raise web.HTTPSeeOther(desk_of(node))
+        raise web.HTTPSeeOther(desks_of(node)[0])
 
     site.add("/", first)
     return site

@@ -27,12 +27,15 @@ from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.cards import card_row
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.emergency import emergency_of
+from p2pmed.medical.record.keyring import EVERY_CATEGORY, Category
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.supply.drugs.answers import CheckedPack
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet, Value
+from p2pmed.web.pages.field_words import ALIKE
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.person import person_of
 from p2pmed.web.pages.photos import posted
@@ -41,6 +44,9 @@ from p2pmed.web.pages.story import is_aside, story, told
 
 IDLE_S: Final = 180.0
 """Without a touch for so long, whoever held the card has gone."""
+PARTS: Final = tuple(each for each in EVERY_CATEGORY if each is not Category.DEMOGRAPHICS)
+"""What a patient opens one by one; who it is goes with each of them."""
+DAYS: Final = {"7": 7, "365": 365}
 ENTRIES: Final = 30
 READERS: Final = 20
 SEARCHES: Final = 256
@@ -63,6 +69,8 @@ class Allowed(Discreet, kw_only=True):
     who: str
     place: str
     until_ms: int
+    parts: tuple[Category, ...]
+    """Empty for the whole record, and where that is not known here."""
     is_emergency: bool
     is_here: bool
     """It is this clinic, which could write nothing more."""
@@ -176,8 +184,14 @@ async def _do(site: Site, hand: Hand, form: dict[str, str]) -> None:
         case "allow":
             if not form.get("place"):
                 raise ConfigError("who may see it?", hint="choose a clinic or a hospital")
+            parts = [each for each in PARTS if f"part {each}" in form]
+            if "some" in form and not parts:
+                raise ConfigError("what may they see?", hint="tick at least one part")
+            chosen = (Category.DEMOGRAPHICS, *parts) if "some" in form else EVERY_CATEGORY
+            days = DAYS.get(form.get("days", ""), 0)
+            until = node.desk.days.begins_ms(node.desk.days.this_day() + days + 1) if days else 0
             for key in facility_parties(node.desk, form["place"]):
-                await node.consent.grant(patient, key, by=hand)
+                await node.consent.grant(patient, key, by=hand, categories=chosen, until_ms=until)
 
 
 async def _record(
@@ -223,6 +237,9 @@ async def _record(
             for place, name in places_of(node).items()
             if place not in {each.place for each in allowed}
         },
+        parts=PARTS,
+        sensitive=SENSITIVE,
+        part_named=lambda each: ALIKE.get(each, each.replace("_", " ")),
         code=Markup(code),  # noqa: S704
         cover=cover,
         money=money,
@@ -260,6 +277,7 @@ def _allowed(node: Node, patient: bytes) -> Iterator[Allowed]:
             who=member.name if member else place,
             place=place,
             until_ms=each.until_ms,
+            parts=() if set(each.categories or PARTS) >= set(PARTS) else each.categories or (),
             is_emergency=bool(emergency),
             is_here=each.grantee in own,
         )

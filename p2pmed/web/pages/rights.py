@@ -4,12 +4,22 @@ from __future__ import annotations
 
 from typing import Final
 
+from p2pmed.functions.function import GOODS
 from p2pmed.identity.roles import Role
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.node.node import Node
+from p2pmed.node.staff_roles import ADMINISTRATOR, ANYBODY, DESK, PRESCRIBER, StaffRole, own_roles
 
 TREATING: Final = frozenset({Role.CLINIC, Role.HOSPITAL})
 OVERSEEING: Final = frozenset({Role.COUNTY, Role.INSURER})
+DESKS: Final = (
+    ("/ward", {Role.HOSPITAL}, PRESCRIBER, "refer"),
+    ("/today", TREATING, DESK, "visits"),
+    ("/county", OVERSEEING, ADMINISTRATOR, "claim"),
+    ("/dispense", {*TREATING, Role.PHARMACY}, (StaffRole.PHARMACIST,), "prescription"),
+    ("/store", GOODS, (StaffRole.STOREKEEPER,), "drugs"),
+)
+"""Each first page: at which devices, for which staff roles, and the function that it needs."""
 
 
 def is_of_here(node: Node, device: bytes) -> bool:
@@ -18,15 +28,16 @@ def is_of_here(node: Node, device: bytes) -> bool:
     return device == node.key or bool(own and other and own.place and own.place == other.place)
 
 
-def desk_of(node: Node) -> str:
-    """The page on which the work of this device's roles begins."""
-    own = _roles(node)
-    if own and own.isdisjoint(TREATING):
-        if Role.PHARMACY in own:
-            return "/dispense"
-        if oversees(node):
-            return "/county"
-    return "/today"
+def desks_of(node: Node) -> list[str]:
+    """The first pages of the work that this person does at this device, the likeliest first."""
+    own, roles = _roles(node) or {Role.CLINIC}, own_roles(node.sessions) or ANYBODY
+    offered = {each.name for each in node.offered()}
+    fit = [
+        path
+        for path, places, staff, function in DESKS
+        if not own.isdisjoint(places) and not set(roles).isdisjoint(staff) and function in offered
+    ]
+    return fit or ["/county" if oversees(node) else "/today" if "visits" in offered else "/mesh"]
 
 
 def oversees(node: Node) -> bool:
@@ -48,6 +59,15 @@ def may_write(node: Node, kind: str) -> bool:
         and own is not None
         and (not known.roles or not known.roles.isdisjoint(own.roles))
     )
+
+
+def members_with(node: Node, *roles: str) -> dict[bytes, str]:
+    """The names of the other devices that have one of ``roles``, by their keys."""
+    return {
+        key: row.name
+        for key, row in MEMBERS.scan(node.state())
+        if key != node.key and not row.revoked and not set(roles).isdisjoint(row.roles)
+    }
 
 
 def place_named(node: Node, place: str) -> str:

@@ -29,12 +29,12 @@ from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import allowed, has_role, require, require_role
 from p2pmed.web.guard import is_ours
 from p2pmed.web.pages.drafts import HEADER, Drafts, texts_sent
-from p2pmed.web.pages.duties import act_of, readers_of
+from p2pmed.web.pages.duties import act_for, act_of, readers_of
 from p2pmed.web.pages.handles import Handles, UnknownHandle
 from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 from p2pmed.web.pages.once import FIELD, Once, SentBefore, with_tokens
 from p2pmed.web.pages.person import Person, person_of
-from p2pmed.web.pages.rights import desk_of, place_named
+from p2pmed.web.pages.rights import desks_of, place_named
 from p2pmed.web.pages.uploads import take_choices
 from p2pmed.web.pages.visitors import Visitors
 
@@ -204,11 +204,12 @@ class Site:
             "reads_records": self.node.desk.reads_records(),
             "is_public": self._is_public(request.path),
             "closing": self.node.closing,
-            "desk": desk_of(self.node),
             "place_named": partial(place_named, self.node),
         }
         templates = self._templates(request)
         with self._serving(request):
+            known["desks"] = desks_of(self.node) if known["staff"] else []
+            known["asks_to_open"] = self._asks_to_open
             text = with_tokens(templates.get_template(template).render(known | words))
             if known["staff"] and status == web.HTTPOk.status_code:
                 text, restored = self.drafts.restored(request, text)
@@ -218,6 +219,13 @@ class Site:
                     )
                     text = text.replace(MAIN, MAIN + notice, 1)
         return web.Response(text=text, status=status, content_type="text/html")
+
+    def _asks_to_open(self) -> int:
+        """How many colleagues wait for this person to agree to an emergency."""
+        sessions = self.node.sessions
+        if not has_role(sessions, allowed("emergency.second")):
+            return 0
+        return sum(each.row.first != sessions.person for each in self.node.emergency.asks.waiting())
 
     def _serving(self, request: web.Request) -> AbstractContextManager[None]:
         return self.node.sessions.serving(self.visitors.who(request))
@@ -284,7 +292,7 @@ class Site:
                 # a booking or a prescription may follow any page: a pseudonym would tell whose
                 with self.node.sessions.hurrying(), self.node.reads.unnamed():
                     if act:
-                        require(self.node.sessions, act)
+                        require(self.node.sessions, act_for(request.path, request.query) or act)
                     if request.method != "POST":
                         return await self._served_once(request, page)
                     return await self.drafts.serve(

@@ -34,7 +34,9 @@ def add_tables(site: Site) -> None:
     """The list of tables at ``/tables``, and a page and templates for each."""
 
     async def listed(request: web.Request) -> web.StreamResponse:
-        return site.show(request, "tables.html", acts=[each[0] for each in _tables(site).values()])
+        return site.show(
+            request, "tables.html", acts=[each[0] for each in tables_of(site).values()]
+        )
 
     async def page(request: web.Request) -> web.StreamResponse:
         return _shown(site, request)
@@ -54,7 +56,8 @@ def add_tables(site: Site) -> None:
     site.add("/tables/{operation}/template.{ending}", template)
 
 
-def _tables(site: Site) -> dict[str, tuple[Act, Parameter, Sheet]]:
+def tables_of(site: Site) -> dict[str, tuple[Act, Parameter, Sheet]]:
+    """The acts that take a table, by their names."""
     return {
         act.operation: (act, each, each.says.sheet)
         for function in site.node.offered()
@@ -65,7 +68,7 @@ def _tables(site: Site) -> dict[str, tuple[Act, Parameter, Sheet]]:
 
 
 def _table(site: Site, request: web.Request) -> tuple[Act, Parameter, Sheet]:
-    found = _tables(site).get(request.match_info["operation"])
+    found = tables_of(site).get(request.match_info["operation"])
     if found is None:
         raise web.HTTPNotFound
     return found

@@ -122,7 +122,7 @@ def add_today(site: Site, saved: Saved) -> None:
             numbers=_numbers(saved.visit(news)) if news else (),
             copies=_copies(site.node),
             provisional=_provisional(site.node),
-            objections=await _objections(site),
+            objections=await objections_here(site),
             late_vaccines=await site.node.vaccines.late(),
             starter=site.node.medicines.starter()
             if may_write(site.node, "prescription.issue")
@@ -145,7 +145,7 @@ def add_today(site: Site, saved: Saved) -> None:
     site.add("/awake", awake)
 
 
-async def _objections(site: Site) -> list[tuple[str, str]]:
+async def objections_here(site: Site) -> list[tuple[str, str]]:
     """Who objects to an entry that this place wrote, and the entry's address."""
     node, handle = site.node, site.handles.handle
     ours = dict.fromkeys(

@@ -68,15 +68,15 @@ class Person:
         self.seen: list[Seen] = []
         self.wrong: list[str] = []
 
-    async def sign_in(self, url: str, name: str) -> None:
+    async def sign_in(self, url: str, name: str, who: str = "keeper") -> None:
         """At a place's computer; its first page is called ``name``."""
         self.url = url
-        await self.browser.go(f"{url}/")
+        await self.browser.go(f"{url}/signin")
         if await self.browser.run("return document.documentElement.lang") != self.language:
             await self.browser.press(f"[name=language][value={self.language}]")
         await self.look("sign in")
-        if await self.browser.count("[type=radio][value=keeper]"):
-            await self.tap("[value=keeper]")
+        if await self.browser.count(f"[type=radio][value='{who}']"):
+            await self.tap(f"[value='{who}']")
         self.typed_a_secret = True
         await self.browser.enter("[name=words]", PASSPHRASE)
         await self.look(name)

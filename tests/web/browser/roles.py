@@ -8,6 +8,8 @@ import math
 import re
 import socket
 import wave
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,7 @@ from urllib.parse import urlencode
 import pydicom
 from person import Person
 from village import Village
+from window import PASSPHRASE
 
 from p2pmed.medical import (
     AllergyIntolerance,
@@ -47,6 +50,16 @@ class Day:
 
     def day(self, after: int) -> str:
         return (today(self.clinic) + timedelta(days=after)).isoformat()
+
+    @asynccontextmanager
+    async def working_as(
+        self, place: Any, name: str, role: StaffRole, first: str
+    ) -> AsyncIterator[None]:
+        """A person of one role takes the keeper's screen; their first page is called ``first``."""
+        await place.node.service("staff").add(name, words=PASSPHRASE, roles=(role,))
+        await self.person.sign_in(place.url, first, name)
+        yield
+        await self.person.sign_in(place.url, "")
 
     async def record(self, node: Any = None) -> str:
         """All that can be read of Wang Mei."""
@@ -233,6 +246,8 @@ async def nurse_with_a_patient(day: Day) -> None:
     await me.tap("[name=slot]")
     await me.send("main .go", "appointment slip", why="Eyes")
     assert await me.printed_code()
+    await me.go(f"{at}/insure", "a slip for the insurer")
+    assert len(await me.printed_code()) == 32
     await me.go(f"{at}/claim", "claim")
     await me.send("main .go", "claimed", item0="Long visit", price0="15")
     record = await day.record()
@@ -385,6 +400,7 @@ async def patient(day: Day) -> None:
     await me.send("[value=open]", "my record", card=day.card, pin=PIN)
     assert await me.printed_code()
     await me.send("[value=pack]", "my pack", pack=f"(01){GTIN}(17)990531(10)M22(21)A1")
+    await me.send("[name=some]", "some parts are opened", place="shan/north", days="7")
     await me.send("[value=ask]", words="May I take them before food?")
     await me.press("[value=done]")
     await me.sign_in(day.village.clinic.url, "today, a patient asks")
@@ -450,7 +466,76 @@ async def receptionist(day: Day) -> None:
     keep_roles(home, "keeper", [])
 
 
+async def storekeeper_with_a_shipment(day: Day) -> None:
+    """Begins at the store: sends a pack on, traces it, and compares a price."""
+    me = day.person
+    async with day.working_as(day.village.clinic, "U Ba", StaffRole.STOREKEEPER, "the store"):
+        assert await me.path() == "/store"
+        await me.tap(f"[name='pack {GTIN} A2']")
+        await me.send("[value=send] ~ .go", "packs are sent", to=day.pharmacy.key.hex())
+        await me.send("[value=trace] ~ button", "a pack is traced", scan=GTIN, serial="A2")
+        assert "North pharmacy" in await me.browser.text("#found")
+        price = {"scan": GTIN, "amount": "12.50", "currency": "CNY"}
+        await me.send("[value=price]", "a price is compared", **price)
+        await me.send("[value=paid]", "a price is noted", **price, serial="A3")
+        await me.go("/acts")
+        await me.send("[role=search] button", "acts are looked for", look="drugs.ship")
+        await me.press("[href='/acts/drugs.ship']", "a form with a place to pick")
+        await me.fill("[name=serials]", "A3")
+        await me.go("/drafts")
+        await until(lambda: day.clinic.visits.unfinished.forms(b"draft"), "the draft")
+        await me.go("/drafts", "unfinished forms")
+        await me.press(".rows .name", "a draft is back")
+        await me.press("[name=drop]")
+    assert [each.serials for each in day.clinic.drugs.stock().leaving] == [("A2",)]
+    assert day.clinic.prices.chain(GTIN, "A3").links[0].amount == 1250
+
+
+async def doctor_with_a_referred_patient(day: Day) -> None:
+    """Treats and prescribes without any grant, and opens the record in an emergency."""
+    me = day.person
+    await day.village.in_step()
+    async with day.working_as(day.village.county, "Dr Hla", StaffRole.PRESCRIBER, "the hospital"):
+        assert await me.path() == "/ward"
+        await me.press("[href^='/refer/']")
+        await me.press("[value=accept]", "referral, accepted")
+        await me.press("[href$='/visit']")
+        await me.send(".save .go", upper="131", lower="81")
+        await me.go("/ward", "the hospital, with a patient")
+        await me.press("[href^='/refer/']")
+        await me.press("[href$='/prescribe']")
+        order = {"medicine": "Paracetamol 500 mg", "dose": "1", "days": "3"}
+        await me.send("main button.go", **order)
+        assert await me.printed_code()
+        await me.go("/ward")
+        await me.press("[href^='/refer/']")
+        await me.press("[href$='/emergency']", "an emergency")
+        await me.send("main .go", "an emergency is asked for", reason="unconscious")
+        asked = await me.path()
+        await day.village.in_step()
+        me.url = day.village.clinic.url
+        await me.go("/today", "today, a colleague asks")
+        await me.press("[href='/emergencies']", "emergencies")
+        await me.press("[name=agree]")
+        await day.village.in_step()
+        me.url = day.village.county.url
+        await me.go(asked, "a colleague has agreed")
+        await me.press("main .go")
+        assert "Amlodipine" in await me.browser.text("main")
+        await me.go(asked, "an emergency is open")
+        await me.press("[value=close]")
+    await me.go("/emergencies", "an emergency to review")
+    await me.press("[name=finding]")
+    await day.village.in_step()
+    assert [each.finding for each in day.county.emergency.overview().emergencies] == ["justified"]
+    assert "131" in await day.record()
+    chart = await day.clinic.timelines.of(day.mei)
+    assert day.county.key in {each.author for each in chart if each.kind == "MedicationRequest"}
+    me.url = day.village.clinic.url
+
+
 ROLES = (
     *(before, nurse_at_the_door, nurse_with_a_patient, vaccinator, storekeeper, pharmacist),
+    *(storekeeper_with_a_shipment, doctor_with_a_referred_patient),
     *(doctor, insurer, county_officer, patient, health_worker, receptionist, volunteer),
 )

@@ -7,7 +7,8 @@ wrote into it: where and when it was taken, and by which device.
 from __future__ import annotations
 
 import io
-from typing import Any, Final
+from collections.abc import AsyncIterator
+from typing import Final
 
 from aiohttp import web
 
@@ -49,7 +50,9 @@ def add_consulting(site: Site) -> None:
     async def shown(request: web.Request) -> web.StreamResponse:
         if request.query.get("for"):
             return await _ask(site, request)
-        return site.show(request, "consults.html", asked=[each async for each in _listed(site)])
+        return site.show(
+            request, "consults.html", asked=[each async for each in open_questions(site)]
+        )
 
     async def sent(request: web.Request) -> web.StreamResponse:
         form = await read_form(request)
@@ -85,7 +88,7 @@ def add_consulting(site: Site) -> None:
     site.add("/consult/{consult}/{number:[0-9]+}", file, of="consult")
 
 
-async def _listed(site: Site) -> Any:
+async def open_questions(site: Site) -> AsyncIterator[Asked]:
     """Open ones that this place asked or is asked, those with a date first."""
     node = site.node
     waiting = [each for each in node.consultations.all() if not each.row.closed]

@@ -5,8 +5,9 @@ Rule: what goes along is chosen already by what the receiver needs; the question
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from aiohttp import web
@@ -34,11 +35,13 @@ from p2pmed.values import Discreet
 from p2pmed.web.pages.allergies import allergies
 from p2pmed.web.pages.now import now
 from p2pmed.web.pages.people import Row, rows_of
-from p2pmed.web.pages.person import Person, person_of
+from p2pmed.web.pages.person import Person, Said, person_of
 from p2pmed.web.pages.rights import is_of_here, place_named
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import Happening, is_shown, moment_of, story, told
 
+ON_PAPER: Final = "/paper"
+"""In place of a place."""
 LISTED_MAX: Final = 100
 ALONG_MAX: Final = 100
 """Records that go along: a letter has room for 128, and says who the patient is besides."""
@@ -94,16 +97,20 @@ def add_referrals(site: Site) -> None:
 
 async def _lists(site: Site, request: web.Request) -> web.StreamResponse:
     node = site.node
-    here = _own_place(node)
-    waiting = [each for each in node.referrals.all() if not each.row.closed]
-    came = [each for each in waiting if here and each.row.to == here][:LISTED_MAX]
-    sent = [each for each in waiting if _is_ours(node, each)][:LISTED_MAX]
+    sent = [each for each in node.referrals.all() if not each.row.closed and _is_ours(node, each)]
     return site.show(
         request,
         "referrals.html",
-        came=await _listed(site, came, came=True),
-        sent=await _listed(site, sent, came=False),
+        came=await referred_here(site),
+        sent=await _listed(site, sent[:LISTED_MAX], came=False),
     )
+
+
+async def referred_here(site: Site) -> list[Listed]:
+    """The open referrals to this place, urgent ones first."""
+    here = _own_place(site.node)
+    came = [each for each in site.node.referrals.all(place=here) if here and not each.row.closed]
+    return await _listed(site, came[:LISTED_MAX], came=True)
 
 
 async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[Listed]:
@@ -209,24 +216,86 @@ async def _send(site: Site, request: web.Request) -> web.StreamResponse:
     node, form = site.node, await request.post()
     handle = request.query.get("for", "")
     person = await person_of(node, site.handles.patient(handle), handle)
-    typed = {name: str(form.get(name, "")).strip() for name in ("to", "when", "question")}
+    typed = {name: str(form.get(name, "")).strip() for name in ("to", "when", "question", "name")}
     chosen = [site.handles.patient(str(each)) for each in form.getall("record", [])]
     along = _along(node, person, frozenset(map(str, form.getall("with", []))))
     question = typed["question"]
     try:
         if not typed["to"] or not question:
             raise ConfigError("where to, and what do you want to know?", hint="both are needed")
+        if typed["to"] == ON_PAPER:
+            return await _on_paper(site, request, person, typed, [*chosen, *along])
         answer = await node.referrals.send(
             person.patient,
             typed["to"],
             reason=question if len(question) <= REASON_MAX else f"{question[:REASON_MAX]}…",
             text=question if len(question) > REASON_MAX else "",
             records=list(dict.fromkeys([*chosen, *along]))[:ALONG_MAX],
-            urgency=Urgency[typed["when"]] if typed["when"] in Urgency.__members__ else Urgency(0),
+            urgency=_urgency(typed),
         )
     except P2pmedError as error:
         return _letter(site, request, person, typed, error)
     raise web.HTTPSeeOther(f"/refer/{site.handles.handle(answer.receipt.id)}")
+
+
+def _urgency(typed: dict[str, str]) -> Urgency:
+    return Urgency.__members__.get(typed["when"], Urgency.ROUTINE)
+
+
+async def _on_paper(
+    site: Site, request: web.Request, person: Person, typed: dict[str, str], along: list[bytes]
+) -> web.StreamResponse:
+    """A letter to print, for a hospital without p2pmed; the record notes that it was written."""
+    node, urgency = site.node, _urgency(typed)
+    if not typed["name"]:
+        raise ConfigError("which hospital?", hint="write its name")
+    noted = {
+        "resourceType": "ServiceRequest",
+        "status": "active",
+        "intent": "order",
+        "priority": ("routine", "urgent", "stat")[urgency],
+        "code": {"text": f"Referral on paper: {typed['name']}"},
+        "subject": {"reference": f"Patient/{person.patient.hex()}"},
+        "authoredOn": today(node).isoformat(),
+        "reasonCode": [{"text": typed["question"]}],
+    }
+    await node.patients.add(json.dumps(noted).encode(), patient=person.patient)
+    return site.show(
+        request,
+        "referral.html",
+        **_contents(
+            node, [person.said[name] for name in dict.fromkeys(along) if name in person.said]
+        ),
+        person=person,
+        referral=None,
+        urgency=urgency,
+        refusal="",
+        question=typed["question"],
+        text="",
+        in_words={},
+        returned=(),
+        day=today(node).isoformat(),
+        sender=place_named(node, _own_place(node)),
+        receiver=typed["name"],
+        lines=(),
+    )
+
+
+def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
+    """The records that go along, under the headings of a letter."""
+    chart = chart_of({}, ((b"", members) for _, members in along), today(node))
+    dated = [(described, occurred_day(members), members) for described, members in along]
+    return {
+        "allergies": allergies(along),
+        "now": now(along, chart),
+        "pregnancy": chart.pregnancy,
+        "done": [
+            (described, day)
+            for described, day, members in dated
+            if section_of(members) not in (*NEEDED, VITAL) and not is_certificate(members)
+        ],
+        "measured": [(said, day) for said, day, members in dated if section_of(members) == VITAL],
+    }
 
 
 # --- one referral -----------------------------------------------------------------------------
@@ -250,7 +319,6 @@ async def _one(
     person = await person_of(node, found.patient, handle, strip=True)
     case = await node.referrals.show(found.id)
     along = describe_together([each.encode() for each in case.records])
-    chart = chart_of({}, ((b"", members) for _, members in along), today(node))
     words_typed, in_words = _parted(case.text or "")
     return site.show(
         request,
@@ -258,22 +326,13 @@ async def _one(
         status,
         person=person,
         referral=found,
-        case=case,
+        urgency=found.row.urgency,
+        refusal=case.refusal,
+        question=case.reason or "",
+        returned=case.described.returned,
         text=words_typed,
         in_words=in_words,
-        allergies=allergies(along),
-        now=now(along, chart),
-        pregnancy=chart.pregnancy,
-        done=[
-            (described, occurred_day(members))
-            for described, members in along
-            if section_of(members) not in (*NEEDED, VITAL) and not is_certificate(members)
-        ],
-        measured=[
-            (described, occurred_day(members))
-            for described, members in along
-            if section_of(members) == VITAL
-        ],
+        **_contents(node, along),
         sender=place_named(node, _place_of(node, found.row.author)),
         receiver=place_named(node, found.row.to),
         is_ours=_is_ours(node, found),

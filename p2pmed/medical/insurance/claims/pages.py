@@ -6,22 +6,26 @@ the clinic can take it back until it is settled.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
 
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.columns import money
 from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.insurance.claims.adjudication import product_row
 from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
 from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.supply.prices.table_file import minor_units
 from p2pmed.sentences import say
+from p2pmed.web.pages.outcomes import drawn
 from p2pmed.web.pages.person import Person
+from p2pmed.web.pages.rights import members_with
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.story import moment_of
 
@@ -53,7 +57,19 @@ def add_claiming(site: Site) -> None:
             return await _page(site, request, form, fault=error)
         return await _page(site, request, {}, made=made)
 
+    async def insure(request: web.Request) -> web.StreamResponse:
+        person, insurers = (
+            await site.person(request, strip=True),
+            members_with(site.node, Role.INSURER),
+        )
+        slips = [
+            (name, drawn(site.node.claims.name(person.patient, key).name.hex()))
+            for key, name in insurers.items()
+        ]
+        return site.show(request, "insure.html", person=person, slips=slips)
+
     site.add("/p/{handle}/claim", shown, changes=pressed)
+    site.add("/p/{handle}/insure", insure)
 
 
 async def _claim(site: Site, request: web.Request, form: Mapping[str, str]) -> Claim:
@@ -119,12 +135,27 @@ async def _page(
         claims=cover.claims,
         visits=_visits(site, person),
         lines=range(LINES),
+        items=sorted({word for each in cover.policies for word in _items(site, each.product)}),
         typed={"policy": "", "visit": ""} | blank | dict(typed),
         made=made,
         money=money,
         handle=site.handles.handle,
         fault=fault,
     )
+
+
+def _items(site: Site, product: bytes) -> Iterator[str]:
+    """The items that a contract's rules name."""
+    row = product_row(site.node.state(), product)
+    trees: list[Any] = (
+        [row.terms.allowed, *(each.rule for each in row.terms.conditions)] if row else []
+    )
+    while trees:
+        tree = trees.pop()
+        if isinstance(tree, list | tuple):
+            trees += tree
+            if any(each in (["var", "item"], ("var", "item")) for each in tree):
+                yield from (each for each in tree[1:] if isinstance(each, str))
 
 
 def _visits(site: Site, person: Person) -> list[tuple[str, str, str]]:

@@ -28,7 +28,7 @@ from p2pmed.errors import (
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
-from p2pmed.identity import sealing
+from p2pmed.identity import persons, sealing
 from p2pmed.identity.joint import deal
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.drafts import Draft
@@ -385,7 +385,7 @@ class Emergencies:
                 with contextlib.suppress(Denied):
                     await self._node.consent.revoke(patient, grant.id)
 
-    async def review(self, opening: bytes, finding: Finding, reviewer: PersonKeys) -> Receipt:
+    async def review(self, opening: bytes, finding: Finding, reviewer: persons.Signer) -> Receipt:
         """Record the review of an emergency access; refused from a person who took part in it.
 
         Raises ``LocalProtocolError`` if no such opening is here.

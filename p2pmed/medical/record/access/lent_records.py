@@ -17,6 +17,7 @@ from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.case_keys import RecordKey, open_case, record_key
+from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, REFERRALS, ReferralRow, ReferralSend
@@ -35,7 +36,7 @@ class LentRecords:
 
     def __init__(self, node: Records) -> None:
         self._node = node
-        self._held: OrderedDict[bytes, Mapping[bytes, bytes]] = OrderedDict()
+        self._held: OrderedDict[bytes, tuple[CategoryKey, Mapping[bytes, bytes]]] = OrderedDict()
 
     def __repr__(self) -> str:
         return f"<LentRecords of {len(self._held)} referrals>"
@@ -80,31 +81,45 @@ class LentRecords:
             if key is not None:
                 yield referral, key
 
-    def _keys(self, patient: bytes, referral: bytes) -> Mapping[bytes, bytes]:
-        if referral not in self._held:
-            keys = self._opened(patient, referral)
-            if keys is None:
-                return {}
-            self._held[referral] = keys
-            while len(self._held) > REFERRALS_HELD_MAX:
-                self._held.popitem(last=False)
-        return self._held[referral]
+    def case_key(self, patient: bytes, referral: bytes) -> CategoryKey | None:
+        """The key of what is written back with a referral, if this device is one of its parties."""
+        return held[0] if (held := self._case(patient, referral)) else None
 
-    def _opened(self, patient: bytes, referral: bytes) -> Mapping[bytes, bytes] | None:
+    def answering(self, patient: bytes) -> tuple[bytes, CategoryKey] | None:
+        """The newest open referral of ``patient`` to this place, and its key."""
+        sent = [entry for name in self.received(patient) if (entry := self._node.find(name))]
+        for entry in sorted(sent, key=lambda each: -each.envelope.hlc):
+            if key := self.case_key(patient, entry.id):
+                return entry.id, key
+        return None
+
+    def _keys(self, patient: bytes, referral: bytes) -> Mapping[bytes, bytes]:
+        return held[1] if (held := self._case(patient, referral)) else {}
+
+    def _case(
+        self, patient: bytes, referral: bytes
+    ) -> tuple[CategoryKey, Mapping[bytes, bytes]] | None:
         """The keys in the case; ``None`` if it is for others, or not here yet."""
-        entry = self._node.find(referral)
+        if referral in self._held:
+            return self._held[referral]
+        entry, opener = self._node.find(referral), self._node.opener
         body = self._node.body(entry) if entry else None
         if not isinstance(body, ReferralSend):
             return None
         with contextlib.suppress(Denied, DecodeError):
             case = open_case(
                 body.wraps,
-                self._node.opener.secrets(),
+                opener.secrets(patient),
                 network=self._node.network,
                 patient=patient,
                 purpose=REFERRAL_PURPOSE,
             )
-            return {each.record: each.key for each in case.records}
+            found = case.key, {each.record: each.key for each in case.records}
+            if opener.hand(patient) is None:  # what a card opens leaves with the card
+                self._held[referral] = found
+                while len(self._held) > REFERRALS_HELD_MAX:
+                    self._held.popitem(last=False)
+            return found
         return None
 
 

@@ -16,6 +16,7 @@ from p2pmed.errors import Denied
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.medical.record.telling import Use, names_for, secrets_for
 
 if TYPE_CHECKING:
@@ -50,8 +51,26 @@ def open_keys(node: Records, patient: bytes, category: Category) -> Iterator[Cat
 
 
 def medicine_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
-    """As ``open_keys``, for medicines."""
-    return open_keys(node, patient, Category.MEDICATION)
+    """As ``open_keys``, for medicines; then the keys of the patient's referrals.
+
+    A hospital that was given no key prescribes and hands out under that of the open referral, which
+    the sender and the patient hold too.
+    """
+    own, lent = list(open_keys(node, patient, Category.MEDICATION)), node.opener.lent_records
+    yield from own
+    answering = None if own else lent.answering(patient)
+    if answering:
+        yield answering[1]
+    if own or answering:
+        yield from (
+            key for key in _case_keys(node, patient) if not answering or key != answering[1]
+        )
+
+
+def _case_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
+    for referral, _ in REFERRALS.scan(node.state(), patient):
+        if key := node.opener.lent_records.case_key(patient, referral):
+            yield key
 
 
 def closed_keys(node: Records, patient: bytes) -> Iterator[CategoryKey]:
@@ -93,7 +112,8 @@ def named(
 def secrets_used(node: Records, patient: bytes) -> Iterator[bytes]:
     """Of each name under which something was written about the patient, what it was made of."""
     for use in Use:
-        for key in open_keys(node, patient, use.category):
+        cases = _case_keys(node, patient) if use.category is Category.MEDICATION else ()
+        for key in (*open_keys(node, patient, use.category), *cases):
             every = named(node, key, patient, partial(names_for, use))
             for number, (_, entries) in enumerate(every):
                 if entries:

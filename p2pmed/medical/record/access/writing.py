@@ -1,17 +1,23 @@
 """Several resources about one patient, written together: all of them or none.
 
-Each is sealed as ``node.patients`` would seal it, under the keys of its own category.
+Each is sealed as ``node.patients`` would seal it, under the keys of its own category. Where the
+patient was referred to this place and gave it no such key, it goes back with the referral.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from p2pmed.errors import Denied
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
-from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
+from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions, seal_record
+from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, ResultReturn
 from p2pmed.medical.record.retracting import retraction
 from p2pmed.values import replace
 
@@ -48,12 +54,18 @@ class Together:
             before = node.patients.category_of(node.find(instead or about))
             resource = replace(resource, category=amended_category(before, resource.category))
         self.resources.append(raw)
-        sealed = seal_record(
-            resource,
-            ring=node.patients.ring(patient),
-            place=node.patients.place(patient),
-            entropy=node.desk.entropy,
-        )
+        try:
+            sealed = seal_record(
+                resource,
+                ring=node.patients.ring(patient),
+                place=node.patients.place(patient),
+                entropy=node.desk.entropy,
+            )
+        except Denied:
+            answering = node.opener.lent_records.answering(patient)
+            if answering is None or instead or resource.category in SENSITIVE:
+                raise
+            return self._send_back(resource, *answering)
         self._drafts += record_drafts(
             sealed,
             patient,
@@ -61,6 +73,20 @@ class Together:
             before=len(self._drafts),
             supersedes=instead,
             reason=reason,
+        )
+        self._ends.append(len(self._drafts) - 1)
+        return len(self._ends) - 1
+
+    def _send_back(self, resource: Resource, referral: bytes, key: CategoryKey) -> int:
+        node, patient = self._node, self._patient
+        self._drafts += sealed_drafts(
+            Islands(node, REFERRAL_PURPOSE).seal(
+                resource.raw, kind=resource.type, key=key, patient=patient
+            ),
+            lambda sealed: ResultReturn(referral=referral, sealed=sealed),
+            patient=patient,
+            refs=node.consent.refs(patient, referral),
+            before=len(self._drafts),
         )
         self._ends.append(len(self._drafts) - 1)
         return len(self._ends) - 1

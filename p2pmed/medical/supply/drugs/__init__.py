@@ -51,6 +51,7 @@ FUNCTION: Final = Function(
     pages=(
         "p2pmed.medical.supply.drugs.pages:add_medicines",
         "p2pmed.medical.supply.drugs.shelf_pages:add_shelf",
+        "p2pmed.medical.supply.drugs.store_pages:add_store",
     ),
     timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
 )

@@ -101,7 +101,8 @@ def _published(answer: Mapping[str, Any]) -> list[str]:
     return [*lines, *verdict_lines(answer)]
 
 
-def _compared(answer: Mapping[str, Any]) -> list[str]:
+def compared_lines(answer: Mapping[str, Any]) -> list[str]:
+    """A price beside the listed and the usual one."""
     currency, amount = answer["currency"], answer["amount"]
     lines = [say("{0}: {1} a pack", answer["name"] or answer["gtin"], money(amount, currency))]
     if answer["part"] is not None:
@@ -118,7 +119,8 @@ def _compared(answer: Mapping[str, Any]) -> list[str]:
     return lines
 
 
-def _chain(answer: Mapping[str, Any]) -> list[str]:
+def chain_lines(answer: Mapping[str, Any]) -> list[str]:
+    """What a pack cost at each step."""
     rows = [
         (
             moment(row["at"]) if row["at"] else "?",
@@ -166,7 +168,7 @@ class Prices:
             unknown_places=tuple(sorted({each.place for each in found} - places)),
         )
 
-    @act(example=f"{PACK} 250.00 --quantity 21", words=_compared, good="good")
+    @act(example=f"{PACK} 250.00 --quantity 21", words=compared_lines, good="good")
     def check(
         self,
         gtin: Gtin,
@@ -222,7 +224,7 @@ class Prices:
         )
         return Written(receipt=await self._desk.submit(body))
 
-    @act(example=f"{PACK} A0001", words=_chain)
+    @act(example=f"{PACK} A0001", words=chain_lines)
     def chain(self, gtin: Gtin, serial: str = "") -> Chain:
         """What a pack cost at each step from its maker to the patient."""
         code = read_code(self._desk, gtin, serial=serial, needed=("serial",))

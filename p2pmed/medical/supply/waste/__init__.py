@@ -22,7 +22,7 @@ FUNCTION: Final = Function(
     attribute="waste",
     public=True,
     places=GOODS,
-    staff=("nurse", "prescriber", "pharmacist", "administrator"),
+    staff=("nurse", "prescriber", "pharmacist", "storekeeper", "administrator"),
     kinds=("p2pmed.medical.supply.waste.rules",),
     pages=("p2pmed.medical.supply.waste.pages:add_waste",),
     menu=(Link("/waste", "Waste", "storeroom", act="waste.seal"),),

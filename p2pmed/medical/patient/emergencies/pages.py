@@ -1,0 +1,128 @@
+"""Open a record in an emergency, agree to a colleague's request, end it, and review it.
+
+Whoever is signed in speaks with their own key. The second person types a PIN at the same screen,
+or agrees at any other one: of this place, or of the place where the patient is at home.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.medical.patient.emergencies.asks import Asked
+from p2pmed.medical.record.emergency import Finding, Reason
+from p2pmed.medical.record.emergency_asks import ASKS
+from p2pmed.node.node import Node
+from p2pmed.node.sessions import StaffSigner
+from p2pmed.node.staff_roles import allowed, has_role, require
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.today import choice
+
+
+def add_emergencies(site: Site) -> None:
+    """``/p/HANDLE/emergency`` and ``/emergencies``."""
+    node = site.node
+
+    async def of_patient(request: web.Request, fault: P2pmedError | None = None) -> web.Response:
+        person = await site.person(request, strip=True)
+        own = node.sessions.person
+        return site.show(
+            request,
+            "emergency.html",
+            400 if fault else 200,
+            person=person,
+            asked=_own_request(node, person.patient),
+            is_open=node.opener.glass.row(person.patient),
+            reasons=list(Reason),
+            colleagues=[each.name for each in node.sessions.staff() if each.person != own],
+            fault=fault,
+        )
+
+    async def opened(request: web.Request) -> web.StreamResponse:
+        handle = request.match_info["handle"]
+        form = {name: str(value) for name, value in (await request.post()).items()}
+        try:
+            is_open = await _go_on(node, site.handles.patient(handle), form)
+        except P2pmedError as error:
+            return await of_patient(request, error)
+        raise web.HTTPSeeOther(f"/p/{handle}" if is_open else request.path)
+
+    async def listed(request: web.Request, fault: P2pmedError | None = None) -> web.Response:
+        sessions = node.sessions
+        treats = has_role(sessions, allowed("emergency.second"))
+        return site.show(
+            request,
+            "emergencies.html",
+            400 if fault else 200,
+            asks=(await node.emergency.requests()).asked if treats else (),
+            openings=[each for each in node.emergency.overview().emergencies if not each.finding],
+            me=sessions.person,
+            names=node.desk.staff(),
+            may_review=has_role(sessions, allowed("emergency.review")),
+            findings=list(Finding),
+            handle=site.handles.handle,
+            fault=fault,
+        )
+
+    async def decided(request: web.Request) -> web.StreamResponse:
+        try:
+            await _decide(site, {name: str(each) for name, each in (await request.post()).items()})
+        except P2pmedError as error:
+            return await listed(request, error)
+        raise web.HTTPSeeOther("/emergencies")
+
+    site.add("/p/{handle}/emergency", of_patient, changes=opened)
+    site.add("/emergencies", listed, changes=decided)
+
+
+def _own_request(node: Node, patient: bytes) -> Asked | None:
+    """What this person asked at this device, while it holds and has not been opened."""
+    used = {(each.row.first, each.row.until) for each in node.emergency.known(patient)}
+    found = [
+        Asked(ask=name, patient=patient, row=row)
+        for name, row in ASKS.scan(node.state(), patient)
+        if (row.author, row.first) == (node.key, node.sessions.person)
+        and node.opener.now_ms() < row.until
+        and (row.first, row.until) not in used
+    ]
+    return max(found, key=lambda each: (bool(each.row.second), each.row.asked), default=None)
+
+
+async def _go_on(node: Node, patient: bytes, form: Mapping[str, str]) -> bool:
+    """Ask, let a colleague agree, and open, as far as the form allows; whether it is open."""
+    asks = node.emergency.asks
+    if form.get("act") == "close":
+        await node.emergency.close(node.opener.glass.opening(patient))
+        return False
+    if asked := _own_request(node, patient):
+        ask = asked.ask
+    else:
+        ask = (await asks.ask(patient, reason=choice(Reason, form.get("reason", "")))).id
+    if form.get("second") and not await asks.seconded(ask):
+        async with node.sessions.visiting(form.get("words", ""), form["second"]):
+            require(node.sessions, "emergency.second")
+            await asks.second(ask)
+    if not await asks.seconded(ask):
+        return False
+    await asks.open(ask)
+    return True
+
+
+async def _decide(site: Site, form: Mapping[str, str]) -> None:
+    node, sessions = site.node, site.node.sessions
+    if "agree" in form:
+        require(sessions, "emergency.second")
+        await node.emergency.asks.second(site.handles.patient(form["agree"]))
+        return
+    require(sessions, "emergency.review")
+    opening = site.handles.patient(form.get("opening", ""))
+    row = node.emergency.find(opening).row
+    if sessions.person in (row.first, row.second):
+        raise ConfigError("who opened it does not review it", hint="let somebody else do it")
+    reviewer = StaffSigner(sessions.person, sessions.own_vault)
+    finding = choice(Finding, form.get("finding", ""))
+    receipt = await node.emergency.review(opening, finding, reviewer)
+    if not receipt.verdict.applied:
+        raise Denied(receipt.meaning)

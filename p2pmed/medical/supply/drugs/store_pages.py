@@ -1,0 +1,98 @@
+"""The storekeeper's first page, ``/store``: send packs on, trace them, and compare prices."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, P2pmedError
+from p2pmed.functions.answers import plain
+from p2pmed.functions.function import GOODS
+from p2pmed.medical.supply.drugs import read_code, words
+from p2pmed.medical.supply.drugs.boxes import packs_in
+from p2pmed.medical.supply.drugs.boxing import box_or_pack
+from p2pmed.medical.supply.prices.service import chain_lines, compared_lines
+from p2pmed.medical.supply.products.rows import products
+from p2pmed.sentences import say
+from p2pmed.web.pages.rights import may_write, members_with
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
+
+TICKED: Final = "pack "
+"""How the name of a pack's tick box begins; GTIN and serial follow."""
+TICKS_MAX: Final = 30
+"""Of one lot; further packs are scanned."""
+
+
+def add_store(site: Site) -> None:
+    """The page and its forms."""
+    node = site.node
+
+    async def shows(request: web.Request) -> dict[str, Any]:
+        return {
+            "stock": node.drugs.stock(),
+            "others": members_with(node, *GOODS),
+            "products": {each.gtin: each.name for each, _ in products(node.state())},
+            "may_list_prices": may_write(node, "price.list"),
+            "ticks_max": TICKS_MAX,
+        }
+
+    acts = {"send": _send, "trace": _trace, "price": _price, "paid": _paid}
+    add_room(site, "/store", "storekeeper.html", acts, shows, "scan")
+
+
+async def _send(site: Site, typed: Form) -> Told:
+    """One shipment for each box and each medicine; a refusal ends it, and says what has left."""
+    desk, packs = site.node.desk, dict[str, dict[str, None]]()
+    if not typed["to"]:
+        raise ConfigError("where to?", hint="choose a place")
+    to = desk.device(typed["to"])
+    for name in filter(lambda name: name.startswith(TICKED), typed):
+        gtin, _, serial = name.removeprefix(TICKED).partition(" ")
+        packs.setdefault(gtin, {})[serial] = None
+    for scan in filter(None, map(str.strip, typed["packs"].splitlines())):
+        if any(packs_in(desk.state(), box_or_pack(scan) or " ")):
+            packs[scan] = {}
+        else:
+            code = read_code(desk, scan, needed=("serial",))
+            packs.setdefault(code.gtin, {})[code.serial] = None
+    if not packs:
+        raise ConfigError("which packs?", hint="tick them, or scan them")
+    sent = 0
+    for gtin, serials in packs.items():
+        try:
+            answer = await site.node.drugs.ship(to, gtin, tuple(serials))
+            refused = () if answer.receipt.verdict.applied else words.written(plain(answer))
+        except P2pmedError as error:
+            if not sent:
+                raise
+            refused = (error.sentence,)
+        if refused:
+            return Told(lines=(*refused, say("packs that were sent all the same: {0}", sent)))
+        sent += answer.packs
+    return Told(done=True, lines=(say("packs on their way: {0}", sent),))
+
+
+async def _trace(site: Site, typed: Form) -> Told:
+    node = site.node
+    code = read_code(node.desk, typed["scan"], serial=typed["serial"], lot=typed["lot"])
+    if typed["lot"] or not code.serial:
+        return Told(found=words.traced(plain(node.drugs.trace(code.gtin, lot=code.lot))))
+    lines = words.traced(plain(node.drugs.trace(code.gtin, code.serial)))
+    chain = node.prices.chain(code.gtin, code.serial)
+    is_priced = any(link.amount is not None for link in chain.links)
+    return Told(found=[*lines, *(chain_lines(plain(chain)) if is_priced else ())])
+
+
+async def _price(site: Site, typed: Form) -> Told:
+    compared = site.node.prices.check(typed["scan"], typed["amount"], currency=typed["currency"])
+    return Told(found=compared_lines(plain(compared)))
+
+
+async def _paid(site: Site, typed: Form) -> Told:
+    return told_of(
+        await site.node.prices.paid(
+            typed["scan"], typed["serial"], typed["amount"], currency=typed["currency"]
+        )
+    )
