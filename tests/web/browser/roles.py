@@ -333,7 +333,6 @@ async def doctor(day: Day) -> None:
     await me.go("/today", "today, at the hospital")
     await me.go("/refer", "referrals")
     await me.press(".rows .name", "referral, came")
-    await me.press("[value=accept]")
     await me.send("[value=answer]", "referral, answered", answer="Both retinas are clean.")
     await me.go("/consult", "questions")
     await me.press(".rows .name", "question, came")
@@ -401,6 +400,9 @@ async def patient(day: Day) -> None:
     assert await me.printed_code()
     await me.send("[value=pack]", "my pack", pack=f"(01){GTIN}(17)990531(10)M22(21)A1")
     await me.send("[name=some]", "some parts are opened", place="shan/north", days="7")
+    (north,) = (x for x in day.clinic.consent.readers(day.mei) if x.proven and x.until_ms)
+    assert Category.MEDICATION in north.categories
+    assert Category.HIV_STI not in north.categories
     await me.send("[value=ask]", words="May I take them before food?")
     await me.press("[value=done]")
     await me.sign_in(day.village.clinic.url, "today, a patient asks")
