@@ -17,7 +17,8 @@ from window import PASSPHRASE
 
 import p2pmed
 from p2pmed.errors import Locked
-from p2pmed.medical.care.visits.agenda import forget_day
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.node.functions import all_functions
 from p2pmed.node.node import open_node
 from p2pmed.web.pages import filling
@@ -165,7 +166,8 @@ async def test_drafts_and_bookings_outlast_a_restart(tmp_path: Path, clinic: Any
         await draft(again, allergy, **typed)
         assert 'value="peanut"' in await again.get(allergy)
         assert "son" in await again.get("/register")
-        forget_day(node.desk.disk, patient, wholly=True)
+        staff = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+        await node.erasure.shred(patient, reason=ShredReason.PATIENT_WISH, staff=staff)
         assert "Nothing is unfinished" in await again.get("/drafts")
 
 
