@@ -20,3 +20,12 @@ async def in_thread(work: Callable[..., T], *arguments: Any) -> T:
     except asyncio.CancelledError:
         await asyncio.wait([task])
         raise
+
+
+LONG_BYTES = 16 * 1024
+"""Input from this size on may take a parser more than some milliseconds."""
+
+
+async def by_size(size: int, work: Callable[..., T], *arguments: Any) -> T:
+    """Do pure ``work`` on ``size`` bytes: at once if they are few, else in a thread."""
+    return work(*arguments) if size < LONG_BYTES else await in_thread(work, *arguments)

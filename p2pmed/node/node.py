@@ -66,6 +66,7 @@ from p2pmed.node.progress import progress_text
 from p2pmed.node.repeats import noting
 from p2pmed.node.service_types import MedicalServices
 from p2pmed.node.sessions import Sessions
+from p2pmed.node.tokens import naming_program
 from p2pmed.sentences import say
 from p2pmed.storage.home import open_home
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -356,7 +357,7 @@ class Node(MedicalServices):
             if isinstance(draft.body, Wire):
                 check_fields(draft.body)
         signed = tuple(self._signed(draft) for draft in drafts)
-        local = noting(self, signed, local)
+        local = naming_program(signed, noting(self, signed, local))
         reply = await self.inner.ask(lambda request: node_events.Submit(request, signed, local))
         return [Receipt(self, entry) for entry in reply.entries]
 

@@ -26,6 +26,8 @@ import msgspec
 from p2pmed.errors import ConfigError, Denied, StorageError
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.stretching import CHARS_MAX
+from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
+from p2pmed.medical.record.searches import AuditSearch
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.node.staff_roles import roles_at
@@ -36,6 +38,7 @@ from p2pmed.values import Value, replace
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.medical.ports import Records
 
 FILE: Final = "tokens.json"
@@ -342,6 +345,21 @@ class Tokens:
 
     def _keep(self, rows: Iterable[_Kept]) -> None:
         replace_file(self._home / FILE, msgspec.json.encode(tuple(rows)))
+
+
+def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
+    """``local``, with the token that asks beside each announcement of a reading."""
+    token = _asking.get()
+    places = [
+        at for at, each in enumerate(drafts) if isinstance(each.body, AuditRead | AuditSearch)
+    ]
+    if token is None or not places:
+        return local
+    told = msgspec.json.encode((token.name, token.maker))
+    return lambda ids: [
+        *(local(ids) if local else ()),
+        *((BY_PROGRAM + ids[at], told) for at in places),
+    ]
 
 
 def _digest(secret: str) -> str:

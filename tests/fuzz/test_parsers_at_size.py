@@ -94,7 +94,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
     """By name: an address or an act, and what makes the input of ``n`` parts; at most so long."""
 
     def visit(size: int) -> dict[str, Any]:
-        texts = [f"{at} {'cough ' * 600}" for at in range(size // 3_700)]
+        texts = [f"{at} {'cough ' * 160}" for at in range(size // 1_050)]
         return {"patient": patient, "diagnoses": texts, "note": "cough " * min(1_600, size // 60)}
 
     def sized(grown: Any, limit: int) -> Any:
@@ -106,7 +106,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
     return {
         "resource": (
             "/fhir/Observation",
-            counted(lambda n: parsers.observation(n, patient), 16_000),
+            counted(lambda n: parsers.observation(n, patient), 3_300),
         ),
         "letter": (
             "/fhir/DocumentReference",
@@ -114,7 +114,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
         ),
         "transaction": ("/fhir", counted(lambda n: parsers.bundle(n, patient=patient), 2_000)),
         "too many values": ("/fhir", sized(parsers.bundle, 64 * MIB)),
-        "validation": ("/fhir/Observation/$validate", counted(parsers.observation, 16_000)),
+        "validation": ("/fhir/Observation/$validate", counted(parsers.observation, 3_300)),
         "EPCIS JSON": ("/epcis/capture", counted(parsers.epcis_json, 2_000)),
         "EPCIS XML": ("/epcis/capture", sized(parsers.epcis_xml, 16 * MIB)),
         "visit": (
@@ -125,7 +125,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
         "pathway": ("pathways.load", counted(parsers.pathway, 500)),
         "code system": ("codes.load", sized(parsers.code_system, 4 * MIB)),
         "logger": ("cold.load", sized(parsers.logger, 4_000_000)),
-        "products": ("product.publish", sized(parsers.products, MIB)),
+        "products": ("product.publish", sized(parsers.products, 200_000)),
         "import": ("import.fhir", counted(lambda n: parsers.bundle(n, "collection"), 5_000)),
     }
 
@@ -146,11 +146,13 @@ class Watch:
 @pytest.mark.parametrize("name", doors(""))
 async def test_the_loop_is_not_held_and_the_mesh_goes_on(name: str, tmp_path: Path) -> None:
     """At a hundredth of the limit, which is ten times the usual, and at the limit."""
-    async with local_network("hospital", "clinic") as network:
+    async with local_network(
+        "manufacturer" if name == "products" else "hospital", "clinic"
+    ) as network:
         node, neighbour = network.nodes
         await network.found_mesh(engine="raft")
         patients = []
-        for each in network.nodes:
+        for each in (neighbour if name == "products" else node, neighbour):
             who = Demographics(
                 patient=each.patients.new_pseudonym(), names=(PatientName(text="W"),)
             )

@@ -236,6 +236,7 @@ class Planter:
 
     async def _ask(self, node: Node, function: Function, act: Act, values: Any) -> Any:
         try:
+            values = values | {"wait_s": 0}  # nobody else is there
             answer = await carry_out(function, act, node, Arguments(values), lambda told: None)
         except P2pmedError as error:
             self.refusals[act.operation] = str(error)

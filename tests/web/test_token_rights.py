@@ -11,6 +11,7 @@ import aiohttp
 import pytest
 
 from p2pmed.errors import Denied, Locked
+from p2pmed.medical import Demographics, PatientName
 from p2pmed.node import tokens
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
@@ -137,3 +138,23 @@ async def test_a_token_makes_none_that_is_wider_or_lives_longer(served: Any) -> 
     assert (second.until_ms, second.staff) == (first.token.until_ms, "Dr Aye")
     node.tokens.revoke("first")
     assert node.tokens.of(secret) is None
+
+
+async def test_the_audit_names_everybody_who_saw_a_patient(served: Any) -> None:
+    """A program with its maker; and a colleague who is shown a list that was in memory."""
+    node, client = served
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
+    patient, _ = await node.patients.register(who)
+    await node.visits.arrive(patient)
+    await node.sessions.add("Front desk", HIS)
+    await node.sessions.unlock(HIS, name="Front desk")
+    made = await node.tokens.make("lab", staff="Dr Aye", pin=HERS)
+    assert (await node.visits.today()).waiting
+    await node.sessions.unlock(HERS, name="Dr Aye")
+    async with client.post("/v1/visits.today", json={}, headers=by(made.secret)) as answer:
+        assert "Htun" in await answer.text()
+    told = node.reads.told(node.reads.of(patient)).reads
+    assert {(each.name, each.program, each.maker) for each in told if each.purpose == "TREAT"} == {
+        ("Front desk", "", ""),
+        ("Dr Aye", "lab", "Front desk"),
+    }

@@ -214,3 +214,8 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         rules="Refused unless the patient is registered.",
     ),
 )
+
+
+BY_PROGRAM: Final = b"program."
+"""With an entry's id, the row of ``Space.LOCAL`` that names the token which asked for it: JSON of
+its name and its maker."""

@@ -132,7 +132,9 @@ class DayLists:
         opener = self._node.opener
         grants = [grant.id for grant in opener.grants(patient)]
         versions = [version for version, _ in self._node.people.versions(patient)]
-        return grants, opener.lent_records.received(patient), opener.opens_more(patient), versions
+        reader = self._node.sessions.actor, self._node.desk.days.this_day()  # each is announced
+        lent = opener.lent_records.received(patient)
+        return reader, grants, lent, opener.opens_more(patient), versions
 
     def _today(self) -> Any:
         return EPOCH + timedelta(days=self._node.desk.days.this_day())

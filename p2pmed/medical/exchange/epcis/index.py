@@ -35,7 +35,7 @@ CAPTURE: Final = "epcis.capture"
 KINDS: Final = frozenset({CAPTURE, *HISTORY})
 TOGETHER: Final = 1_024
 """Transactions of a log that are looked at together: an event comes after what it names."""
-A_SLICE: Final = 64
+A_SLICE: Final = 32
 """Events that are read before others get their turn."""
 ABOUT: Final = "SELECT n FROM term WHERE name = ? AND text = ?"
 COUNTED: Final = ("applied", "carried")

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
@@ -171,8 +172,8 @@ class Epcis:
         for number, event in enumerate(events):
             if number % A_SLICE == 0:
                 await asyncio.sleep(0)
-            whole = as_json(event)
-            raw, mark, name = packed(whole), mark_of(event), str(event["eventID"])
+            whole, raw, mark = await by_size(_weight(event), _spelled, event)
+            name = str(event["eventID"])
             declared = "errorDeclaration" in event  # that may be said several times
             marks = {each.mark for each in self.index.known(name, declared=declared)}
             marks |= {names[name]} if name in names and not declared else set()
@@ -230,6 +231,20 @@ class Epcis:
             if event and (lot := lot_of(event)):
                 return lot
         return None
+
+
+def _spelled(event: Mapping[str, Any]) -> tuple[bytes, bytes, bytes]:
+    """An event as JSON, the same packed, and its mark."""
+    whole = as_json(event)
+    return whole, packed(whole), mark_of(event)
+
+
+def _weight(value: Any) -> int:
+    """About how long ``value`` is as JSON; a long list is not gone through."""
+    if isinstance(value, Mapping | list):
+        parts = value.values() if isinstance(value, Mapping) else value
+        return 40 * len(value) if len(value) > 512 else sum(map(_weight, parts))
+    return 40
 
 
 def _is_too_long(whole: bytes, raw: bytes) -> bool:

@@ -18,6 +18,7 @@ import msgspec
 from aiohttp import web
 
 from p2pmed import __version__
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import P2pmedError
 from p2pmed.medical.exchange.fhir_server.calls import Called, read_parameters
 from p2pmed.medical.exchange.fhir_server.confined import confined, reading_only
@@ -311,7 +312,7 @@ class _Server:
         if found is None:
             there = [f"${each.name}" for each in OPERATIONS if kind in each.types]
             raise RestError(404, f"{kind}: no such operation", hint=" ".join(there))
-        values, resource = read_parameters(asked.body)
+        values, resource = await by_size(len(asked.body), read_parameters, asked.body)
         told = Called(
             type=kind,
             id=name[0] if name else "",
@@ -357,11 +358,11 @@ class _Server:
     # --- several at once ----------------------------------------------------------------------
 
     async def _bundle(self, asked: Asked) -> Answer:
-        kind, changes = read_changes(asked.body, asked.base)
+        kind, changes = await by_size(len(asked.body), read_changes, asked.body, asked.base)
         responses: dict[int, dict[str, Any]] = {}
         if kind == "transaction":
-            for change in changes:
-                self._must_be_allowed(asked, change.method, (change.type,))
+            for method, name in dict.fromkeys((each.method, each.type) for each in changes):
+                self._must_be_allowed(asked, method, (name,))
             written = await self._transactions.carry_out(changes, asked.base)
             responses = {number: {"response": told} for number, told in written.items()}
         for change in changes:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.fhir_server.chosen_ids import can_be_chosen
@@ -154,10 +155,11 @@ class Transactions:
         }
         found = {}
         for number, step in steps.items():
+            await asyncio.sleep(0)
             if step.resource is None:
                 found[number] = step
                 continue
-            written = references(step.resource.raw)
+            written = await by_size(len(step.resource.raw), references, step.resource.raw)
             led = {name: known[name] for name in written if name in known}
             for name in written:
                 if asked := read_search(name):
@@ -209,6 +211,7 @@ class Transactions:
                 plan.rings[pseudonym] = patients.new_ring(pseudonym)
                 plan.steps[number] = replace(step, subject=pseudonym)
         for index, number in enumerate(numbers):
+            await asyncio.sleep(0)
             step = plan.steps[number]
             if step.resource is None or step.resource.type == PATIENT:
                 continue

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.fhir_server.chosen_ids import ChosenIds, can_be_chosen
@@ -100,22 +101,25 @@ class Writing:
 
         Raises ``RestError`` or ``InvalidTransaction`` that names the element.
         """
+        size = len(raw)
         check_size(raw)
-        resource = read_resource(raw, path)
+        resource = await by_size(size, read_resource, raw, path)
         if resource.type != kind:
             raise InvalidTransaction(
                 say("resourceType: it is a {0}, sent as a {1}", resource.type, kind)
             )
         if kind not in types():
             raise RestError(405, f"{kind}: this type is not kept here")
-        if is_partial(raw):
+        if await by_size(size, is_partial, raw):
             raise RestError(
                 422, "meta.tag: elements were left out of this copy", hint="read the whole resource"
             )
         # The server's own address may be another tomorrow.
-        own = {name: name.removeprefix(base) for name in references(raw) if name.startswith(base)}
-        stored = with_chosen(led_to(raw, own | await self.ids.links(raw, base)), ())
-        return resource if stored == raw else read_resource(stored)
+        written = await by_size(size, references, raw)
+        led = {name: name.removeprefix(base) for name in written if name.startswith(base)}
+        led |= await self.ids.links(raw, base)
+        stored = await by_size(size, lambda: with_chosen(led_to(raw, led), ()))
+        return resource if stored == raw else await by_size(size, read_resource, stored)
 
     def as_chosen(self, resource: Resource, name: str) -> Resource:
         """A new resource with the id that its client chose. Raises ``InvalidTransaction``."""
@@ -133,12 +137,12 @@ class Writing:
         """A resource with the name of the drug or device that it refers to; ``beside`` gives what
         is written together with it.
         """
-        raw = without_names(resource.raw, only_stale=True)
-        things = {
-            to: thing for to in nameless(raw) if (thing := beside(to) or await self._thing(to))
-        }
-        raw = with_names(raw, things)
-        return resource if raw is resource.raw else read_resource(raw)
+        size = len(resource.raw)
+        raw = await by_size(size, lambda: without_names(resource.raw, only_stale=True))
+        unnamed = await by_size(size, lambda: list(nameless(raw)))
+        things = {to: thing for to in unnamed if (thing := beside(to) or await self._thing(to))}
+        made = await by_size(size, with_names, raw, things)
+        return resource if made is resource.raw else await by_size(size, read_resource, made)
 
     async def _thing(self, reference: str) -> bytes | None:
         """The drug or device of this server that a reference means, even if it was deleted."""
@@ -165,7 +169,9 @@ class Writing:
 
         Raises ``RestError`` if nobody here is called so.
         """
-        named = subjects_of(parse(resource.raw, "document"))
+        named = await by_size(
+            len(resource.raw), lambda: subjects_of(parse(resource.raw, "document"))
+        )
         if not named or named[0].type not in ("", PATIENT):
             return None
         one = named[0]

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import Denied
 from p2pmed.medical.exchange.resources.index_table import IndexTable, Looked
 from p2pmed.medical.exchange.resources.record import Held, directory_of, held, person
@@ -103,7 +104,7 @@ async def _add(
             await asyncio.sleep(0)
         subjects = subjects_of(msgspec.json.decode(each.raw)) if own else []
         called = {one.reference: own for one in subjects[:1] if one.type in ("", "Patient")}
-        led = leading.led(number, references(each.raw), called)
+        led = leading.led(number, await by_size(len(each.raw), references, each.raw), called)
         table.add(patient, each, {**led, **{name: own for name in called if not name}})
 
 

@@ -20,7 +20,7 @@ from p2pmed.values import Discreet, field
 
 ENTRIES_MAX: Final = 2_000
 """Of one transaction: it is written at once."""
-VALUES_MAX: Final = 100_000
+VALUES_MAX: Final = 20_000
 """Of one resource, or of whatever else is sent by itself."""
 BUNDLE_VALUES_MAX: Final = 1_000_000
 FRAME_BYTES_MAX: Final = 2 * 1024 * 1024

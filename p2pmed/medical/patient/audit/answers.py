@@ -23,6 +23,10 @@ class ReadRow(Discreet, kw_only=True):
     records: int
     categories: tuple[Category, ...] | None
     """``None`` if the patient's key is not here."""
+    program: str = ""
+    """The token that read, if one did at this device."""
+    maker: str = ""
+    """The member of staff who made that token."""
 
 
 class ReadsOf(Discreet):

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 from collections.abc import (
     AsyncIterator,
     Awaitable,
@@ -38,7 +39,7 @@ from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, CategoryKey, KeyRing
 from p2pmed.medical.record.patients import patient_keys
-from p2pmed.medical.record.reads import READS_MAX, AuditRead, make_read, open_details
+from p2pmed.medical.record.reads import BY_PROGRAM, READS_MAX, AuditRead, make_read, open_details
 from p2pmed.medical.record.searches import (
     DAY_MS,
     SEARCHED_MAX,
@@ -51,6 +52,7 @@ from p2pmed.medical.record.searches import (
 )
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet, Moment
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -312,7 +314,11 @@ class Audit:
         categories = None
         if event.records is not None:
             categories = tuple(sorted({category for category, _ in event.records}))
+        token = self._node.desk.disk.get(Space.LOCAL, BY_PROGRAM + event.entry)
+        program, maker = json.loads(token) if token else ("", "")
         return ReadRow(
+            program=program,
+            maker=maker,
             time=Moment(event.time_ms),
             patient=event.patient,
             device=self._node.desk.describe(event.author).name,

@@ -15,7 +15,7 @@ def reads(answer: Mapping[str, Any]) -> list[str]:
     for each in answer["reads"]:
         hour = each["time"][: len("2026-12-23T10")]
         reader = (each["patient"], each["device"], each["person"], each["purpose"])
-        visits.setdefault((hour, *reader), []).append(each)
+        visits.setdefault((hour, *reader, each.get("program")), []).append(each)
     return columns(list(map(_visit, visits.values())), empty=say("nobody but who wrote them"))
 
 
@@ -24,10 +24,15 @@ def _visit(readings: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
     told = [each["categories"] for each in readings if each["categories"] is not None]
     categories = sorted({name for names in told for name in names})
     times = say(", {0} times", len(readings)) if len(readings) > 1 else ""
+    who = first["name"] or first["person"][:12] or "-"
+    if first.get("program"):
+        who = say(
+            "{0}, by the token {1} that {2} made", who, first["program"], first["maker"] or "-"
+        )
     return (
         moment(first["time"]),
         first["device"],
-        first["name"] or first["person"][:12] or "-",
+        who,
         first["purpose"],
         say("{0}{1}", most, times),
         joined(", ", categories) if categories else say("sealed to the patient"),

@@ -12,6 +12,7 @@ patient.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
@@ -204,6 +205,8 @@ class Known:
         waiting: list[tuple[int, Imported]] = []
         moved: list[tuple[int, Imported]] = []
         for index, step in enumerate(steps):
+            if index % 128 == 127:
+                await asyncio.sleep(0)
             if step.like >= 0 or step.record:
                 continue
             versions = self._of_one_server(step)

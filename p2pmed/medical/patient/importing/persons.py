@@ -99,7 +99,7 @@ class Persons:
         ``key`` is the document's; ``others`` of its patients are other people, whatever number they
         share.
         """
-        raw = document.resources[person.index].raw
+        raw = document.bundle.entries[person.index].resource.raw
         own = next(filter(None, map(own_name, (*person.bare, *person.names))), None)
         if own and self._node.patients.is_known(own):  # this network's own export
             return own

@@ -6,9 +6,11 @@ files it, never a guess; ``Sure`` is the answer to it.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.function import Says
 from p2pmed.medical.clinic_time import today
@@ -61,7 +63,8 @@ async def check_record(
     anything of that person. Raises ``InvalidTransaction`` that names the place in the resource.
     """
     check_days(node, resource, sure)
-    subject = None if amends and resource.type == "Patient" else subject_of(resource.raw)
+    is_person = amends and resource.type == "Patient"
+    subject = None if is_person else await by_size(len(resource.raw), subject_of, resource.raw)
     await _check(node, patient, [subject] if subject else [], sure)
 
 
@@ -71,7 +74,9 @@ async def check_entries(
     """The same for a whole bundle: its Patients, and what refers to somebody who is not in it."""
     found: list[Subject] = []
     inside: set[str] = set()
-    for entry in entries:
+    for number, entry in enumerate(entries, 1):
+        if number % 64 == 0:
+            await asyncio.sleep(0)
         check_days(node, entry.resource, sure, entry.path)
         subject = subject_of(entry.resource.raw)
         if subject is not None:

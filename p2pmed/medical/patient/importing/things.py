@@ -33,23 +33,23 @@ class Things:
     def meet(self, document: Document, folder: str, records: Iterable[tuple[int, bytes]]) -> None:
         """What stands at some places of ``document`` is in these records."""
         for index, record in records:
-            if document.resources[index].type in THINGS:
+            if document.bundle.entries[index].resource.type in THINGS:
                 for name in document.links.names(index):
                     same = self._met.setdefault((folder, name), record) == record
                     self._met[folder, name] = record if same else b""
 
     def rows(self, plan: Plan, folder: str) -> list[Row]:
         """Which things the records of a document name that are not in the same patient's record."""
+        resources = plan.document.resources
         found = [
             row
             for index, record in plan.ids.items()
-            if index < len(plan.document.resources)
-            and plan.document.resources[index].type in THINGS
+            if index < len(resources) and resources[index].type in THINGS
             for name in plan.document.links.names(index)
             if is_everywhere(name)
             for row in self._journal.thing_came(name, record)
         ]
-        for index, resource in enumerate(plan.document.resources):
+        for index, resource in enumerate(resources):
             if not resource.type.startswith(tuple(THINGS)) or resource.type in THINGS:
                 continue
             order = msgspec.json.decode(resource.raw)

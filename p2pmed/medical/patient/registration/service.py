@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.function import Says, act
@@ -214,7 +216,7 @@ class Registration:
         """
         subject: bytes = getattr(record, "patient", b"") if patient is None else patient
         check_patient(subject, "patient")
-        resource = _resource(record)
+        resource = await _read(record)
         if resource.type == "Bundle":
             added = await self.add_bundle(resource.raw, patient=subject, category=category, **sure)
             return added[-1]
@@ -224,7 +226,10 @@ class Registration:
         if category is not None:
             resource = replace(resource, category=category)
         try:
-            drafts = self.addition(resource, subject)
+            ring, place = self.ring(subject), self.place(subject)
+            seal = partial(seal_record, ring=ring, place=place, entropy=self._node.desk.entropy)
+            sealed = await by_size(len(resource.raw), seal, resource)
+            drafts = record_drafts(sealed, subject, self.refs(subject))
         except Denied:
             referrals = self._node.opener.lent_records.received(subject)
             if category is not None or len(referrals) != 1:
@@ -301,7 +306,7 @@ class Registration:
         ``answers`` is the dispute that it settles; ``same_person`` and ``clock_behind`` as in
         ``add``.
         """
-        patient, resource = self._subject_of(target), _resource(record)
+        patient, resource = self._subject_of(target), await _read(record)
         await check_record(self._node, patient, resource, sure, amends=True)
         drafts = amendment(self._node, target, resource, patient, reason=reason, answers=answers)
         return (await self._node.submit_drafts(drafts))[-1]
@@ -596,7 +601,7 @@ class Registration:
         if card is not None and card.patient != patient:
             raise ConfigError("that card is another patient's", hint="see `p2pmed card scan`")
         with at_hand(self._node, patient, card):
-            if read_resource(fhir).type == "Bundle":
+            if (await _read(fhir)).type == "Bundle":
                 receipts = await self.add_bundle(fhir, patient=patient, category=category, **sure)
             else:
                 receipts = [await self.add(fhir, patient=patient, category=category, **sure)]
@@ -665,6 +670,10 @@ class Registration:
         receipts = await self._node.submit_drafts(drafts)  # all or none
         refused = (receipt for receipt in receipts if not receipt.verdict.applied)
         return next(refused, receipts[-1])
+
+
+async def _read(record: Any) -> Resource:
+    return await by_size(len(record) if isinstance(record, bytes) else 0, _resource, record)
 
 
 def _resource(record: Any) -> Resource:

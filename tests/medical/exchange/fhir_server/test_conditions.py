@@ -127,7 +127,7 @@ async def test_what_is_too_large_is_refused_with_its_bound(fhir: Any) -> None:
     assert "262144" in str(told)
     large = {**RESULT, "note": [{}] * 50_000}
     for to in ("Observation", "Observation/$validate"):
-        assert "100000 values" in str(await fhir.ask("POST", to, 413, json=large))
+        assert "20000 values" in str(await fhir.ask("POST", to, 413, json=large))
     await transaction(fhir, entry(large), status=413)
     empty = b'{"resourceType":"Bundle","type":"batch","entry":[' + b"{}," * 500_000 + b"{}]}"
     told = await fhir.ask("POST", "", 413, data=gzip.compress(empty), headers=form)
