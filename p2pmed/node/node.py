@@ -732,6 +732,14 @@ ATTRIBUTES = frozenset({*Node.__annotations__, *MedicalServices.__annotations__}
 """Services of these names are attributes of a node."""
 
 
+def _sessions(folder: Path, apart: bool, idle_s: float | None, node: Node) -> Sessions:
+    from p2pmed.medical.record.vault.face import inside
+    from p2pmed.node.vault.child import spawn
+
+    vault = spawn if apart else partial(inside, node.inner.world.entropy)
+    return Sessions(node, home=folder, vault=vault, idle_s=idle_s)
+
+
 def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], parts: Parts) -> Node:
     node = Node(
         parts.shell,
@@ -776,16 +784,11 @@ async def open_node(
     Raises ``ConfigError`` (no home, in use, a port taken, a wrong setting), ``Locked`` (the
     passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
     """
-    from p2pmed.medical.record.vault.face import inside
-    from p2pmed.node.vault.child import spawn
     from p2pmed.node.views.leftovers import delete_leftovers
 
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
-
-    def sessions_of(node: Node) -> Sessions:
-        vault = spawn if apart else partial(inside, node.inner.world.entropy)
-        return Sessions(node, home=folder, vault=vault, idle_s=idle_s)
+    sessions_of = partial(_sessions, folder, apart, idle_s)
 
     async with open_home(folder, patience_s=patience_s) as opened:
         declared = (*installed_functions(), *functions)
