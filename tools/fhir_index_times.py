@@ -15,15 +15,18 @@ import time
 from pathlib import Path
 from urllib.parse import parse_qsl
 
+from p2pmed.medical.exchange.resources.index import RESOURCES
 from p2pmed.medical.exchange.resources.index_table import IndexTable
-from p2pmed.medical.exchange.resources.sealed_index import _opened
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.node.views.following import COLUMNS
+from p2pmed.node.views.store import Store
 
 PATIENTS = 50_000
 DAY_MS = 86_400_000
 PAGE = 51
+NAMED = "(n, type, id, patient, record, version, updated, how, marks)"
 SEARCHES = (
     "Patient?name=ab",
     "Patient?identifier=urn:card|00000777",
@@ -59,7 +62,7 @@ def fill(sql: sqlite3.Connection, count: int) -> None:
     patient = f"1 + (n - 1) % {PATIENTS}"
     for statement, values in (
         (
-            f"{numbers} INSERT INTO resource SELECT i, 'Patient', substr({name}, 1, 32), "
+            f"{numbers} INSERT INTO resource {NAMED} SELECT i, 'Patient', substr({name}, 1, 32), "
             f"randomblob(16), {rest}",
             [PATIENTS],
         ),
@@ -78,7 +81,7 @@ def fill(sql: sqlite3.Connection, count: int) -> None:
             [who["identifier"].number],
         ),
         (
-            f"{numbers} INSERT INTO resource SELECT {PATIENTS} + i, 'Observation', {name}, "
+            f"{numbers} INSERT INTO resource {NAMED} SELECT {PATIENTS} + i, 'Observation', {name}, "
             f"(SELECT patient FROM who WHERE n = 1 + (i - 1) % {PATIENTS}), {rest}",
             [count],
         ),
@@ -99,16 +102,18 @@ def fill(sql: sqlite3.Connection, count: int) -> None:
         ),
     ):
         sql.execute(statement, values)
-    sql.commit()
 
 
 def main() -> None:
     """Print a line for each search."""
     path, count = Path(sys.argv[1]), int(sys.argv[2])
     is_new = not path.exists()
-    sql = _opened(path, bytes(32))
+    store = Store(path, key=bytes(32), schema=(), columns=COLUMNS, indexed=1)
+    store.declare(RESOURCES)
+    sql = store.sql
     if is_new:
         fill(sql, count)
+        store.commit(scrub=True)
     table = IndexTable(begins, sql)
     (patient,) = sql.execute("SELECT id FROM resource WHERE n = 777").fetchone()
     for search in SEARCHES:

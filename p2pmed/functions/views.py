@@ -7,7 +7,7 @@ reads a view.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from p2pmed.errors import ConfigError
@@ -58,6 +58,8 @@ class View(Value, kw_only=True, eq=False):
     """Columns by table: ``{"diagnosis": "code TEXT, day INT"}``. All views share one name space."""
     indexes: tuple[str, ...] = ()
     """Such as ``"diagnosis (day, code)"``."""
+    derived: tuple[tuple[str, str], ...] = ()
+    """SQL views over its tables: a name, and a ``SELECT``."""
     record: Callable[[OpenedRecord], Iterable[Row]] | None = None
     """Maps one record. Only new and amended records are opened."""
     patient: Callable[[Sequence[OpenedRecord]], Iterable[Row]] | None = None
@@ -77,17 +79,22 @@ class View(Value, kw_only=True, eq=False):
     transaction: Callable[[Any, Entry], Iterable[Row]] | None = None
     """Maps the ``Desk`` and a transaction, once, whatever its verdict; ``key`` is its id. The rows
     stay, so they must hold nothing that an erasure should delete."""
+    fill: Callable[..., Awaitable[None]] | None = None
+    """For the FHIR index alone, whose rows depend on each other: see ``node/views/feeding.py``."""
+    terms: tuple[tuple[str, str], ...] = ()
+    """For it too: names and definitions of tables whose rows are deleted with the row of the first
+    table that has the same ``n``."""
 
     @property
     def is_public(self) -> bool:
         """Whether it is derived from what every member can read, and so is not encrypted."""
-        return not (self.record or self.patient)
+        return not (self.record or self.patient or self.fill)
 
     def __post_init__(self) -> None:
-        forms = [each for each in (self.record, self.patient, self.state, self.transaction) if each]
+        forms = self.record, self.patient, self.state, self.transaction, self.fill
         is_paired = (self.source is None) == (self.state is None)
         is_paired &= bool(self.kinds) == bool(self.transaction)
-        if len(forms) != 1 or not is_paired or (self.summary and not self.record):
+        if sum(map(bool, forms)) != 1 or not is_paired or (self.summary and not self.record):
             raise ConfigError(
                 "a view needs exactly one mapping",
                 hint="see `help(p2pmed.functions.View)`",

@@ -3,6 +3,10 @@
 Only what opens by the device's own lasting permission is read: nothing that needs a card, an
 emergency or a patient's passphrase. One ``audit.search`` announces a whole batch. A patient who
 changes while being read stays in the queue.
+
+A view with ``fill`` reads and inserts for itself, within the batch's announcement. It is given the
+node, the patient, the records that are queued (``None``: all) and a ``pause``, which it must await
+after whatever else it awaits: that stops it if the patient has changed.
 """
 
 from __future__ import annotations
@@ -41,6 +45,10 @@ RECORDS_MAX: Final = 1_024
 """In one batch, except that a patient is never divided."""
 OPENED_AT_ONCE: Final = 32
 SLICE_S: Final = 0.01
+
+
+class _Changed(Exception):
+    """The patient changed while being read."""
 
 
 @dataclass(slots=True, repr=False)
@@ -146,8 +154,9 @@ class Batch:
             plan.standing.append(registration)
             for _, entry in plan.life:
                 self._choose(plan, entry, ring, is_person=True)
+        has_history = any(view.fill for view in wanted)
         for entry in self._candidates(patient, wanted):
-            if entry.kind in RECORDS and self._stands(entry):
+            if entry.kind in RECORDS and (has_history or self._stands(entry)):
                 self._choose(plan, entry, ring)
             await self._pause()
         return plan
@@ -194,6 +203,9 @@ class Batch:
 
     async def _feed(self, plan: _Plan) -> None:
         await self._pause()
+        if any(view.fill for view in plan.queued):
+            await self._fill(plan)
+            return
         entries, opened = [entry for _, entry in plan.readable], dict[bytes, tuple[str, bytes]]()
         for at in range(0, len(entries), OPENED_AT_ONCE):
             some = open_all(self._node.opener, plan.patient, entries[at : at + OPENED_AT_ONCE])
@@ -213,6 +225,23 @@ class Batch:
         self._follower.follow()
         if plan.patient not in self._changed:
             self._write(plan, mapped)
+
+    async def _fill(self, plan: _Plan) -> None:
+        async def pause() -> None:
+            await self._pause()
+            self._follower.follow()
+            if plan.patient in self._changed:
+                raise _Changed
+
+        with contextlib.suppress(_Changed):
+            for view, records in plan.queued.items() if plan.permission else ():
+                assert view.fill is not None, "views that fill are read apart from the others"
+                await pause()
+                await view.fill(
+                    self._node, plan.patient, None if b"" in records else records, pause
+                )
+            await pause()
+            self._write(plan, dict.fromkeys(plan.queued, ({}, ())))
 
     def _record(self, plan: _Plan, entry: Entry, kind: str, raw: bytes) -> OpenedRecord:
         is_amendment = entry.kind == "record.amend"
@@ -269,7 +298,7 @@ class Batch:
         self._follower.register(patient, plan.ours, *plan.permission)
         for view, (rows, closed) in mapped.items():
             mine = view.name, patient
-            if b"" in plan.queued[view]:
+            if b"" in plan.queued[view] and not view.fill:
                 store.sql.execute("DELETE FROM closed WHERE view = ? AND patient = ?", mine)
                 store.delete(view.name, "patient = ?", (patient,))
             elif view.summary:

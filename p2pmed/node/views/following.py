@@ -9,6 +9,7 @@ a record is added                                       it is queued
 a record is amended, withdrawn or sealed again          all its versions
 a registration is corrected; something is erased        the patient
 this device's permission changes, begins or ends        the patient
+anything else is written about a patient                the patient, in the FHIR index
 a verdict changes; an entry is pruned, or comes late    the patient
 the facility gets another key                           patients with closed records
 the device changes its facility, or its ledger          everything
@@ -73,13 +74,13 @@ class Follower:
     """Keeps a ``Store`` of records in step with one replica's logs."""
 
     def __init__(self, node: Viewed, store: Store) -> None:
-        self._node, self.store, self._sql = node, store, store.sql
+        self._node, self.store = node, store
         self.logs = node.desk.logs
         self.watching: list[set[bytes]] = []
         """Each set is told the patients whose rows or queue change, for a reading in progress."""
         self._seen: object = None
         self._until = 0
-        rows = self._sql.execute("SELECT * FROM followed").fetchall()
+        rows = self.store.sql.execute("SELECT * FROM followed").fetchall()
         self._next = {LaneKey.from_bytes(log): seq for log, seq, _, _ in rows}
         self._final = {LaneKey.from_bytes(log): final for log, _, _, final in rows}
         self._is_lost = not rows or any(
@@ -91,7 +92,7 @@ class Follower:
         """Have a view's tables; if they are new, all patients are queued for it."""
         if self.store.declare(view):
             for table in ("closed", "queued"):
-                self._sql.execute(f"DELETE FROM {table} WHERE view = ?", (view.name,))
+                self.store.sql.execute(f"DELETE FROM {table} WHERE view = ?", (view.name,))
             self._seen = None
 
     def follow(self) -> None:
@@ -122,7 +123,7 @@ class Follower:
                 return True
             self._check_unsettled()
             due = "SELECT patient FROM registration WHERE until <= ? LIMIT ?"
-            if ended := self._sql.execute(due, (now, STEP)).fetchall():
+            if ended := self.store.sql.execute(due, (now, STEP)).fetchall():
                 self.reset(patient for (patient,) in ended)
                 return True
         soonest = "SELECT min(until) FROM registration WHERE until IS NOT NULL"
@@ -148,24 +149,23 @@ class Follower:
         if self._is_lost or has_moved or set(keys) - {*now[3]}:
             self._begin_again()
         elif keys != now[3]:
-            closed = self._sql.execute("SELECT DISTINCT patient FROM closed").fetchall()
+            closed = self.store.sql.execute("SELECT DISTINCT patient FROM closed").fetchall()
             self.reset(patient for (patient,) in closed)
         if store.mark(b"device") != raw:
             store.note(b"device", raw)
 
     def _begin_again(self) -> None:
-        tables = [table for shape in self.store.shapes.values() for table in shape.tables]
-        for (patient,) in self._sql.execute("SELECT patient FROM queued") if self.watching else ():
+        queued = "SELECT DISTINCT patient FROM queued"
+        for (patient,) in self.store.sql.execute(queued) if self.watching else ():
             self._touch(patient)
-        for table in (*tables, "registration", "closed", "queued", "followed", "unsettled"):
-            self._sql.execute(f"DELETE FROM {table}")
-        self._sql.execute("UPDATE view SET listed = 0")
+        if self._next:
+            self.store.empty()
         self._next, self._final, self._is_lost = {}, {}, False
         for lane in self.logs:
             self._move(lane.key, lane.next_seq, self._ordered(lane.key))
 
     def _list(self) -> bool:
-        found = self._sql.execute(
+        found = self.store.sql.execute(
             "SELECT name, listed FROM view WHERE listed < ? LIMIT 1", (LISTED,)
         ).fetchone()
         if found is None:
@@ -175,8 +175,8 @@ class Follower:
             known = self._node.state().scan(PATIENTS.key(bytes([at])))
             rows += [(name, key[len(PATIENTS.prefix) :]) for key, _ in known]
             at += 1
-        self._sql.executemany("INSERT OR IGNORE INTO queued VALUES (?, ?, x'')", rows)
-        self._sql.execute("UPDATE view SET listed = ? WHERE name = ?", (at, name))
+        self.store.sql.executemany("INSERT OR IGNORE INTO queued VALUES (?, ?, x'')", rows)
+        self.store.sql.execute("UPDATE view SET listed = ? WHERE name = ?", (at, name))
         return True
 
     def _new(self) -> bool:
@@ -218,16 +218,16 @@ class Follower:
         return bool(names)
 
     def _check_unsettled(self) -> None:
-        before = dict(self._sql.execute("SELECT * FROM unsettled"))
+        before = dict(self.store.sql.execute("SELECT * FROM unsettled"))
         now = {*self._node.inner.replica.overlay.refused(), *self.logs.ahead}
         for name in sorted(before.keys() - now):
             self.reset(filter(None, [before[name]]))
-            self._sql.execute("DELETE FROM unsettled WHERE entry = ?", (name,))
+            self.store.sql.execute("DELETE FROM unsettled WHERE entry = ?", (name,))
         for name in sorted(now - before.keys()):
             entry = self.logs.ahead.get(name) or self.logs.find(name)
             patient = entry.envelope.subject if entry and _matters(entry) else b""
             self.reset(filter(None, [patient]))
-            self._sql.execute("INSERT INTO unsettled VALUES (?, ?)", (name, patient))
+            self.store.sql.execute("INSERT INTO unsettled VALUES (?, ?)", (name, patient))
 
     def _ordered(self, lane: LaneKey) -> int:
         home = self._node.inner.replica.home
@@ -236,7 +236,7 @@ class Follower:
     def _move(self, lane: LaneKey, seq: int, final: int) -> None:
         self._next[lane], self._final[lane] = seq, final
         row = lane.to_bytes(), seq, self.logs.id_at(lane, seq - 1), final
-        self._sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
+        self.store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
 
     def _take(self, entry: Entry) -> None:
         if not _matters(entry):
@@ -244,7 +244,7 @@ class Follower:
         patient = entry.envelope.subject
         if entry.kind in LINKS:
             self._relink(patient)
-        known = self._sql.execute(
+        known = self.store.sql.execute(
             "SELECT permission, ours FROM registration WHERE patient = ?", (patient,)
         ).fetchone()
         if known is None:  # nothing of the patient is stored
@@ -256,6 +256,12 @@ class Follower:
                 self.reset([patient])
         elif entry.kind == "record.shred" or known[0] != permission(self._node, patient)[0]:
             self.reset([patient])
+        elif filled := [name for name, shape in self.store.shapes.items() if shape.filled]:
+            self._touch(patient)  # a dispute or a result, say, changes what a timeline has
+            for name in filled:
+                self.store.delete(name, "patient = ?", (patient,))
+                queue = "INSERT OR IGNORE INTO queued VALUES (?, ?, x'')"
+                self.store.sql.execute(queue, (name, patient))
 
     def _take_version(self, entry: Entry) -> None:
         node, patient, is_new = self._node, entry.envelope.subject, entry.kind == "record.add"
@@ -273,14 +279,14 @@ class Follower:
             for record in () if is_new else (b"", *records):
                 self.store.delete(name, "patient = ? AND record = ?", (patient, record))
                 gone = "DELETE FROM closed WHERE view = ? AND patient = ? AND record = ?"
-                self._sql.execute(gone, (name, patient, record))
+                self.store.sql.execute(gone, (name, patient, record))
             rows = [(name, patient, record) for record in ([b""] if shape.whole else records)]
-            self._sql.executemany("INSERT OR IGNORE INTO queued VALUES (?, ?, ?)", rows)
+            self.store.sql.executemany("INSERT OR IGNORE INTO queued VALUES (?, ?, ?)", rows)
 
     def _relink(self, patient: bytes) -> None:
         state = self._node.state()
         ends = [end for link in links_of(state, patient) for end in (link.row.one, link.row.other)]
-        before = self._sql.execute(
+        before = self.store.sql.execute(
             "SELECT patient FROM registration "
             "WHERE person = (SELECT person FROM registration WHERE patient = ?)",
             (patient,),
@@ -288,7 +294,7 @@ class Follower:
         ends += [other for (other,) in before if other != patient]
         for other in {each: None for end in ends for each in (patient, *person_of(state, end))}:
             row = person_of(state, other)[0], other
-            self._sql.execute("UPDATE registration SET person = ? WHERE patient = ?", row)
+            self.store.sql.execute("UPDATE registration SET person = ? WHERE patient = ?", row)
 
     # --- deleting and queueing ----------------------------------------------------------------
 
@@ -306,14 +312,14 @@ class Follower:
             self.store.delete(name, "patient = ?", (patient,))
             for table in ("closed", "queued"):
                 gone = f"DELETE FROM {table} WHERE view = ? AND patient = ?"
-                self._sql.execute(gone, (name, patient))
-        self._sql.execute("DELETE FROM registration WHERE patient = ?", (patient,))
+                self.store.sql.execute(gone, (name, patient))
+        self.store.sql.execute("DELETE FROM registration WHERE patient = ?", (patient,))
 
     def _queue(self, patient: bytes) -> None:
         self._touch(patient)
         if patient_row(self._node.state(), patient) is not None:
             queue = "INSERT OR IGNORE INTO queued SELECT name, ?, x'' FROM view"
-            self._sql.execute(queue, (patient,))
+            self.store.sql.execute(queue, (patient,))
 
     def _touch(self, patient: bytes) -> None:
         for each in self.watching:
@@ -322,7 +328,7 @@ class Follower:
     def register(self, patient: bytes, ours: bool, stamp: bytes, until: int | None) -> None:
         """Note under which ``permission`` a patient's rows were made."""
         row = patient, person_of(self._node.state(), patient)[0], ours, stamp, until
-        self._sql.execute("INSERT OR IGNORE INTO registration VALUES (?, ?, ?, ?, ?)", row)
+        self.store.sql.execute("INSERT OR IGNORE INTO registration VALUES (?, ?, ?, ?, ?)", row)
         self._until = min(self._until, until or NEVER)
 
 

@@ -14,7 +14,13 @@ from p2pmed.world import Space, rows_under
 if TYPE_CHECKING:
     from p2pmed.node.ports import Viewed
 
-FILES: Final = ("names-*.index",)
+FILES: Final = (
+    "names-*.index",
+    "fhir-*.key",
+    "fhir-*.index",
+    "fhir-*.index-wal",
+    "fhir-*.index-shm",
+)
 ROWS: Final = (b"day.key", b"day.", b"ip")
 """In ``Space.LOCAL``: the day's lists, their key first, and people who were not yet compared."""
 AT_ONCE: Final = 4_096

@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import contextvars
 import logging
+import sqlite3
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
@@ -136,6 +137,17 @@ class Views:
             self._background |= dict.fromkeys(sealed)
             self._start(self._opened(*sealed))
 
+    def connection(self, *views: View) -> sqlite3.Connection:
+        """Internal: the database of views with ``fill``, after what no longer holds was deleted."""
+        with self._guarded():
+            follower = self._opened(*views)
+            follower.follow()
+            return follower.store.sql
+
+    def read_again(self, patient: bytes) -> None:
+        """Internal: delete a patient's rows, and queue the patient."""
+        self._opened().reset([patient])
+
     # --- feeding ------------------------------------------------------------------------------
 
     async def _wait(self, follower: Follower, views: list[View], patience_s: float | None) -> int:
@@ -179,11 +191,13 @@ class Views:
                 follower.commit()
                 if self._batch_done is not None and not self._batch_done.done():
                     self._batch_done.set_result(None)
-                views = list({**self._awaited, **self._background})
-                patients = _queued(follower, self._awaited, PATIENTS_MAX)
-                if not (patients := patients or _queued(follower, views, PATIENTS_MAX)):
+                wanted = [*self._awaited, *self._background]
+                first = next((view for view in wanted if _queued(follower, [view], 1)), None)
+                if first is None:
                     self._background.clear()
                     return
+                views = list(dict.fromkeys(v for v in wanted if bool(v.fill) == bool(first.fill)))
+                patients = _queued(follower, [first], PATIENTS_MAX)
                 self._read += await Batch(self._node, follower, views, self._give_way).read(
                     patients
                 )

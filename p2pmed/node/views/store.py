@@ -24,7 +24,7 @@ except ImportError:  # the extra ``index`` is not installed
     sqlcipher = None
 
 ERRORS: Final = (sqlite3.Error, *([sqlcipher.Error] if sqlcipher else []))
-LAYOUT: Final = 2
+LAYOUT: Final = 3
 """Of the frame's own tables. A file with another one is built again."""
 SETTINGS: Final = (
     "locking_mode = EXCLUSIVE",
@@ -50,6 +50,9 @@ class Shape(Value, kw_only=True):
     """Its mapping takes all of a patient's records together."""
     categories: tuple[str, ...] | None
     ours_only: bool
+    derived: tuple[tuple[str, str], ...]
+    terms: tuple[tuple[str, str], ...]
+    filled: bool
 
 
 def _shape(view: View) -> Shape:
@@ -60,6 +63,9 @@ def _shape(view: View) -> Shape:
         whole=view.patient is not None,
         categories=None if view.categories is None else tuple(sorted(map(str, view.categories))),
         ours_only=view.ours_only,
+        derived=view.derived,
+        terms=view.terms,
+        filled=view.fill is not None,
     )
 
 
@@ -79,7 +85,7 @@ class Store:
         columns: Sequence[str],
         indexed: int,
     ) -> None:
-        self.path = path
+        self.path, self._key, self._schema = path, key, schema
         self._columns, self._indexed = columns, indexed
         self._checked: set[View] = set()
         self.shapes: dict[str, Shape] = {}
@@ -134,17 +140,36 @@ class Store:
         return shape != before
 
     def _make(self, name: str, shape: Shape, before: Shape | None) -> None:
-        for table in before.tables if before else ():
+        for table in (*before.tables, *dict(before.terms)) if before else ():
             self.sql.execute(f"DROP TABLE {table}")
+        for table, _ in before.derived if before else ():
+            self.sql.execute(f"DROP VIEW {table}")
         own, indexed = ", ".join(self._columns), ", ".join(self._columns[: self._indexed])
         for table, columns in shape.tables.items():
             self.sql.execute(f"CREATE TABLE {table} ({own}, {columns})")
+        for table, select in shape.derived:
+            self.sql.execute(f"CREATE VIEW {table} AS {select}")
+        for table, definition in shape.terms:
+            self.sql.execute(f"CREATE TABLE {table} {definition}")
+            self.sql.execute(
+                f'CREATE TRIGGER "{name} {table}" AFTER DELETE ON {next(iter(shape.tables))} '
+                f"BEGIN DELETE FROM {table} WHERE n = old.n; END"
+            )
         for number, index in enumerate(
             (*(f"{t} ({indexed})" for t in shape.tables), *shape.indexes)
         ):
             self.sql.execute(f'CREATE INDEX "{name} {number}" ON {index}')
         row = name, msgspec.msgpack.encode(shape)
         self.sql.execute("INSERT OR REPLACE INTO view VALUES (?, ?, 0)", row)
+
+    def empty(self) -> None:
+        """Delete all rows, by beginning a new file; ``sql`` is then another connection."""
+        shapes = self.shapes
+        self.discard()
+        self._open(self._key, self._schema)
+        for name, shape in shapes.items():
+            self._make(name, shape, None)
+        self.shapes = shapes
 
     def insert(self, view: View, source: Row, rows: Iterable[Row]) -> None:
         """Add what a mapping yielded; ``source`` has the values of the frame's columns."""

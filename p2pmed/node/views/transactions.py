@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.views import View
-from p2pmed.ledger.transaction import LaneKey
+from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.node.shredding import VIEWED
 from p2pmed.node.views.store import Store
 from p2pmed.world import Space
@@ -16,7 +16,9 @@ if TYPE_CHECKING:
 SCHEMA: Final = (
     """CREATE TABLE followed (log BLOB, view TEXT, next INT, last BLOB, PRIMARY KEY (log, view))
         WITHOUT ROWID""",
+    "CREATE TABLE early (view TEXT, key BLOB, lacks BLOB, PRIMARY KEY (view, key)) WITHOUT ROWID",
 )
+"""``early``: transactions that were mapped before one that they refer to was here."""
 LOOKED_AT_ONCE: Final = 256
 MAPPED_AT_ONCE: Final = 16
 
@@ -33,7 +35,8 @@ class TransactionView:
             for log, seq, last in store.sql.execute(sql, (view.name,)).fetchall()
         ):
             store.delete(view.name, "true", ())
-            store.sql.execute("DELETE FROM followed WHERE view = ?", (view.name,))
+            for table in ("followed", "early"):
+                store.sql.execute(f"DELETE FROM {table} WHERE view = ?", (view.name,))
 
     def step(self) -> bool:
         """Do a few milliseconds of the work; whether there may be more."""
@@ -49,18 +52,38 @@ class TransactionView:
                 row = log, self._view.name, at, desk.logs.id_at(lane, at - 1)
                 store.sql.execute("INSERT OR REPLACE INTO followed VALUES (?, ?, ?, ?)", row)
                 return True
+        early = store.sql.execute("SELECT key, lacks FROM early WHERE view = ?", (self._view.name,))
+        for key, lacks in early.fetchall():
+            if desk.logs.place(lacks) is not None:
+                store.sql.execute(
+                    "DELETE FROM early WHERE view = ? AND key = ?", (self._view.name, key)
+                )
+                store.delete(self._view.name, "key = ?", (key,))
+                if entry := desk.find(key):
+                    self._add(entry)
+                return True
         return False
 
     def _map(self, lane: LaneKey, start: int, end: int) -> int:
         """Map entries of a log; returns the first that is left."""
         desk, view, mapped = self._node.desk, self._view, 0
-        assert view.transaction is not None
         for entry in desk.logs.entries(lane, start, end):
             if entry.kind in view.kinds:
                 if mapped == MAPPED_AT_ONCE:
                     return entry.seq
-                rows = list(view.transaction(desk, entry))
-                self._store.delete(view.name, "key = ?", (entry.id,))
-                self._store.insert(view, (entry.id,), rows)
+                self._add(entry)
                 mapped += 1
         return end
+
+    def _add(self, entry: Entry) -> None:
+        desk, view, store = self._node.desk, self._view, self._store
+        assert view.transaction is not None
+        if any(
+            store.one(f"SELECT 1 FROM {table} WHERE key = ?", entry.id) for table in view.tables
+        ):
+            return
+        store.insert(view, (entry.id,), list(view.transaction(desk, entry)))
+        for lacks in [ref for ref in entry.envelope.refs if desk.logs.place(ref) is None][:1]:
+            store.sql.execute(
+                "INSERT OR IGNORE INTO early VALUES (?, ?, ?)", (view.name, entry.id, lacks)
+            )

@@ -198,11 +198,9 @@ class Pathways:
             if names[0] not in seen:
                 seen.add(names[0])
                 found += await self._deviating(patient, names, missing)
-        lacking = self._node.resources.table.lacking
+        lacking = self._node.resources.table.lacking()
         found.sort(key=lambda each: (each.title, each.name, each.patient))
-        return Deviations(
-            people=tuple(found), closed=len(lacking), not_loaded=tuple(sorted(missing))
-        )
+        return Deviations(people=tuple(found), closed=lacking, not_loaded=tuple(sorted(missing)))
 
     async def _begun_by(self) -> list[bytes]:
         """Patients who are on any pathway."""

@@ -1,18 +1,18 @@
-"""Events by what they are found by: SQLite in memory, made from the ledger.
+"""Events by what they are found by: a public view of the transactions about packs.
 
-Rule: events hold nothing of a patient, so whoever may ask sees all of them. What the ledger refused
-is left out when an event is opened, because a verdict may still change. A captured event takes the
+Events hold nothing of a patient, so whoever may ask sees all of them. What the ledger refused is
+left out when an event is opened, because a verdict may still change. A captured event takes the
 place of its author's transactions that it names: they would say the same again.
 """
 
 from __future__ import annotations
 
-import asyncio
-import sqlite3
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.functions.desk import Desk
+from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.exchange.epcis.acts import packed_into
 from p2pmed.medical.exchange.epcis.asking import Condition, Query, question
@@ -22,38 +22,18 @@ from p2pmed.medical.exchange.epcis.hashing import pre_hash
 from p2pmed.medical.exchange.epcis.history import HISTORY, event_of
 from p2pmed.medical.exchange.epcis.identifiers import canonical
 from p2pmed.medical.exchange.epcis.members import CONTEXT, Fault
-from p2pmed.medical.exchange.epcis.rules import CAPTURED, Captured, unpacked
+from p2pmed.medical.exchange.epcis.rules import Captured, location_of, unpacked
 from p2pmed.medical.exchange.epcis.terms import spelled, terms
 from p2pmed.medical.exchange.epcis.times import moment_ms, written
-from p2pmed.medical.supply.drugs.rows import LOTS, PEDIGREE
-from p2pmed.values import Value
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.values import Value, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Ledger
 
 CAPTURE: Final = "epcis.capture"
-KINDS: Final = frozenset({CAPTURE, *HISTORY})
-TOGETHER: Final = 1_024
-"""Transactions of a log that are looked at together: an event comes after what it names."""
-A_SLICE: Final = 32
-"""Events that are read before others get their turn."""
 ABOUT: Final = "SELECT n FROM term WHERE name = ? AND text = ?"
 COUNTED: Final = ("applied", "carried")
-SCHEMA: Final = """
-    CREATE TABLE event (
-        n INTEGER PRIMARY KEY AUTOINCREMENT, entry BLOB UNIQUE, id TEXT, declared INTEGER,
-        mark BLOB, event_ms INTEGER, record_ms INTEGER
-    );
-    CREATE INDEX event_id ON event (id);
-    CREATE TABLE term (name TEXT, text TEXT, number REAL, n INTEGER);
-    CREATE INDEX term_text ON term (name, text, n);
-    CREATE INDEX term_number ON term (name, number, n) WHERE number IS NOT NULL;
-    CREATE INDEX term_event ON term (n);
-    CREATE TABLE part (whole TEXT, part TEXT, UNIQUE (whole, part));
-    CREATE TABLE attribute (element TEXT, name TEXT, value TEXT);
-    CREATE INDEX attribute_name ON attribute (name, element);
-    CREATE TABLE told (entry BLOB, author BLOB, PRIMARY KEY (entry, author)) WITHOUT ROWID;
-"""
 
 
 class Known(Value):
@@ -70,128 +50,142 @@ def mark_of(event: Mapping[str, Any]) -> bytes:
     return blake2b(said, digest_size=16).digest()
 
 
+def _read(desk: Desk, entry: Entry) -> dict[str, Any] | None:
+    """The event that a transaction is; ``None`` if it is none that can be read."""
+    body = desk.body(entry)
+    if not isinstance(body, Captured):
+        return event_of(desk, entry)
+    try:
+        return read_kept(unpacked(body.event))
+    except Fault:
+        return None
+
+
+def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
+    body, event, hlc = desk.body(entry), _read(desk, entry), entry.envelope.hlc
+    for act in body.acts if isinstance(body, Captured) else ():
+        yield "epcis_named", act, entry.author
+    if event is None:
+        return
+    if event["type"] == MASTER_DATA:
+        yield from _described(event["vocabularyList"], hlc)
+        return
+    mark = mark_of(event) if entry.kind == CAPTURE else entry.id
+    said = str(event["eventID"]), "errorDeclaration" in event, mark
+    yield "epcis_event", None, entry.author, *said, moment_ms(event["eventTime"]), hlc >> 16
+    yield from (("epcis_term", *term) for term in dict.fromkeys(terms(event)))
+    for prefix, space in prefixes(event.get(CONTEXT)).items():
+        if prefix not in PREFIXES:
+            yield "epcis_prefix", prefix, space, hlc
+
+
+def _described(vocabularies: Iterable[Mapping[str, Any]], hlc: int) -> Iterator[Row]:
+    elements = [each for one in vocabularies for each in one.get("vocabularyElementList", ())]
+    for name, element in {spelled(each["id"]): each for each in elements}.items():
+        yield "epcis_element", name, hlc
+        for each in element.get("attributes", ()):
+            yield "epcis_attribute", name, each["id"], str(each.get("attribute", ""))
+    for element in elements:
+        for child in element.get("children", ()):
+            yield "part", spelled(element["id"]), canonical(child)
+
+
+EVENTS: Final = View(
+    name="epcis events",
+    tables={
+        "epcis_event": """n INTEGER PRIMARY KEY AUTOINCREMENT, author BLOB, id TEXT, declared INT,
+            mark BLOB, event_ms INT, record_ms INT""",
+        "epcis_term": "name TEXT, text TEXT, number REAL",
+        "epcis_named": "act BLOB, author BLOB",
+        "epcis_prefix": "prefix TEXT, space TEXT, hlc INT",
+        "epcis_element": "element TEXT, hlc INT",
+        "epcis_attribute": "element TEXT, name TEXT, value TEXT",
+        "part": "whole TEXT, part TEXT",
+    },
+    indexes=(
+        "epcis_event (id)",
+        "epcis_term (name, text)",
+        "epcis_term (name, number) WHERE number IS NOT NULL",
+        "epcis_named (act)",
+        "epcis_element (element, hlc)",
+        "epcis_attribute (name, element)",
+        "part (whole)",
+    ),
+    derived=(
+        (  # not what a captured event names, nor a second capture of the same event
+            "event",
+            """SELECT * FROM epcis_event e
+            WHERE NOT EXISTS (SELECT 1 FROM epcis_named WHERE act = e.key AND author = e.author)
+            AND NOT EXISTS (SELECT 1 FROM epcis_event
+                WHERE id = e.id AND declared = e.declared AND mark = e.mark AND n < e.n)""",
+        ),
+        ("term", "SELECT name, text, number, n FROM epcis_term JOIN event USING (key)"),
+        (  # the newest description of an element replaces the others
+            "attribute",
+            """SELECT element, name, value FROM epcis_attribute a WHERE key =
+            (SELECT key FROM epcis_element WHERE element = a.element ORDER BY hlc DESC, key)""",
+        ),
+    ),
+    kinds=(CAPTURE, *sorted(HISTORY)),
+    transaction=_rows,
+)
+REDATED: Final = View(
+    name="epcis corrections",
+    tables={"epcis_redated": "hlc INT"},
+    kinds=("drug.redate",),
+    transaction=lambda desk, entry: [("epcis_redated", entry.envelope.hlc)],
+)
+
+
 class Index:
     """For one node."""
 
     def __init__(self, node: Ledger) -> None:
         self._node = node
         self._desk = node.desk
-        self._sql = sqlite3.connect(":memory:", isolation_level=None)
-        self._sql.executescript(SCHEMA)
-        self._seen: dict[LaneKey, int] | None = None
-        """How far each author's log was followed."""
-        self._filling = asyncio.Lock()
+        self._view: View | None = None
+        self._last = 0
         self.prefixes: dict[str, str] = dict(PREFIXES)
         """Namespaces as the authors of events called them."""
 
-    # --- following the ledger -----------------------------------------------------------------
-
     async def catch_up(self) -> None:
         """Have all events that are here."""
-        async with self._filling:
-            logs = self._node.desk.logs
-            if self._seen is None:
-                seen = dict(logs.frontier())
-                await self._node.catch_up()
-                await self._add_all(self._before())
-                self._seen = seen
-            for lane, last in logs.frontier():
-                for start in range(self._seen.get(lane, 0), last, TOGETHER):
-                    end = min(last, start + TOGETHER)
-                    entries = logs.entries(lane, start, end)
-                    await self._add_all([each for each in entries if each.kind in KINDS])
-                    self._seen[lane] = end
+        views = self._desk.views
+        if self._view is None:
+            await views.refresh(REDATED)
+            self._view = self._view or replace(EVENTS, version=self._version())
+        await views.refresh(self._view)
+        if self._last != (last := self.last):
+            first = self._query("SELECT prefix, space, min(hlc) FROM epcis_prefix GROUP BY prefix")
+            self._last, self.prefixes = last, {row[0]: row[1] for row in first} | dict(PREFIXES)
 
-    async def _add_all(self, entries: Sequence[Entry]) -> None:
-        for entry in entries:
-            for act in self._acts(entry):
-                told = (act, entry.author)
-                self._sql.execute("INSERT OR IGNORE INTO told VALUES (?, ?)", told)
-                known = self._node.find(act)
-                if known is not None and known.author == entry.author:
-                    self._drop(act)
-        for number, entry in enumerate(entries, 1):
-            self._add(entry)
-            if number % A_SLICE == 0:
-                await asyncio.sleep(0)
-
-    def _before(self) -> list[Entry]:
-        """What came before this was first asked, found by what it left in the state."""
-        state = self._node.state()
-        ids = {key: None for key, _ in CAPTURED.scan(state)}
-        ids |= {row.id: None for _, row in PEDIGREE.scan(state)}
-        ids |= {row.recall: None for _, row in LOTS.scan(state) if row.recall}
-        entries = [entry for each in ids if (entry := self._node.find(each))]
-        return sorted(entries, key=lambda entry: (entry.envelope.hlc, entry.id))
-
-    def _add(self, entry: Entry) -> None:
-        """One transaction; those that captured events name are left out."""
-        told = "SELECT 1 FROM told WHERE entry = ? AND author = ?"
-        if self._sql.execute(told, (entry.id, entry.author)).fetchone():
-            return
-        event = self._read(entry)
-        if event is None:
-            return
-        if event["type"] == MASTER_DATA:
-            self._describe(event["vocabularyList"])
-            return
-        mark = mark_of(event) if entry.kind == CAPTURE else entry.id
-        name, declared = str(event["eventID"]), "errorDeclaration" in event
-        if any(known.mark == mark for known in self.known(name, declared=declared)):
-            return  # two devices captured the same document
-        at = (moment_ms(event["eventTime"]), entry.envelope.hlc >> 16)
-        row = self._sql.execute(
-            "INSERT OR IGNORE INTO event (entry, id, declared, mark, event_ms, record_ms) "
-            "VALUES (?, ?, ?, ?, ?, ?)",
-            (entry.id, name, declared, mark, *at),
+    def _version(self) -> int:
+        """Events say a place's number and a lot's date as they are now: where one has changed, the
+        view is built again at the next start.
+        """
+        state, desk = self._node.state(), self._desk
+        numbers = [gln for key, _ in MEMBERS.scan(state) if (gln := location_of(state, key))]
+        said = (
+            EVENTS.version,
+            numbers,
+            desk.views.query(REDATED, "SELECT count(*) FROM epcis_redated"),
         )
-        if row.rowcount:
-            found = ((*term, row.lastrowid) for term in dict.fromkeys(terms(event)))
-            self._sql.executemany("INSERT INTO term VALUES (?, ?, ?, ?)", found)
-            self.prefixes = {**prefixes(event.get(CONTEXT)), **self.prefixes}
+        return int.from_bytes(blake2b(repr(said).encode(), digest_size=4).digest())
 
-    def _drop(self, act: bytes) -> None:
-        found = self._sql.execute("SELECT n FROM event WHERE entry = ?", (act,)).fetchone()
-        if found:
-            self._sql.execute("DELETE FROM term WHERE n = ?", found)
-            self._sql.execute("DELETE FROM event WHERE n = ?", found)
+    def _query(self, sql: str, values: Sequence[Any] = ()) -> list[Row]:
+        assert self._view is not None, "catch_up comes first"
+        return self._desk.views.query(self._view, sql, values)
 
-    def _acts(self, entry: Entry) -> Sequence[bytes]:
-        body = self._node.body(entry)
-        return body.acts if isinstance(body, Captured) else ()
-
-    def _describe(self, vocabularies: Iterable[Mapping[str, Any]]) -> None:
-        """Master data; what was said of an element before is replaced."""
-        for vocabulary in vocabularies:
-            for element in vocabulary.get("vocabularyElementList", ()):
-                name = spelled(element["id"])
-                self._sql.execute("DELETE FROM attribute WHERE element = ?", (name,))
-                for each in element.get("attributes", ()):
-                    said = (name, each["id"], str(each.get("attribute", "")))
-                    self._sql.execute("INSERT INTO attribute VALUES (?, ?, ?)", said)
-                for child in element.get("children", ()):
-                    parts = (name, canonical(child))
-                    self._sql.execute("INSERT OR IGNORE INTO part VALUES (?, ?)", parts)
-
-    # --- opening ------------------------------------------------------------------------------
-
-    def _read(self, entry: Entry) -> dict[str, Any] | None:
-        """The event that a transaction is; ``None`` if it is none that can be read."""
-        body = self._node.body(entry)
-        if not isinstance(body, Captured):
-            return event_of(self._desk, entry)
-        try:
-            return read_kept(unpacked(body.event))
-        except Fault:
-            return None
+    def _entry(self, number: int) -> Entry | None:
+        found = self._query("SELECT key FROM event WHERE n = ?", (number,))
+        return self._node.find(found[0][0]) if found else None
 
     def open(self, number: int) -> dict[str, Any] | None:
         """An event as it is given out; ``None`` if the ledger refused it, or it is gone."""
-        found = self._sql.execute("SELECT entry FROM event WHERE n = ?", (number,)).fetchone()
-        entry = self._node.find(found[0]) if found else None
+        entry = self._entry(number)
         if entry is None or self._node.receipt(entry.id).verdict.code not in COUNTED:
             return None
-        event = self._read(entry)
+        event = _read(self._desk, entry)
         return event and {**event, "recordTime": written(entry.envelope.hlc >> 16)}
 
     # --- asking -------------------------------------------------------------------------------
@@ -199,15 +193,14 @@ class Index:
     def find(self, query: Query, *, after: int = 0) -> list[int]:
         """Numbers of the events that a query finds, in its order; those above ``after`` only."""
         sql, values = question(query)
-        found = [number for (number,) in self._sql.execute(sql, values)]
+        found = [number for (number,) in self._query(sql, values)]
         return [number for number in found if number > after] if after else found
 
     def since(self, numbers: Iterable[int], frontier: Mapping[LaneKey, int]) -> list[int]:
         """Those of them whose transactions came after these places in their authors' logs."""
         found = []
         for number in numbers:
-            (name,) = self._sql.execute("SELECT entry FROM event WHERE n = ?", (number,)).fetchone()
-            entry = self._node.find(name)
+            entry = self._entry(number)
             if entry is not None and entry.seq >= frontier.get(entry.lane, 0):
                 found.append(number)
         return found
@@ -215,17 +208,17 @@ class Index:
     @property
     def last(self) -> int:
         """The highest number."""
-        return int(self._sql.execute("SELECT coalesce(max(n), 0) FROM event").fetchone()[0])
+        return int(self._query("SELECT coalesce(max(n), 0) FROM epcis_event")[0][0])
 
     def known(self, name: str, *, declared: bool) -> list[Known]:
         """Events of this id; with ``declared``, those that say that it was an error."""
         sql = "SELECT n, mark FROM event WHERE id = ? AND declared = ?"
-        return [Known(*row) for row in self._sql.execute(sql, (name, declared))]
+        return [Known(*row) for row in self._query(sql, (name, declared))]
 
     def values(self, name: str) -> list[str]:
         """Everything that events have in a field, in order."""
         sql = "SELECT DISTINCT text FROM term WHERE name = ? ORDER BY text"
-        return [text for (text,) in self._sql.execute(sql, (name,))]
+        return [text for (text,) in self._query(sql, (name,))]
 
     def inside(self, parent: str) -> list[str]:
         """What was last packed into a container and not taken out, as far as events tell."""

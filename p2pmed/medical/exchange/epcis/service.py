@@ -108,8 +108,8 @@ class Epcis:
     ) -> FoundEvents:
         """Find events, the newest first."""
         asked = dict(each.partition("=")[::2] for each in conditions)
-        query = read_query({"orderBy": "eventTime", **asked}, self.index.prefixes)
         await self.index.catch_up()
+        query = read_query({"orderBy": "eventTime", **asked}, self.index.prefixes)
         found: list[Seen] = []
         numbers = self.index.find(query)
         for number in numbers:

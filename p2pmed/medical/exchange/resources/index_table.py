@@ -1,31 +1,28 @@
-"""The index itself: SQLite, as ``medical/fhir/rest/tables.py`` lays it out.
+"""The tables of the FHIR index, as ``medical/fhir/rest/tables.py`` lays them out.
 
-Rule of this file: it holds what patients' records say, so it lies in memory, or on the disk where
-all of it is sealed (``sealed_index.py``). What was added is kept with ``save``, together with up to
-where the logs were followed.
+They are among the node's views, which encrypts them and deletes their rows.
 """
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from hashlib import blake2b
 from math import prod
 from types import MappingProxyType
-from typing import Final
+from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 import msgspec
 
-from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.exchange.resources.record import Held, How
 from p2pmed.medical.fhir.rest.given import CHOSEN
 from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.ranges import Begins
-from p2pmed.medical.fhir.rest.tables import SCHEMA, Part, purge
+from p2pmed.medical.fhir.rest.tables import TABLES, Part
 from p2pmed.medical.fhir.rest.terms import terms
-from p2pmed.values import Discreet, Value
+from p2pmed.values import Discreet
 
 ADDED: Final = (
     "INSERT INTO resource (type, id, patient, record, version, updated, how, marks) "
@@ -36,13 +33,16 @@ MANY: Final = 5_000
 COUNTED_MAX: Final = 200_000
 """Rows that are counted to choose where a search begins."""
 A_PAGE: Final = 50
-GONE_MIN: Final = 20_000
-"""Resources that are gone, before it is worth while to look for their terms."""
+FORMER_MAX: Final = 100_000
+"""Numbers of deleted resources by which pages that were found go on."""
+KEPT: Final = b"\0"
+"""The ``record`` of rows that stay when a record is amended."""
 
 
 _TAG: Final = parameters("Patient")["_tag"].number
 _IS_CHOSEN: Final = f"p = {_TAG} AND substr(system, 1, {len(CHOSEN)}) = '{CHOSEN}'"
 """Of a token: it is a tag that holds an id which a client chose."""
+CHOSEN_INDEX: Final = f"token_chosen ON token (n) WHERE {_IS_CHOSEN}"
 
 
 class Row(Discreet, kw_only=True):
@@ -59,65 +59,25 @@ class Row(Discreet, kw_only=True):
     marks: tuple[str, ...]
 
 
-class Looked(Value, kw_only=True):
-    """What of a patient was read for the index."""
-
-    whole: bool
-    """Everything, not only who it is."""
-    lacking: bool = False
-    """Some records are closed to the person who has the node unlocked."""
-    until_ms: int = 0
-    """When the first permission ends; 0: never."""
-
-
-def in_memory() -> sqlite3.Connection:
-    """An empty index that ends with its session."""
-    sql = sqlite3.connect(":memory:")
-    sql.executescript(SCHEMA)
-    return sql
-
-
 class IndexTable:
     """Resources by their values, in a database that has the tables."""
 
     def __init__(self, begins: Begins, sql: sqlite3.Connection) -> None:
         self._begins = begins
-        self._sql = sql
-        self._sql.executescript(
-            "PRAGMA temp_store = MEMORY;"
-            f"CREATE INDEX IF NOT EXISTS token_chosen ON token (n) WHERE {_IS_CHOSEN};"
-            "CREATE TEMP TABLE former (n INTEGER PRIMARY KEY, type TEXT, id TEXT, updated INT);"
-            "CREATE TEMP TABLE sorted (at INT, n INT, k, PRIMARY KEY (at, n)) WITHOUT ROWID"
-        )
-        self.looked: Final = {
-            patient: Looked(whole=bool(whole), lacking=bool(lacking), until_ms=until)
-            for patient, whole, lacking, until in self._sql.execute("SELECT * FROM looked")
-        }
-        """By patient; ``look`` adds one."""
-        self.unknown: Final[dict[bytes, None]] = {}
-        """Patients of whom nothing was read."""
-        self.unread: Final = {p: None for p, each in self.looked.items() if not each.whole}
-        """Patients of whom not everything was read, those included."""
-        self.lacking: Final = {p for p, each in self.looked.items() if each.lacking}
-        self._ends = {p: each.until_ms for p, each in self.looked.items() if each.until_ms}
-        self._gone = 0
-        """Resources whose terms are still here, though nothing finds them."""
-        heard = self._sql.execute("SELECT * FROM heard")
-        self.heard: Final = {LaneKey(lane[:32], lane[32:]): seq for lane, seq in heard}
-        """Up to where each author's log was followed."""
-        self._saved = dict(self.heard)
-
-    def save(self, *, heard: bool) -> None:
-        """Keep what was added. Unless all was read that was ``heard`` of, it is heard of again."""
-        if heard and self._saved != self.heard:
-            self._saved = dict(self.heard)
-            rows = [(lane.to_bytes(), seq) for lane, seq in self.heard.items()]
-            self._sql.executemany("INSERT OR REPLACE INTO heard VALUES (?, ?)", rows)
-        self._sql.commit()
-
-    def close(self) -> None:
-        """Forget everything; what was saved stays on the disk."""
-        self._sql.close()
+        self.sql = sql
+        self._positions: WeakKeyDictionary[Question, dict[int, Any]] = WeakKeyDictionary()
+        """Where the last pages of a search ended: those resources may be gone by the next page."""
+        for statement in (
+            "TABLE former (n INTEGER PRIMARY KEY, type TEXT, id TEXT, updated INT)",
+            "TABLE sorted (at INT, n INT, k, PRIMARY KEY (at, n)) WITHOUT ROWID",
+            f"""TRIGGER deleted AFTER DELETE ON main.resource BEGIN
+                INSERT OR IGNORE INTO former VALUES (old.n, old.type, old.id, old.updated);
+                DELETE FROM former WHERE old.n % 4096 = 0
+                    AND (SELECT count(*) FROM former) > {FORMER_MAX};
+            END""",  # noqa: S608 (a constant)
+        ):
+            kind, _, rest = statement.partition(" ")
+            sql.execute(f"CREATE TEMP {kind} IF NOT EXISTS {rest}")
 
     # --- asking -------------------------------------------------------------------------------
 
@@ -131,13 +91,13 @@ class IndexTable:
         if asked.has_pages and least > MANY and looked_at < least:
             return None
         for part in asked.sorting():
-            self._sql.execute(*part)
+            self.sql.execute(*part)
         return self.numbers(asked.whole(sizes.index(least)))
 
     def _size(self, seed: Part) -> int:
         sql, values = seed
         limited = f"SELECT count(*) FROM (SELECT 1 FROM ({sql}) LIMIT {COUNTED_MAX})"  # noqa: S608 (ours)
-        return int(self._sql.execute(limited, values).fetchone()[0])
+        return int(self.sql.execute(limited, values).fetchone()[0])
 
     def count(self, asked: Question) -> int:
         """How many match, however many they are."""
@@ -149,9 +109,9 @@ class IndexTable:
         """The first ``count`` numbers of a search, or those after a resource, by its number;
         ``None`` if that is no longer known.
         """
-        position = None
+        position, positions = None, self._positions.setdefault(asked, {})
         if after:
-            position = self._sql.execute(*asked.position(after)).fetchone()
+            position = positions.get(after) or self.sql.execute(*asked.position(after)).fetchone()
             if position is None:
                 return None
         found: dict[int, None] = {}
@@ -159,11 +119,13 @@ class IndexTable:
             found |= dict.fromkeys(self.numbers(part))
             if len(found) >= count:
                 break
+        for number in list(found)[:count][-2:]:
+            positions[number] = self.sql.execute(*asked.position(number)).fetchone()
         return list(found)[:count]
 
     def numbers(self, part: Part) -> list[int]:
         """The first column of what ``part`` selects."""
-        return [row[0] for row in self._sql.execute(*part)]
+        return [row[0] for row in self.sql.execute(*part)]
 
     def rows(self, numbers: Iterable[int]) -> Iterator[Row]:
         """Where resources are now that had these numbers once; what is gone is left out."""
@@ -176,7 +138,7 @@ class IndexTable:
             "UNION ALL SELECT type, id FROM temp.former WHERE n = ?1"
         )
         for number in numbers:
-            yield from self._sql.execute(sql, (number,)).fetchall()
+            yield from self.sql.execute(sql, (number,)).fetchall()
 
     def row(self, kind: str, name: str) -> Row | None:
         """Where a resource is kept, if it can be read here."""
@@ -184,7 +146,7 @@ class IndexTable:
             "SELECT patient, record, version, updated, how, marks FROM resource "
             "WHERE id = ? AND type = ?"
         )
-        found = self._sql.execute(sql, (name, kind)).fetchone()
+        found = self.sql.execute(sql, (name, kind)).fetchone()
         if found is None:
             return None
         patient, record, version, updated, how, marks = found
@@ -202,12 +164,12 @@ class IndexTable:
     def led(self, kind: str, name: str) -> dict[str, str]:
         """Where references of a resource lead here, by how they are written."""
         sql = "SELECT written, target FROM led JOIN resource USING (n) WHERE type = ? AND id = ?"
-        return dict(self._sql.execute(sql, (kind, name)))
+        return dict(self.sql.execute(sql, (kind, name)))
 
     def has_chosen(self) -> bool:
         """Whether a client chose the id of any resource."""
         sql = f"SELECT 1 FROM token INDEXED BY token_chosen WHERE {_IS_CHOSEN}"  # noqa: S608
-        return bool(self._sql.execute(f"{sql} LIMIT 1").fetchall())
+        return bool(self.sql.execute(f"{sql} LIMIT 1").fetchall())
 
     def chosen_tags(self, kind: str, name: str) -> list[tuple[str, str]]:
         """System and code of the tags that hold a resource's chosen id."""
@@ -215,7 +177,7 @@ class IndexTable:
             "SELECT system, code FROM resource r CROSS JOIN token t INDEXED BY token_chosen "  # noqa: S608
             f"ON t.n = r.n WHERE type = ? AND id = ? AND {_IS_CHOSEN}"
         )
-        return self._sql.execute(sql, (kind, name)).fetchall()
+        return self.sql.execute(sql, (kind, name)).fetchall()
 
     def tagged(self, kind: str, system: str, code: str) -> str:
         """The id of the resource with a tag, or empty; of several, the same on every node."""
@@ -223,7 +185,7 @@ class IndexTable:
             "SELECT id FROM token t CROSS JOIN resource r ON r.n = t.n "
             "WHERE p = ? AND code = ? AND system = ? AND type = ? ORDER BY how, id"
         )
-        found = self._sql.execute(sql, (_TAG, code, system, kind)).fetchall()
+        found = self.sql.execute(sql, (_TAG, code, system, kind)).fetchall()
         return found[0][0] if found else ""
 
     def referring(self, kind: str, parameter: int, target: str) -> list[Row]:
@@ -232,13 +194,13 @@ class IndexTable:
             "SELECT DISTINCT r.id FROM link CROSS JOIN resource r ON r.n = link.n "
             "WHERE link.p = ? AND link.target = ? AND r.type = ? AND NOT r.how ORDER BY r.id"
         )
-        names = self._sql.execute(sql, (parameter, target, kind)).fetchall()
+        names = self.sql.execute(sql, (parameter, target, kind)).fetchall()
         return [row for (name,) in names if (row := self.row(kind, name))]
 
     def called_here(self, patient: bytes, record: bytes) -> str:
         """``Type/id`` of a patient's resource that a transaction first wrote, if it is open."""
         sql = "SELECT type || '/' || id FROM resource WHERE patient = ? AND id = ?"
-        found = self._sql.execute(sql, (patient, record.hex())).fetchone()
+        found = self.sql.execute(sql, (patient, record.hex())).fetchone()
         return found[0] if found else ""
 
     def called_elsewhere(self, patient: bytes, called: Sequence[str]) -> str | None:
@@ -246,80 +208,42 @@ class IndexTable:
         marks, names = ",".join("?" * len(called)), [*map(_hashed, called)]
         sql = f"SELECT DISTINCT target FROM name WHERE name IN ({marks})"  # noqa: S608 (marks)
         for more, values in ((" AND patient = ?", [*names, patient]), ("", names)):
-            found = self._sql.execute(sql + more, values).fetchall()
+            found = self.sql.execute(sql + more, values).fetchall()
             if found:
                 return found[0][0] if len(found) == 1 else None
         return None
 
+    def looked(self, patient: bytes) -> tuple[bool, int] | None:
+        """Whether all of a patient was read, and ``beyond``; ``None`` if nothing was."""
+        sql = "SELECT whole, beyond FROM looked WHERE patient = ?"
+        found: tuple[bool, int] | None = self.sql.execute(sql, (patient,)).fetchone()
+        return found
+
+    def lacking(self, patients: Iterable[bytes] | None = None, *, most: int = -1) -> int:
+        """Count the patients of whom a category is closed to this device, up to ``most``."""
+        sql = "SELECT count(*) FROM (SELECT 1 FROM looked WHERE lacking {})"
+        if patients is None:
+            return self.numbers((sql.format("LIMIT ?"), [most]))[0]
+        return sum(self.numbers((sql.format("AND patient = ?"), [each]))[0] for each in patients)
+
     # --- changing -----------------------------------------------------------------------------
 
-    def hear_of(self, patient: bytes) -> None:
-        """Add a patient of whom nothing was read yet."""
-        if patient not in self.looked:
-            self.unknown[patient] = self.unread[patient] = None
-
-    def ended(self, now_ms: int) -> list[bytes]:
-        """Patients for whom a permission to read has ended."""
-        return [patient for patient, until_ms in self._ends.items() if until_ms <= now_ms]
-
-    def forget(self, patient: bytes) -> None:
-        """Know nothing of a patient, not even that somebody is called so."""
-        for known in (self.unknown, self.unread, self.looked, self._ends):
-            known.pop(patient, None)
-        self.lacking.discard(patient)
-
-    def look(self, patient: bytes, looked: Looked) -> None:
-        """Note how much of a patient's record was read."""
-        self.forget(patient)
-        self.looked[patient] = looked
-        if not looked.whole:
-            self.unread[patient] = None
-        if looked.lacking:
-            self.lacking.add(patient)
-        if looked.until_ms:
-            self._ends[patient] = looked.until_ms
-        row = (patient, looked.whole, looked.lacking, looked.until_ms)
-        self._sql.execute("INSERT OR REPLACE INTO looked VALUES (?, ?, ?, ?)", row)
+    def look(self, patient: bytes, *, whole: bool, lacking: bool, beyond: int = 0) -> None:
+        """Note how much of a patient's record was read; ``beyond`` is not 0 if more was read than
+        the device's own grants open.
+        """
+        self.sql.execute("DELETE FROM looked WHERE patient = ?", (patient,))
+        row = patient, KEPT, whole, lacking, beyond
+        self.sql.execute("INSERT INTO looked VALUES (?, ?, '', ?, ?, ?)", row)
 
     def drop(self, patient: bytes) -> None:
         """Forget a patient; pages that were found go on by ``temp.former``."""
-        execute = self._sql.execute
-        execute(
-            "INSERT OR IGNORE INTO temp.former SELECT n, type, id, updated FROM resource "
-            "WHERE patient = ?",
-            (patient,),
-        )
-        self._gone += execute("DELETE FROM resource WHERE patient = ?", (patient,)).rowcount
-        execute("DELETE FROM name WHERE patient = ?", (patient,))
-        execute("DELETE FROM looked WHERE patient = ?", (patient,))
-        if patient in self.looked:
-            self.forget(patient)
-            self.hear_of(patient)
+        for table in TABLES:
+            self.sql.execute(f"DELETE FROM {table} WHERE patient = ?", (patient,))  # noqa: S608
 
     def drop_one(self, patient: bytes, name: str) -> None:
         """Forget one resource of a record."""
-        where = "FROM resource WHERE patient = ? AND id = ?"
-        self._sql.execute(
-            f"INSERT OR IGNORE INTO temp.former SELECT n, type, id, updated {where}",
-            (patient, name),
-        )
-        self._gone += self._sql.execute(f"DELETE {where}", (patient, name)).rowcount
-
-    @property
-    def is_untidy(self) -> bool:
-        """Whether there is more of what is gone than of what is here."""
-        if self._gone <= GONE_MIN:
-            return False
-        (here,) = self._sql.execute("SELECT count(*) FROM resource").fetchone()
-        return bool(self._gone > here)
-
-    async def purge(self) -> None:
-        """Destroy the terms of what is gone; others get their turn meanwhile."""
-        for part in purge():
-            self._sql.execute(*part)
-            await asyncio.sleep(0)
-        self._sql.execute("DELETE FROM temp.former")
-        self._gone = 0
+        self.sql.execute("DELETE FROM resource WHERE patient = ? AND id = ?", (patient, name))
 
     def add(
         self,
@@ -330,7 +254,7 @@ class IndexTable:
         """Take in a resource; ``led`` says where its references lead."""
         marks = ",".join(each.marks)
         where = (each.type, each.id, patient, each.record, each.version)
-        execute, many = self._sql.execute, self._sql.executemany
+        execute, many = self.sql.execute, self.sql.executemany
         number = execute(ADDED, (*where, each.updated_ms, each.how, marks)).lastrowid
         found = terms(
             msgspec.json.decode(each.raw), self._begins, lambda written: led.get(written, written)
@@ -359,8 +283,8 @@ class IndexTable:
 
     def name(self, patient: bytes, names: Iterable[str], target: str) -> None:
         """Note by what names resources in a patient's record may call ``target``."""
-        rows = ((_hashed(name), patient, target) for name in names)
-        self._sql.executemany("INSERT INTO name VALUES (?, ?, ?)", rows)
+        rows = ((patient, KEPT, _hashed(name), target) for name in names)
+        self.sql.executemany("INSERT INTO name VALUES (?, ?, '', ?, ?)", rows)
 
 
 def _hashed(name: str) -> bytes:

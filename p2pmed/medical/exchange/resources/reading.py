@@ -1,20 +1,19 @@
 """A patient's record taken into the index: all of it, or what was written since.
 
-Rule of this file: what is read here is announced as upkeep; nobody sees it.
+``node.views`` calls ``read_person`` and ``read_patient``, and has announced the records as upkeep.
 """
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Container, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
 from p2pmed.aio.threads import by_size
 from p2pmed.errors import Denied
-from p2pmed.medical.exchange.resources.index_table import IndexTable, Looked
+from p2pmed.medical.exchange.resources.index_table import IndexTable
 from p2pmed.medical.exchange.resources.record import Held, directory_of, held, person
 from p2pmed.medical.fhir.display.stored import is_directory
 from p2pmed.medical.fhir.resources import SKELETON_TYPE
@@ -24,37 +23,46 @@ from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.patient.timelines.wording import ALONE, came_with
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
-from p2pmed.medical.record.records import RecordRetract, all_versions, first_version
+from p2pmed.medical.record.records import all_versions, first_version
 
 if TYPE_CHECKING:
-    from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.patient.timelines.service import TimelineItem
     from p2pmed.medical.ports import Records
 
-ROWS_A_SLICE: Final = 64
-CHANGES: Final = frozenset({"record.add", "record.amend", "record.retract"})
-"""Kinds that change one resource."""
+Pause: TypeAlias = Callable[[], Awaitable[None]]
+
+ROWS_A_SLICE: Final = 8
 
 
-def changed_by(node: Records, entry: Entry) -> bytes | None:
-    """The first version of the one resource that an entry changes; ``None`` if it may change more:
-    who the patient is, who may read, what is disputed.
-    """
-    if entry.kind not in CHANGES:
-        return None
-    body = node.body(entry)
-    record = body.record if isinstance(body, RecordRetract) else entry.id
-    return None if node.people.is_about(node.find(record)) else first_version(node.state(), record)
+async def read_person(node: Records, patient: bytes, queued: object, pause: Pause) -> None:
+    """Take in who a patient is, unless the whole record was read."""
+    table = node.resources.table
+    if table.looked(patient) is None:
+        table.drop(patient)
+        raw = node.people.read(node.people.versions(patient))
+        if raw and not is_directory(raw):
+            table.add(patient, person(node, patient, raw))
+        table.look(patient, whole=False, lacking=raw is None)
+
+
+async def read_patient(
+    node: Records, patient: bytes, queued: Collection[bytes] | None, pause: Pause
+) -> None:
+    """Take in the records of a patient that are ``queued``; ``None``: all."""
+    # What a forked log has beside the others was not announced.
+    purpose = Purpose.UPKEEP if any(lane.frozen for lane in node.desk.logs) else None
+    if queued is None or not await _read_some(node, patient, queued, pause, purpose):
+        await read_record(node, patient, pause, purpose if queued is None else Purpose.UPKEEP)
 
 
 async def read_record(
-    node: Records, table: IndexTable, patient: bytes, *, announced: bool = False
+    node: Records, patient: bytes, pause: Pause, purpose: Purpose | None, beyond: int = 0
 ) -> None:
-    """Take in everything of a patient that can be opened; ``announced``: the caller told of it."""
+    """Take in all of a patient that can be opened; without ``purpose`` it was announced."""
+    items = await node.timelines.of(patient, bundles=True, purpose=purpose)
+    await pause()
+    table = node.resources.table
     table.drop(patient)
-    items = await node.timelines.of(
-        patient, bundles=True, purpose=None if announced else Purpose.UPKEEP
-    )
     versions = {version.id for version, _ in node.people.versions(patient)}
     opened = {item.id: item for item in items}
     who = node.people.put_together(
@@ -65,43 +73,47 @@ async def read_record(
         own = f"Patient/{patient.hex()}"
         table.add(patient, person(node, patient, who))
     found = [each for each in held(node, patient, items) if each.record not in versions]
-    await _add(
-        table, patient, own, found, _named(node, table, patient, own, items, found, versions)
-    )
-    looked = Looked(
-        whole=True, lacking=_lacks(node, patient), until_ms=leave_ends_ms(node, patient)
-    )
-    table.look(patient, looked)
+    named = _named(node, table, patient, own, items, found, versions)
+    await _add(table, patient, own, found, named, pause)
+    table.look(patient, whole=True, lacking=_lacks(node, patient), beyond=beyond)
 
 
-async def read_some(
-    node: Records, table: IndexTable, patient: bytes, changed: Iterable[bytes]
-) -> None:
-    """Take in resources that were written since, by their first versions."""
-    records = [record for first in changed for record in all_versions(node.state(), first)]
-    items = await node.timelines.of(
-        patient, bundles=True, purpose=Purpose.UPKEEP, only=frozenset(records)
-    )
+async def _read_some(
+    node: Records, patient: bytes, records: Collection[bytes], pause: Pause, purpose: Purpose | None
+) -> bool:
+    """Take in resources that were written since; ``False`` if all must be read again."""
+    state = node.state()
+    only = frozenset(each for record in records for each in all_versions(state, record))
+    purpose = purpose if only <= frozenset(records) else Purpose.UPKEEP
+    items = await node.timelines.of(patient, bundles=True, purpose=purpose, only=only)
+    await pause()
+    table = node.resources.table
     if any(item.kind == SKELETON_TYPE for item in items):  # it says what others were called
-        await read_record(node, table, patient)
-        return
-    for first in changed:
-        table.drop_one(patient, first.hex())
+        return False
+    for record in records:
+        table.drop_one(patient, first_version(state, record).hex())
     found = held(node, patient, items)
     name = patient.hex()
     own = f"Patient/{name}" if table.row("Patient", name) else ""
-    await _add(table, patient, own, found, _named(node, table, patient, own, items, found, ()))
+    named = _named(node, table, patient, own, items, found, ())
+    await _add(table, patient, own, found, named, pause)
+    return True
 
 
 async def _add(
-    table: IndexTable, patient: bytes, own: str, found: Sequence[Held], named: Sequence[Named]
+    table: IndexTable,
+    patient: bytes,
+    own: str,
+    found: Sequence[Held],
+    named: Sequence[Named],
+    pause: Pause,
 ) -> None:
     leading = Leading(named, partial(table.called_elsewhere, patient))
     for number, one in enumerate(named):
         table.name(patient, leading.names(number), one.target)
     for number, each in enumerate(found):
         if number % ROWS_A_SLICE == ROWS_A_SLICE - 1:
-            await asyncio.sleep(0)
+            await pause()
         subjects = subjects_of(msgspec.json.decode(each.raw)) if own else []
         called = {one.reference: own for one in subjects[:1] if one.type in ("", "Patient")}
         led = leading.led(number, await by_size(len(each.raw), references, each.raw), called)
@@ -115,12 +127,6 @@ def _lacks(node: Records, patient: bytes) -> bool:
     except Denied:
         return True
     return not {key.category for key in ring if key.key}.issuperset(Category)
-
-
-def leave_ends_ms(node: Records, patient: bytes) -> int:
-    """When the first permission to read a patient ends; 0: none does."""
-    grants = node.opener.grants(patient)
-    return min(filter(None, (grant.row.until for grant in grants)), default=0)
 
 
 def _named(

@@ -1,20 +1,19 @@
 """The index as SQL: its tables, and a search as questions to them.
 
 Rule of this file: text only; the shell has the connection. A resource has a new number ``n``
-each time that it is read. Rows of terms are found by what is searched for, and none is looked for
-by ``n`` alone: what belongs to an older row stays until ``purge``, and no longer counts.
+each time that it is read. Rows of terms name it by that number, and are deleted with it.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.references import read_pointer
 from p2pmed.medical.fhir.rest.asking import Condition, Search, unescaped
-from p2pmed.medical.fhir.rest.parameters import SYSTEMS, Parameter, parameters, types
+from p2pmed.medical.fhir.rest.parameters import SYSTEMS, Parameter, types
 from p2pmed.medical.fhir.rest.ranges import (
     COMPARISONS,
     POINTS,
@@ -31,34 +30,35 @@ from p2pmed.values import Discreet
 Part: TypeAlias = tuple[str, list[Any]]
 """SQL, and what it is asked with."""
 
-SCHEMA: Final = """
-CREATE TABLE resource (
-    n INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, id TEXT, patient BLOB, record BLOB,
-    version TEXT, updated INT, how INT, marks TEXT);
-CREATE INDEX resource_patient ON resource (patient, type);
-CREATE INDEX resource_name ON resource (type, id);
-CREATE INDEX resource_updated ON resource (type, updated);
-CREATE TABLE token (p INT, code TEXT, n INT, system TEXT,
-    PRIMARY KEY (p, code, n, system)) WITHOUT ROWID;
-CREATE TABLE string (p INT, folded TEXT, n INT, written TEXT,
-    PRIMARY KEY (p, folded, n, written)) WITHOUT ROWID;
-CREATE TABLE span (p INT, n INT, low NUMERIC, high NUMERIC, code TEXT, unit TEXT,
-    PRIMARY KEY (p, n, low, high, code, unit)) WITHOUT ROWID;
-CREATE INDEX span_low ON span (p, low);
-CREATE TABLE link (p INT, target TEXT, n INT, PRIMARY KEY (p, target, n)) WITHOUT ROWID;
-CREATE TABLE led (n INT, written TEXT, target TEXT, PRIMARY KEY (n, written)) WITHOUT ROWID;
-CREATE TABLE name (name BLOB, patient BLOB, target TEXT);
-CREATE INDEX name_name ON name (name);
-CREATE INDEX name_patient ON name (patient);
-CREATE TABLE looked (patient BLOB PRIMARY KEY, whole INT, lacking INT, until INT) WITHOUT ROWID;
-CREATE TABLE heard (lane BLOB PRIMARY KEY, seq INT) WITHOUT ROWID;
--- An index that was kept with another number is made again: 6.
-"""
-"""``span``: ranges, and texts too, so that either can be had in order; ``how``: 0 it holds, 1 it
-was entered in error, 2 it was deleted; ``led``: where a reference leads that is written otherwise
-than here; ``name``: what a resource was called where it came from, hashed; ``looked``: of whom
-everything or only the Patient was read, and until when leave lasts; ``heard``: up to where each
-author's log was followed."""
+TABLES: Final = {
+    "resource": """n INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, id TEXT, version TEXT,
+        updated INT, how INT, marks TEXT""",
+    "name": "name BLOB, target TEXT",
+    "looked": "whole INT, lacking INT, beyond INT",
+}
+"""Each has the columns ``patient`` and ``record`` besides. ``how``: 0 it holds, 1 it was entered in
+error, 2 it was deleted; ``name``: what a resource was called where it came from, hashed;
+``looked``: of whom everything or only the Patient was read."""
+TERMS: Final = {
+    "token": "(p INT, code TEXT, n INT, system TEXT, PRIMARY KEY (p, code, n, system))",
+    "string": "(p INT, folded TEXT, n INT, written TEXT, PRIMARY KEY (p, folded, n, written))",
+    "span": """(p INT, n INT, low NUMERIC, high NUMERIC, code TEXT, unit TEXT,
+        PRIMARY KEY (n, p, low, high, code, unit))""",
+    "link": "(p INT, target TEXT, n INT, PRIMARY KEY (p, target, n))",
+    "led": "(n INT, written TEXT, target TEXT, PRIMARY KEY (n, written))",
+}
+"""``span``: ranges, and texts too, so that either can be had in order; ``led``: where a reference
+leads that is written otherwise than here."""
+INDEXES: Final = (
+    "resource (patient, type)",
+    "resource (type, id)",
+    "resource (type, updated)",
+    "span (p, low)",
+    "name (name)",
+    "looked (patient) WHERE lacking",
+    "looked (patient) WHERE beyond",
+    *(f"{table} (n)" for table in ("token", "string", "link")),
+)
 
 TABLE_OF: Final = {
     "token": "token",
@@ -75,16 +75,6 @@ WITHDRAWN_IF_ASKED: Final = frozenset({"_id", "status", "verification-status"})
 """Searches by these also find what was entered in error."""
 LAST: Final = "\U0010ffff"
 _ENDS: Final = re.compile(":(?:low|high)")
-
-
-def purge() -> Iterator[Part]:
-    """What destroys the terms of rows that are gone, in steps between which others get a turn."""
-    gone = "n NOT IN (SELECT n FROM resource)"
-    numbers = {(TABLE_OF[e.kind], e.number) for kind in types() for e in parameters(kind).values()}
-    both = {(table, e) for _, e in numbers for table in ("token", "span")}
-    for table, number in sorted(numbers | both):
-        yield f"DELETE FROM {table} WHERE p = ? AND {gone}", [number]
-    yield f"DELETE FROM led WHERE {gone}", []
 
 
 class Limit(Discreet, kw_only=True):

@@ -183,7 +183,7 @@ async def test_a_program_is_told_of_new_events(epcis: Any) -> None:
         await epcis.capture(document(event(3, bizStep="receiving")))
         await asyncio.wait_for(came.get(), 30)
         # The second event was recorded last, though it came before the third.
-        epcis.node.epcis.index._sql.execute("UPDATE event SET record_ms = 2e12 WHERE n = 2")
+        epcis.node.epcis.index._query("UPDATE epcis_event SET record_ms = 2e12 WHERE n = 2")
         since = {**wanted, "initialRecordTime": "2033-01-01T00:00:00Z"}
         await epcis.ask("POST", "queries/ours/subscriptions", 201, json=since)
         told = await asyncio.wait_for(came.get(), 10)

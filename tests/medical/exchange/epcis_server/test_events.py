@@ -8,11 +8,8 @@ from typing import Any
 
 from epcis_events import CONTEXT, EPC, document, event
 
-from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.exchange.epcis.documents import as_json, read_document
-from p2pmed.medical.exchange.epcis.index import Index
 from p2pmed.medical.exchange.epcis.rules import Captured, packed
-from p2pmed.values import replace
 
 LINK = "https://id.gs1.org/01/10614141073464/21/"
 
@@ -53,15 +50,12 @@ async def test_only_its_author_takes_an_event_s_place(epcis: Any) -> None:
     made = await node.drugs.commission("09506000134352", "L1", "2035-01-31", ("A1",))
     document = read_document(json.dumps(event(1, **{"@context": CONTEXT})).encode())
     body = Captured(event=packed(as_json(document.events[0])), acts=(made.receipt.id,))
-    entry = node.find((await node.submit(body)).id)
-    index = Index(node)
-    index._seen = {}
-    other = replace(entry, id=bytes(32), lane=LaneKey(bytes(32), bytes(16)))
-    await index._add_all([node.find(made.receipt.id), other])
-    steps = "SELECT text FROM term WHERE name = 'bizStep' ORDER BY text"
-    assert index._sql.execute(steps).fetchall() == [("commissioning",), ("shipping",)]
-    await index._add_all([entry])
-    assert index._sql.execute(steps).fetchall() == [("shipping",)]
+    index, steps = node.epcis.index, "SELECT text FROM term WHERE name = 'bizStep' ORDER BY text"
+    await index.catch_up()
+    index._query("INSERT INTO epcis_named VALUES (x'', ?, ?)", (made.receipt.id, bytes(32)))
+    assert index._query(steps) == [("commissioning",)]
+    await node.submit(body)
+    assert index._query(steps) == [("shipping",)]
 
 
 async def test_master_data_is_kept_whole_or_refused(epcis: Any) -> None:

@@ -9,17 +9,20 @@ from typing import Any
 import pytest
 
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical.exchange.resources import index, index_table, sealed_index
+from p2pmed.medical.exchange.resources import index, index_table
 from p2pmed.medical.exchange.resources.record import Held
 from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.node.views import feeding, following
+from p2pmed.node.views import service as views
+from p2pmed.node.views.store import Store
 from p2pmed.testing import PASSPHRASE
 
 
 def files(fhir: Any) -> list[Path]:
-    return list(fhir.node.sessions.folder.glob("fhir-*"))
+    return list(fhir.node.sessions.folder.glob("views.*"))
 
 
-async def test_an_index_is_opened_again_by_who_made_it(fhir: Any) -> None:
+async def test_the_index_outlives_a_session(fhir: Any) -> None:
     """Nobody's record is read for it a second time, and it follows what was written since."""
     names = [await fhir.patient(name=[{"family": f"Htun{number}"}]) for number in range(3)]
     assert sorted(await fhir.found("Patient?name=htun")) == sorted(names)
@@ -51,7 +54,7 @@ async def test_a_damaged_index_is_made_again(fhir: Any) -> None:
     """It is a copy: nothing is lost with it."""
     name = await fhir.patient()
     assert await fhir.found("Patient?name=htun") == [name]
-    for end in (".key", ".index"):
+    for end in (".key", ".db"):
         fhir.node.sessions.lock("a test")
         for file in files(fhir):
             if file.name.endswith((end, "-wal")):
@@ -61,7 +64,7 @@ async def test_a_damaged_index_is_made_again(fhir: Any) -> None:
 
 
 async def test_what_is_erased_is_in_no_index(fhir: Any) -> None:
-    """Whoever could read it is told that it is gone; no index that has it can be opened again."""
+    """Whoever could read it is told that it is gone; its terms are deleted."""
     patient = await fhir.patient()
     result = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}
     result["subject"] = {"reference": f"Patient/{patient}"}
@@ -70,27 +73,27 @@ async def test_what_is_erased_is_in_no_index(fhir: Any) -> None:
     staff = [PersonKeys.generate(fhir.node.desk.entropy) for _ in range(2)]
     records, reason = [bytes.fromhex(made)], ShredReason.PATIENT_WISH
     await fhir.node.erasure.shred(bytes.fromhex(patient), records, reason=reason, staff=staff)
-    assert not [file for file in files(fhir) if file.suffix == ".key"]
     await fhir.ask("GET", f"Observation/{made}", 410)
     assert await fhir.found(f"Observation?patient={patient}") == []
     status = ("SELECT n FROM token WHERE code = 'final'", [])
     assert fhir.node.resources.table.numbers(status) == []
-    if sealed_index.sealed_sqlite:
-        assert [file for file in files(fhir) if file.suffix == ".key"]
 
 
-async def test_terms_of_what_is_gone_are_given_back(monkeypatch: pytest.MonkeyPatch) -> None:
+def in_memory() -> Any:
+    store = Store(None, schema=(), columns=following.COLUMNS, indexed=1)
+    store.declare(index.RESOURCES)
+    return store.sql
+
+
+def test_terms_of_what_is_gone_are_given_back() -> None:
     """A record that is read again and again does not fill the memory."""
-    monkeypatch.setattr(index_table, "GONE_MIN", 20)
     raw = b'{"resourceType":"Patient","gender":"male"}'
-    table = index_table.IndexTable(lambda day: day, index_table.in_memory())
+    table = index_table.IndexTable(lambda day: day, in_memory())
     each = Held(type="Patient", id="a", record=b"", version="1", updated_ms=0, raw=raw)
     for _ in range(30):
         table.drop(b"patient")
         table.add(b"patient", each)
-        if table.is_untidy:
-            await table.purge()
-    assert 0 < len(set(table.numbers(("SELECT n FROM token", [])))) <= 22
+    assert set(table.numbers(("SELECT n FROM token", []))) == {30}
 
 
 RESULT = {"resourceType": "Observation", "status": "final", "code": {"text": "weight"}}
@@ -132,11 +135,11 @@ async def test_very_many_matches_are_found_page_by_page(
 
 def test_who_refers_is_found_without_looking_through_all() -> None:
     """Each patient of a page with ``_revinclude`` asks for it."""
-    sql = index_table.in_memory()
+    sql = in_memory()
     table = index_table.IndexTable(lambda day: day, sql)
     for number in range(3_000):
         values = (number, "Observation", f"{number:04}")
-        sql.execute("INSERT INTO resource VALUES (?, ?, ?, x'00', x'00', '', 0, 0, '')", values)
+        sql.execute("INSERT INTO resource VALUES (x'', x'', '', ?, ?, ?, '', 0, 0, '')", values)
         sql.execute("INSERT INTO link VALUES (1, ?, ?)", (f"Patient/{number % 1_000}", number))
     steps = []
     sql.set_progress_handler(lambda: steps.append(1), 100)
@@ -174,14 +177,15 @@ async def test_who_does_not_wait_gets_what_is_there(
     fhir: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """And is told that something may be missing; others are asked to come again."""
-    goes_on, read = asyncio.Event(), index.Index._read_all
+    goes_on, read = asyncio.Event(), feeding.Batch.read
 
-    async def waits(self: Any) -> None:
+    async def waits(self: Any, patients: Any) -> int:
         await goes_on.wait()
-        await read(self)
+        return await read(self, patients)
 
     monkeypatch.setattr(index, "WAIT_S", 0)
-    monkeypatch.setattr(index.Index, "_read_all", waits)
+    monkeypatch.setattr(views, "FEW", 0)
+    monkeypatch.setattr(feeding.Batch, "read", waits)
     raw = b'{"resourceType":"Patient","name":[{"text":"Aye"}]}'
     patient, _ = await fhir.node.patients.register(raw)
     await fhir.ask("GET", "Patient", 503)
