@@ -57,7 +57,7 @@ class View(Value, kw_only=True, eq=False):
     tables: Mapping[str, str]
     """Columns by table: ``{"diagnosis": "code TEXT, day INT"}``. All views share one name space."""
     indexes: tuple[str, ...] = ()
-    """Such as ``"diagnosis (day, code)"``."""
+    """Such as ``"diagnosis (day, code)"``, or with a name, ``"by_day ON diagnosis (day)"``."""
     derived: tuple[tuple[str, str], ...] = ()
     """SQL views over its tables: a name, and a ``SELECT``."""
     record: Callable[[OpenedRecord], Iterable[Row]] | None = None

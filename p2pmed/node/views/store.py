@@ -158,7 +158,8 @@ class Store:
         for number, index in enumerate(
             (*(f"{t} ({indexed})" for t in shape.tables), *shape.indexes)
         ):
-            self.sql.execute(f'CREATE INDEX "{name} {number}" ON {index}')
+            named = index if " ON " in index else f'"{name} {number}" ON {index}'
+            self.sql.execute(f"CREATE INDEX {named}")
         row = name, msgspec.msgpack.encode(shape)
         self.sql.execute("INSERT OR REPLACE INTO view VALUES (?, ?, 0)", row)
 

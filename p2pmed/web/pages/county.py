@@ -21,7 +21,7 @@ from p2pmed.medical.insurance.claims.spelled_rules import spelled_rule
 from p2pmed.medical.supply.drugs.answers import RecalledLot
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.medical.supply.drugs.queries import holders_of_lot
-from p2pmed.medical.supply.drugs.rows import LOTS
+from p2pmed.medical.supply.drugs.views import recalled_lots
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.node import Node
@@ -250,8 +250,8 @@ def _agrees(claim: Claim) -> bool:
 def _recalled(node: Node) -> list[Recalled]:
     state, news = node.state(), news_of(node)
     found = []
-    for key, row in LOTS.scan(state):
-        entry = node.find(row.recall) if row.recalled else None
+    for key, row in recalled_lots(node.desk):
+        entry = node.find(row.recall)
         body = node.body(entry) if entry is not None else None
         if entry is None or not isinstance(body, Recall):
             continue

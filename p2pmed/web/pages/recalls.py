@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
-from p2pmed.medical.supply.drugs.rows import LOTS
+from p2pmed.medical.supply.drugs.views import recalled_lots
 from p2pmed.medical.supply.products import product_of
 from p2pmed.node.node import Node
 from p2pmed.values import Value
@@ -26,9 +26,7 @@ def recalled_here(node: Node) -> tuple[RecalledHere, ...]:
     """Those of which this place gave something."""
     state, found = node.state(), []
     shelf = shelf_of(state, node.key)
-    for key, row in LOTS.scan(state):
-        if not row.recalled:
-            continue
+    for key, _ in recalled_lots(node.desk):
         gtin, lot = key[:14].decode("ascii"), key[14:].decode("ascii")
         ours = [each for each in holders_of_lot(state, gtin, lot) if each.holder in shelf]
         product = product_of(state, gtin)

@@ -18,6 +18,7 @@ from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.medical.supply.drugs.queries import UnitStatus, left_in, shelf_of, unit_status
 from p2pmed.medical.supply.drugs.questions import ask_which_lot, ask_which_pack, read_code
 from p2pmed.medical.supply.drugs.rows import OPENED, PARTS, UNITS, Pack, UnitState, unit_key
+from p2pmed.medical.supply.drugs.views import packs_numbered
 from p2pmed.medical.supply.medicines.quantities import strength_of
 from p2pmed.medical.supply.products import product_of
 from p2pmed.sentences import say
@@ -138,10 +139,10 @@ async def take_back(node: Records, found: Found, given: bytes) -> None:
     serials = {pack.removeprefix("pack ") for pack in handed.packs} if handed else set()
     state, shelf = node.state(), shelf_of(node.state(), node.key)
     back = []
-    for key, row in UNITS.scan(state) if serials else ():
-        gtin, serial = key[:GTIN_DIGITS].decode("ascii"), key[GTIN_DIGITS:].decode("ascii")
-        if serial not in serials or row.holder not in shelf:
-            continue
+    for pack, _ in [
+        each for one in sorted(serials) for each in packs_numbered(node.desk, shelf, one)
+    ]:
+        gtin, serial, key = pack.gtin, pack.serial, unit_key(pack.gtin, pack.serial)
         has_parts = next(PARTS.scan(state, key, b"\x00"), None) is not None
         left = _handed(node, found, gtin, serial, since, until)
         back += [(gtin, serial, entry_id if has_parts else b"") for entry_id in left]

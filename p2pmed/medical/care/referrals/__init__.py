@@ -19,5 +19,9 @@ FUNCTION: Final = Function(
     needs=("charts", "codes", "linking", "timelines"),
     kinds=("p2pmed.medical.care.referrals.rules", "p2pmed.medical.care.referrals.exam_windows"),
     pages=("p2pmed.medical.care.referrals.pages:add_referrals",),
+    views=(
+        "p2pmed.medical.care.referrals.views:SENT",
+        "p2pmed.medical.care.referrals.views:RETURNED",
+    ),
     timeline="p2pmed.medical.care.referrals.in_records:TIMELINE",
 )

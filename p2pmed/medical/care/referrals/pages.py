@@ -97,7 +97,7 @@ def add_referrals(site: Site) -> None:
 
 async def _lists(site: Site, request: web.Request) -> web.StreamResponse:
     node = site.node
-    sent = [each for each in node.referrals.all() if not each.row.closed and _is_ours(node, each)]
+    sent = [each for each in node.referrals.not_closed() if _is_ours(node, each)]
     return site.show(
         request,
         "referrals.html",
@@ -304,9 +304,8 @@ def _contents(node: Node, along: Sequence[Said]) -> dict[str, Any]:
 def _find(site: Site, request: web.Request) -> Referral:
     """The referral that the address names. Raises ``UnknownHandle``."""
     wanted = site.handles.patient(request.match_info["referral"])
-    for each in site.node.referrals.all():
-        if each.id == wanted:
-            return each
+    if found := site.node.referrals.by_id(wanted):
+        return found
     raise web.HTTPNotFound
 
 

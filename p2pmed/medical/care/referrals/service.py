@@ -9,7 +9,7 @@ referral's key, which the village holds too. Implements
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
@@ -51,6 +51,7 @@ from p2pmed.medical.care.referrals.rules import (
     ReferralClose,
     referral_row,
 )
+from p2pmed.medical.care.referrals.views import RETURNED, SENT
 from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
 from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
@@ -137,14 +138,33 @@ class Referrals:
 
     def all(self, *, patient: bytes = b"", place: str | None = None) -> list[Referral]:
         """Referrals known here: of one patient, or to one ``place``; the urgent ones first."""
-        found = []
-        for key, row in REFERRALS.scan(self._node.state(), patient):
-            whole = patient + key
-            if place is None or row.to == place:
-                results = [name for name, _ in RESULTS.scan(self._node.state(), whole[16:])]
-                found.append(
-                    Referral(id=whole[16:], patient=whole[:16], row=row, results=tuple(results))
-                )
+        rows = REFERRALS.scan(self._node.state(), patient)
+        return self._keyed(patient + key for key, row in rows if place in (None, row.to))
+
+    def not_closed(self) -> list[Referral]:
+        """The referrals that nobody has closed, the urgent ones first."""
+        keys = self._node.views.query(SENT, "SELECT key FROM referral WHERE closed = 0")
+        return self._keyed(key for (key,) in keys)
+
+    def by_id(self, referral: bytes) -> Referral | None:
+        """The referral that this transaction sent, if it is known here."""
+        keys = self._node.views.query(SENT, "SELECT key FROM referral WHERE id = ?", (referral,))
+        return next(iter(self._keyed(key for (key,) in keys)), None)
+
+    async def answered(self, place: str, seen: Container[str]) -> list[Referral]:
+        """The referrals from a place with a result whose id, in hex, is not ``seen``."""
+        await self._node.views.refresh(SENT, RETURNED)
+        sql = """SELECT referral.key, result FROM referral_result CROSS JOIN referral USING (id)
+            WHERE sender = ?"""
+        rows = self._node.views.query(RETURNED, sql, (place,))
+        return self._keyed({key: None for key, result in rows if result.hex() not in seen})
+
+    def _keyed(self, keys: Iterable[bytes]) -> list[Referral]:
+        state, found = self._node.state(), []
+        for key in keys:
+            if (row := REFERRALS.get(state, key)) is not None:
+                results = tuple(name for name, _ in RESULTS.scan(state, key[16:]))
+                found.append(Referral(id=key[16:], patient=key[:16], row=row, results=results))
         return sorted(found, key=lambda each: (bool(each.row.closed), -each.row.urgency, each.id))
 
     async def letter(self, referral: bytes) -> Letter:
@@ -536,7 +556,8 @@ class Referrals:
         """Referrals, each with who comes as far as this device may read it."""
         node = self._node
         lives = node.people.lives(each.patient for each in several)
-        async with node.reads.announced(entries_in(lives)):
+        told = node.reads.searched if len(lives) > 1 else node.reads.announced
+        async with told(entries_in(lives)):
             known = {patient: node.people.read(life) or b"{}" for patient, life in lives.items()}
         day = today(node).isoformat()
         people = {patient: describe_person(raw, day) for patient, raw in known.items()}

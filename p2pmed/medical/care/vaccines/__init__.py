@@ -22,7 +22,10 @@ FUNCTION: Final = Function(
     help="vaccinations: who is due, doses given, vials, a signed card",
     service="p2pmed.medical.care.vaccines.service:Vaccines",
     attribute="vaccines",
-    views=("p2pmed.medical.care.vaccines.book:DOSES",),
+    views=(
+        "p2pmed.medical.care.vaccines.book:DOSES",
+        "p2pmed.medical.care.vaccines.vial_view:OPENED_VIALS",
+    ),
     places=MEDICINES,
     context="records",
     needs=("certificates", "erasure", "medicines", "visits"),

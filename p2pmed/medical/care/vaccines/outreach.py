@@ -10,8 +10,10 @@ from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from typing import Final
 
+from p2pmed.functions.desk import Desk
 from p2pmed.ledger.state import Readable
-from p2pmed.medical.care.vaccines.vials import vial_number, vials_at
+from p2pmed.medical.care.vaccines.vial_view import items_opened, vials_opened
+from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.supply.stockbook import End, Kept, Why, history, item_of
 from p2pmed.values import Value, replace
 
@@ -65,7 +67,7 @@ def vial_of(state: Readable, item: str) -> int:
 
 
 def team_days(
-    state: Readable,
+    desk: Desk,
     place: str,
     day: int,
     drawn: Mapping[str, int] = EMPTY,
@@ -84,12 +86,9 @@ def team_days(
         row = doses.setdefault((end.name, item), {})
         row[what] = row.get(what, 0) + count
 
-    items = set()
-    for number, row in vials_at(state, place):
+    state, items = desk.state(), items_opened(desk, place)
+    for number, row in vials_opened(desk, place, day, last):
         vial, item = row.vial, row.vial.item
-        items.add(item)
-        if not day <= vial.day <= last:
-            continue
         add(vial.holder, item, "opened", vial.doses)
         if row.holder == vial.holder and not row.ended:  # else a movement says what was left
             more = max(0, drawn.get(vial_number(number), 0) - row.given)

@@ -52,7 +52,6 @@ from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
-from p2pmed.medical.care.vaccines.vials import vial_number
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
@@ -130,11 +129,11 @@ class Vaccines:
     overseer = delegate("_events", EventDesk.overseer)
 
     vaccine_in = delegate("_vials", VialDesk.vaccine_in)
+    all_vials = delegate("_vials", VialDesk.all_vials)
     open_vial = delegate("_vials", VialDesk.open_vial)
     outside = delegate("_vials", VialDesk.outside)
     lot_doubts = delegate("_vials", VialDesk.lot_doubts)
     vials = delegate("_vials", VialDesk.vials)
-    all_vials = delegate("_vials", VialDesk.all_vials)
     close_vial = delegate("_vials", VialDesk.close_vial)
     evening = delegate("_vials", VialDesk.evening)
     recount = delegate("_vials", VialDesk.recount)
@@ -265,11 +264,11 @@ class Vaccines:
     @act(words=words.vaccine_day)
     async def day(self, *, on: On = None) -> VaccineDay:
         """Add up a day: each team's vials and doses, wastage, and who got a dose twice."""
-        state, when = self._desk.state(), self._day(on)
+        when = self._day(on)
         number = (when - EPOCH).days
         # A dose is written down on its day or later.
         children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
-        teams = team_days(state, own_place(self._desk), number, _drawn(children))
+        teams = team_days(self._desk, own_place(self._desk), number, _drawn(children))
         return VaccineDay(
             day=when.isoformat(),
             teams=tuple(map(self.line_of, teams)),
@@ -354,8 +353,7 @@ class Vaccines:
             child, given = await self._dose(dose)
             number = await self.number_of(child.patient, dose, given.series) or given.number
         vaccine, day = self._vaccine_of(given), given.day or today(self._node)
-        vials = {vial_number(vial): row for vial, row in self.all_vials()}
-        opened = vials.get(given.vial)
+        opened = next((row for _, row in self._vials.numbered(given.vial)), None)
         told = Reaction(
             vaccine=self._name_of(given),
             lot=given.lot,

@@ -93,7 +93,7 @@ class VaccineSums:
         found = [
             replace(each, team=place)
             for place in places
-            for each in summed(team_days(state, place, first, until=last))
+            for each in summed(team_days(self._desk, place, first, until=last))
         ]
         return VaccineUse(
             since=day_text(first),

@@ -31,7 +31,8 @@ from p2pmed.medical.care.vaccines.outreach import vial_of
 from p2pmed.medical.care.vaccines.outside import leaving, until_of
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.schedule import Vaccine
-from p2pmed.medical.care.vaccines.vials import VialOpen, VialRow, vial_number, vials_at
+from p2pmed.medical.care.vaccines.vial_view import vials_numbered, vials_open, vials_opened
+from p2pmed.medical.care.vaccines.vials import VialOpen, VialRow, vial_number
 from p2pmed.medical.supply.stockbook import (
     End,
     Kept,
@@ -193,10 +194,15 @@ class VialDesk:
 
     def all_vials(self) -> Iterator[tuple[bytes, VialRow]]:
         """Vials that were opened at this place, also those that have ended."""
-        yield from vials_at(self._desk.state(), own_place(self._desk))
+        yield from vials_opened(self._desk, own_place(self._desk), 0, 2**62)
+
+    def numbered(self, number: str) -> list[tuple[bytes, VialRow]]:
+        """The vials of this place on which a number is written, also those that have ended."""
+        return vials_numbered(self._desk, own_place(self._desk), number)
 
     def still_open(self) -> list[tuple[bytes, VialRow]]:
-        return [(vial, row) for vial, row in self.all_vials() if not row.ended]
+        """The vials of this place that have not ended."""
+        return vials_open(self._desk, own_place(self._desk))
 
     def _shown(self, vial: bytes, row: VialRow, drawn: Mapping[str, int], now: int) -> OpenVial:
         item, body = item_of(self._desk.state(), row.vial.item), row.vial
@@ -288,8 +294,8 @@ class VialDesk:
 
     async def recount(self, number: str, change: int) -> None:
         """Correct the stock after a dose was corrected whose vial had already been counted."""
-        for vial, row in self.all_vials():
-            if vial_number(vial) == number and row.count:
+        for vial, row in self.numbered(number):
+            if row.count:
                 given = max(0, row.given + change)
                 await self._count(vial, row, given, ended=row.ended, holder=row.holder)
 

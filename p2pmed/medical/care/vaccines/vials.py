@@ -102,18 +102,13 @@ class VialRow(Wire):
         return 0 if self.ended else max(0, self.vial.doses - self.given - self.wasted)
 
 
-_VIALS: Final = Table("vial", VialRow, b"vo")
+VIALS: Final = Table("vial", VialRow, b"vo")
 """Key: place + 00 + id of ``vaccine.open`` (32)."""
 
 
 def vial_number(vial: bytes) -> str:
     """What people write on a vial."""
     return vial.hex()[:DIGITS]
-
-
-def vials_at(view: Readable, place: str) -> Iterator[tuple[bytes, VialRow]]:
-    """All vials that were opened at a place, by id."""
-    yield from _VIALS.scan(view, f"{place}\0".encode())
 
 
 def _check_open(act: Act[VialOpen], view: View) -> Checked:
@@ -134,7 +129,7 @@ def _apply_open(act: Act[VialOpen], view: View) -> None:
         hlc=0,
         count=b"",
     )
-    _VIALS.put(view, row, f"{act.body.holder.place}\0".encode(), act.entry.id)
+    VIALS.put(view, row, f"{act.body.holder.place}\0".encode(), act.entry.id)
 
 
 def _counted(body: VialCount, state: Readable) -> Iterator[bytes]:
@@ -148,14 +143,14 @@ def _check_count(act: Act[VialCount], view: View) -> Checked:
         return Rejection.MALFORMED
     if not (answers_for(act.member, body.holder.place) and is_party(act.member, body.moves)):
         return Rejection.NOT_THE_PARTY
-    return None if _VIALS.get(view, place, body.vial) else Rejection.REFERENCE_MISSING
+    return None if VIALS.get(view, place, body.vial) else Rejection.REFERENCE_MISSING
 
 
 def _apply_count(act: Act[VialCount], view: View) -> None:
     body, envelope = act.body, act.entry.envelope
     book(act, view, body.moves, body.day, first=False)
     place = f"{body.holder.place}\0".encode()
-    row = _VIALS.get(view, place, body.vial)
+    row = VIALS.get(view, place, body.vial)
     assert row is not None  # the check has read it
     if (row.hlc, row.count) < (envelope.hlc, act.entry.id):
         changed = msgspec.structs.replace(
@@ -167,7 +162,7 @@ def _apply_count(act: Act[VialCount], view: View) -> None:
             hlc=envelope.hlc,
             count=act.entry.id,
         )
-        _VIALS.put(view, changed, place, body.vial)
+        VIALS.put(view, changed, place, body.vial)
     if body.given + body.wasted > row.vial.doses + EXTRA:
         reason, now = VialRefusal.OVERDRAWN.value, act.context.time_ms
         record_discrepancy(view, reason, body.vial, act.entry.id, now)

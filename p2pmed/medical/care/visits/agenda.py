@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.functions.hooks import Erased
 from p2pmed.functions.views import OpenedRecord, View
-from p2pmed.medical.care.visits.facts import DATED, Fact, facts_of, has_facts, kept
+from p2pmed.medical.care.visits.facts import DATED, Fact, What, facts_of, has_facts, kept
 from p2pmed.medical.care.visits.lists import LONG_DAYS, Row, expected_for, last_plan, rows_of
 from p2pmed.medical.care.visits.unfinished import FORMS, NOBODY, WITHHELD
 from p2pmed.medical.record.consent import Purpose
@@ -39,6 +39,8 @@ def _facts(record: OpenedRecord) -> Iterator[tuple[str, bytes]]:
             record.raw, record=record.id, told=record.written_ms, mine=record.ours
         ):
             yield "day_fact", msgspec.msgpack.encode(fact)
+            if fact.what is What.SEEN:
+                yield "day_seen", fact.code
 
 
 def _days(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
@@ -65,6 +67,7 @@ DAYS: Final = View(
         "day_fact": "fact BLOB",
         "day_listed": "first INT, last INT, version BLOB",
         "day_plan": "day INT",
+        "day_seen": "result TEXT",
     },
     indexes=("day_listed (last, first)", "day_plan (day)"),
     record=_facts,
@@ -148,6 +151,12 @@ class Agenda:
             facts = self.facts([patient]).get(patient, ())
             held = self._rows[patient] = (version, today), tuple(rows_of(facts, today))
         return held[1]
+
+    def seen(self, patient: bytes = b"") -> set[str]:
+        """The ids, in hex, of the results that somebody has read: of one patient, or of all."""
+        sql = "SELECT result FROM day_seen WHERE patient BETWEEN ? AND ?"
+        rows = self._node.views.query(DAYS, sql, (patient, patient or b"\xff" * 16))
+        return {result for (result,) in rows}
 
     def expected(self, day: int) -> dict[bytes, str]:
         """Who is to come on a day, and why."""

@@ -18,7 +18,6 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.agenda import Agenda
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Person
-from p2pmed.medical.care.visits.facts import What
 from p2pmed.medical.care.visits.lists import ANSWER, DayList, Row, order, rows_of
 from p2pmed.medical.care.visits.privacy import IN_THE_RECORD
 from p2pmed.medical.care.visits.unfinished import Unfinished
@@ -69,12 +68,13 @@ class DayLists:
     ) -> ClinicDay:
         """Who waits, who missed a date, and what came back."""
         unread = await self.agenda.refresh()
+        returned = await self._node.referrals.answered(self._place(), self.agenda.seen())
         today = self._node.desk.days.this_day()
         lists: dict[str, list[tuple[bytes, Row]]] = {each.value: [] for each in DayList}
         for patient, rows in (await self.agenda.rows(today)).items():
             for row in rows:
                 lists[row.on].append((patient, row))
-        lists["came"], lists["sent"], answered = self._referred(today)
+        lists["came"], lists["sent"], answered = self._referred(today, returned)
         lists["result"] += answered
         lists["missed"] = [pair for pair in lists["missed"] if not self._came_as(pair[0], today)]
         for several in lists.values():
@@ -139,14 +139,21 @@ class DayLists:
     def _today(self) -> Any:
         return EPOCH + timedelta(days=self._node.desk.days.this_day())
 
-    def _referred(self, today: int) -> tuple[list[Any], list[Any], list[Any]]:
-        """Referrals to this place that wait, those from here without an answer, and answers."""
+    def _place(self) -> str:
         own = member(self._node.state(), self._node.key)
-        place = own.place if own else ""
+        return own.place if own else ""
+
+    def _referred(
+        self, today: int, returned: Sequence[Referral]
+    ) -> tuple[list[Any], list[Any], list[Any]]:
+        """Referrals to this place that wait, those from here without an answer, and answers."""
+        place = self._place()
         came, sent, answered = list[Any](), list[Any](), list[Any]()
         if not place:
             return came, sent, answered
-        for each in self._node.referrals.all():
+        for each in {
+            one.id: one for one in (*self._node.referrals.not_closed(), *returned)
+        }.values():
             row, entry = each.row, self._node.find(each.id)
             told = entry.envelope.hlc >> 16 if entry else 0
             day, open_still = told // DAY_MS, not row.closed
@@ -161,8 +168,7 @@ class DayLists:
 
     def _answer(self, referral: Referral, day: int) -> list[tuple[bytes, Row]]:
         """What came back for a referral, unless somebody has seen it."""
-        facts = self.agenda.facts([referral.patient]).get(referral.patient, ())
-        seen = {each.code for each in facts if each.what is What.SEEN}
+        seen = self.agenda.seen(referral.patient)
         new = [each for each in referral.results if each.hex() not in seen]
         text, more = ANSWER + referral.row.to, len(new) - 1
         return [

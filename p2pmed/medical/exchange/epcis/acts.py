@@ -32,7 +32,8 @@ from p2pmed.medical.supply.drugs.ending import DestroyPacks
 from p2pmed.medical.supply.drugs.packing import PackBox, UnpackBox
 from p2pmed.medical.supply.drugs.packs import Commission
 from p2pmed.medical.supply.drugs.queries import shelf_of
-from p2pmed.medical.supply.drugs.rows import SHIPMENTS, UNITS, Pack, unit_key
+from p2pmed.medical.supply.drugs.rows import UNITS, Pack, unit_key
+from p2pmed.medical.supply.drugs.views import under_way
 from p2pmed.mesh.machine import MedicalMachine
 from p2pmed.mesh.membership import member
 from p2pmed.wire import codec
@@ -178,9 +179,9 @@ class Movements:
             return
         come = _packs(event.get("epcList", ()), self._contents)
         shelf, there = shelf_of(self._view, self._desk.key), set(come)
-        for key, row in list(SHIPMENTS.scan(self._view)):
+        for key, row in under_way(self._desk):
             units = tuple(unit for unit in row.units if unit in there)
-            if units and row.to in shelf and not row.received:
+            if units and row.to in shelf:
                 whole = len(units) == len(row.units)
                 yield Receive(shipment=key) if whole else PartialReceive(shipment=key, units=units)
         told = ((pack, self._lot(pack)) for pack in come if not _is_case(pack))

@@ -50,10 +50,10 @@ TERMS: Final = {
 """``span``: ranges, and texts too, so that either can be had in order; ``led``: where a reference
 leads that is written otherwise than here."""
 INDEXES: Final = (
-    "resource (patient, type)",
-    "resource (type, id)",
-    "resource (type, updated)",
-    "span (p, low)",
+    "resource_patient ON resource (patient, type)",
+    "resource_name ON resource (type, id)",
+    "resource_updated ON resource (type, updated)",
+    "span_low ON span (p, low)",
     "name (name)",
     "looked (patient) WHERE lacking",
     "looked (patient) WHERE beyond",

@@ -23,5 +23,9 @@ FUNCTION: Final = Function(
         "p2pmed.medical.insurance.claims.late_claims",
         "p2pmed.medical.insurance.claims.nameless",
     ),
+    views=(
+        "p2pmed.medical.insurance.claims.views:INSURED",
+        "p2pmed.medical.insurance.claims.views:CLAIMED",
+    ),
     pages=("p2pmed.medical.insurance.claims.pages:add_claiming",),
 )

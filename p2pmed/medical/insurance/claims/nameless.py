@@ -28,7 +28,6 @@ from p2pmed.kinds.roles import CARERS, Role, roles
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.claims.adjudication import (
     CLAIMED,
-    CLAIMS,
     ENCOUNTERS_MAX,
     LINES_MAX,
     NAMELESS,
@@ -42,6 +41,7 @@ from p2pmed.medical.insurance.claims.adjudication import (
 )
 from p2pmed.medical.insurance.claims.insurance import enter_claim
 from p2pmed.medical.insurance.claims.late_claims import HOUR_MS, within_day
+from p2pmed.medical.insurance.claims.views import claims_under
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category, KeyRing, Wrapped
 from p2pmed.medical.record.pseudonyms import purpose_pseudonym
@@ -202,8 +202,8 @@ def look_at_visits(desk: Desk, claim: bytes, row: ClaimRow) -> None:
         return
     elsewhere = {
         first_version(state, visit)
-        for other, each in CLAIMS.scan(state)
-        if other != claim and each.body.policy == row.body.policy
+        for other, each in claims_under(desk, row.body.policy)
+        if other != claim
         if not each.adjudicated or each.allowed
         for visit in visits_of(desk, other)
     }

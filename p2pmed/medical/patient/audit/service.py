@@ -126,7 +126,14 @@ class Audit:
             return
         with self._batch(entries) as batch:
             told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
-            async with self._open(batch, list(self._drafts(told, purpose, actor))):
+            apart = told
+            if purpose is Purpose.UPKEEP and len(told) > 1:  # one transaction for all of them
+                apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
+            drafts = [
+                *self._search_drafts(told, apart, purpose),
+                *self._drafts(apart, purpose, actor),
+            ]
+            async with self._open(batch, drafts):
                 yield
 
     @contextlib.contextmanager

@@ -63,6 +63,8 @@ class Patients(Discreet):
     """Patients, in the order of their pseudonyms."""
 
     patients: tuple[PatientRow, ...]
+    more: bool = False
+    """Whether the list goes on after this page."""
 
 
 class Added(Written, kw_only=True):

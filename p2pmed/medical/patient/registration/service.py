@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
 
 from p2pmed.aio.receipts import Receipt
@@ -82,7 +84,9 @@ if TYPE_CHECKING:
     from p2pmed.medical.record.typed import Clinical
 
 
-AT_ONCE: Final = 64
+AT_ONCE: Final = 128
+"""Names of a list that one transaction announces."""
+SLICE: Final = 16
 """Names opened before other tasks get their turn."""
 
 PatientFile: TypeAlias = Annotated[
@@ -531,20 +535,45 @@ class Registration:
         return Corrected(receipt=receipt, patient=patient, **who)
 
     @act(name="list", words=words.listed)
-    async def everybody(self) -> Found:
+    async def everybody(
+        self,
+        *,
+        limit: Annotated[int, Says(help="so many at most; else all", limit=1_000_000)] = 0,
+        after: Annotated[Patient | None, Says(help="the last one of the page before")] = None,
+    ) -> Found:
         """Patients known here.
 
         Who they are is told of those whom this device may read.
         """
-        self._node.sessions.must_be_open()  # a locked device reads nobody, and says why
-        rows: list[PatientRow] = []
-        known = self.known()
-        for at in range(0, len(known), AT_ONCE):
-            lives = self._node.people.lives(known[at : at + AT_ONCE])
-            async with self._node.reads.announced(entries_in(lives)):
-                rows += self._rows(lives)
-            await asyncio.sleep(0)
-        return Found(tuple(self._deaths_told(rows)))
+        node, rows = self._node, list[PatientRow]()
+        node.sessions.must_be_open()  # a locked device reads nobody, and says why
+        known = self._known_after(after or b"")
+        while some := list(islice(known, min(AT_ONCE, limit - len(rows)) if limit else AT_ONCE)):
+            for at in range(0, len(some), SLICE):  # their keys, so that the audit need not wait
+                for patient in some[at : at + SLICE]:
+                    with suppress(Denied):
+                        self.ring(patient)
+                await asyncio.sleep(0)
+            lives = node.people.lives(some)
+            async with node.reads.searched(entries_in(lives)):
+                for at in range(0, len(some), SLICE):
+                    rows += self._rows({each: lives[each] for each in some[at : at + SLICE]})
+                    await asyncio.sleep(0)
+        linked = (
+            [each for row in rows for each in node.linking.person(row.patient)]
+            if limit or after
+            else []
+        )
+        beside = await self.who(tuple(sorted({*linked} - {row.patient for row in rows})))
+        told = tuple(self._deaths_told([*rows, *beside.patients]))[: len(rows)]
+        return Found(told, more=next(known, None) is not None)
+
+    def _known_after(self, after: bytes) -> Iterator[bytes]:
+        """The pseudonyms above one, in order; the state is read a 256th at a time."""
+        for first in range(after[0] if after else 0, 256):
+            start = bytes([first])
+            rows = PATIENTS.scan(self._node.state(), start)
+            yield from [start + rest for rest, _ in rows if start + rest > after]
 
     @act(name="who", typed=False)
     async def who(

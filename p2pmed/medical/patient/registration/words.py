@@ -36,7 +36,10 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         for row in answer["patients"]
     ]
     shown = rows if any(row[-1] for row in rows) else [row[:-1] for row in rows]
-    return columns(shown, empty=say("no patient is known here"))
+    lines = columns(shown, empty=say("no patient is known here"))
+    if answer.get("more"):
+        lines.append(say("there are more: add `--after {0}`", rows[-1][0]))
+    return lines
 
 
 def added(answer: Mapping[str, Any]) -> list[str]:

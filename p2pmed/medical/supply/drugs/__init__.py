@@ -53,5 +53,8 @@ FUNCTION: Final = Function(
         "p2pmed.medical.supply.drugs.shelf_pages:add_shelf",
         "p2pmed.medical.supply.drugs.store_pages:add_store",
     ),
+    views=tuple(
+        f"p2pmed.medical.supply.drugs.views:{each}" for each in ("PACKS", "UNDER_WAY", "RECALLED")
+    ),
     timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
 )

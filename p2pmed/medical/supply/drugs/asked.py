@@ -12,6 +12,7 @@ from p2pmed.medical.supply.drugs.boxes import packs_in
 from p2pmed.medical.supply.drugs.boxing import box_or_pack
 from p2pmed.medical.supply.drugs.custody import UNITS_MAX
 from p2pmed.medical.supply.drugs.rows import SHIPMENTS, Pack
+from p2pmed.medical.supply.drugs.views import under_way
 
 SEE_STOCK: Final = "see `p2pmed drugs stock`"
 
@@ -40,8 +41,8 @@ def find_shipment(desk: Desk, text: str) -> bytes:
     state, box = desk.state(), box_or_pack(text)
     if box:
         inside = {*packs_in(state, box)} or {Pack(gtin=box[2:16], serial=box[18:])}
-        for key, row in SHIPMENTS.scan(state):
-            if not row.received and not inside.isdisjoint(row.units):
+        for key, row in under_way(desk):
+            if not inside.isdisjoint(row.units):
                 return key
         raise ConfigError("that is not on its way in any shipment", hint=SEE_STOCK)
     return find_one((key for key, _ in SHIPMENTS.scan(state)), text, "shipment", SEE_STOCK)

@@ -10,12 +10,11 @@ from p2pmed.functions.desk import Desk
 from p2pmed.medical.supply.coldchain import Item, Stay
 from p2pmed.medical.supply.drugs.custody import Ship
 from p2pmed.medical.supply.drugs.queries import pedigree, shelf_of
-from p2pmed.medical.supply.drugs.rows import UNITS, UnitState
+from p2pmed.medical.supply.drugs.rows import UnitState
+from p2pmed.medical.supply.drugs.views import LEAVING, packs_passing
 from p2pmed.values import Value
 
 GTIN_DIGITS: Final = 14
-LEAVING: Final = ("drug.ship", "drug.dispense", "drug.destroy")
-"""Steps after which a pack is no longer where they were written."""
 
 
 class Step(Value):
@@ -43,10 +42,8 @@ def kept_cold(desk: Desk, since_ms: int, until_ms: int, *, shipped: bool = False
             steps[entry_id] = _step(desk, entry_id, shelf)
         return steps[entry_id]
 
-    for key, row in UNITS.scan(state):
-        if row.events == 1 and row.holder not in shelf:
-            continue  # it lies where it was taken in
-        gtin, serial = key[:GTIN_DIGITS].decode("ascii"), key[GTIN_DIGITS:].decode("ascii")
+    for pack, row in packs_passing(desk, sorted(shelf), since_ms):
+        gtin, serial = pack.gtin, pack.serial
         life = [step(each) for each in pedigree(state, gtin, serial)]
         if row.state is UnitState.HELD and row.holder in shelf:
             life[-1] = Step(life[-1].at_ms, here=True, coming=False)

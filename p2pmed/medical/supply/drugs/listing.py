@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Final
+from collections.abc import Sequence
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs.custody import PartialReceive, Receive, Ship
@@ -24,7 +24,6 @@ from p2pmed.medical.supply.drugs.rows import (
     OPENED,
     PARTS,
     SHIPMENTS,
-    UNITS,
     Pack,
     UnitRow,
     UnitState,
@@ -37,23 +36,14 @@ from p2pmed.medical.supply.drugs.shelf_answers import (
     Picks,
     Signature,
 )
+from p2pmed.medical.supply.drugs.views import packs_of, packs_since, under_way
 from p2pmed.medical.supply.products import product_of
 from p2pmed.values import Moment, Value
-
-GTIN_DIGITS: Final = 14
 
 
 class _Pack(Value, kw_only=True):
     pack: Pack
     row: UnitRow
-
-
-def _own(state: Readable, shelf: Sequence[bytes]) -> Iterator[_Pack]:
-    """Every pack that a shelf has, or gave to a patient."""
-    for key, row in UNITS.scan(state):
-        if row.holder in shelf:
-            gtin, serial = key[:GTIN_DIGITS].decode("ascii"), key[GTIN_DIGITS:].decode("ascii")
-            yield _Pack(pack=Pack(gtin=gtin, serial=serial), row=row)
 
 
 def _size(state: Readable, gtin: str) -> int:
@@ -73,13 +63,14 @@ def _left(state: Readable, pack: Pack, size: int) -> int:
 
 def orders(desk: Desk) -> tuple[OrderLine, ...]:
     """A line for each product that this shelf has or had, the most urgent first."""
-    state, shelf = desk.state(), frozenset(shelf_of(desk.state(), desk.key))
+    shelf = shelf_of(desk.state(), desk.key)
     products: dict[str, list[_Pack]] = {}
-    for each in _own(state, tuple(shelf)):
-        products.setdefault(each.pack.gtin, []).append(each)
+    since, _ = full_months(desk.days.this_day())
+    for pack, row in packs_since(desk, shelf, since * DAY_MS):
+        products.setdefault(pack.gtin, []).append(_Pack(pack=pack, row=row))
     coming: dict[str, int] = {}
-    for _, shipment in SHIPMENTS.scan(state):
-        if shipment.to in shelf and not shipment.received:
+    for _, shipment in under_way(desk):
+        if shipment.to in shelf:
             for pack in shipment.units:
                 coming[pack.gtin] = coming.get(pack.gtin, 0) + 1
     gtins = dict.fromkeys([*products, *coming])
@@ -154,9 +145,9 @@ def picks(desk: Desk, gtin: str, quantity: int, days: int) -> Picks:
         raise ConfigError("quantity: how many?")
     state, now, size = desk.state(), desk.now_ms(), _size(desk.state(), gtin)
     lots: dict[str, list[_Pack]] = {}
-    for each in _own(state, shelf_of(state, desk.key)):
-        if each.pack.gtin == gtin and unit_status(state, gtin, each.pack.serial, now) == "held":
-            lots.setdefault(each.row.lot, []).append(each)
+    for pack, row in packs_of(desk, shelf_of(state, desk.key), gtin):
+        if unit_status(state, gtin, pack.serial, now) == "held":
+            lots.setdefault(row.lot, []).append(_Pack(pack=pack, row=row))
 
     def left(each: _Pack) -> int:
         return _left(state, each.pack, size)

@@ -173,15 +173,12 @@ def shelf_of(view: Readable, device: bytes) -> tuple[bytes, ...]:
 def holders_of_lot(view: Readable, gtin: str, lot: str) -> tuple[LotReach, ...]:
     """Every owner that holds a pack of a lot or held it last: whom a recall must reach."""
     found: dict[bytes, dict[UnitState, list[tuple[str, bytes]]]] = {}
-    parts: dict[str, list[bytes]] = {}
-    for rest, _ in PARTS.scan(view, gtin.encode("ascii")):
-        parts.setdefault(rest[:-33].decode("ascii"), []).append(rest[-32:])
     for rest, _ in LOT_UNITS.scan(view, lot_key(gtin, lot), b"\x00"):
         serial = rest.decode("ascii")
         row = UNITS.get(view, unit_key(gtin, serial))
         assert row is not None  # written together
         states = found.setdefault(row.holder, {state: [] for state in UnitState})
-        given = parts.get(serial, ())
+        given = [part for part, _ in PARTS.scan(view, unit_key(gtin, serial), b"\x00")]
         states[UnitState.DISPENSED] += [(serial, part) for part in given]
         if row.state is not UnitState.DISPENSED or not given:
             states[row.state].append((serial, row.last))

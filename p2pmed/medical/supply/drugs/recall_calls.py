@@ -66,7 +66,7 @@ class RecallCalls:
             patient = patient_of(self._desk, entry) if entry else None
             rows.append((serial, by, entry.envelope.wall if entry else None, patient))
         lives = node.people.lives(who for _, _, _, who in rows if who)
-        async with node.reads.announced(entries_in(lives)):
+        async with node.reads.searched(entries_in(lives)):
             known = {who: node.people.read(life) or b"{}" for who, life in lives.items()}
         found = []
         for serial, by, wall, who in rows:

@@ -34,13 +34,13 @@ from p2pmed.medical.supply.drugs.queries import (
 )
 from p2pmed.medical.supply.drugs.rows import (
     LOTS,
-    SHIPMENTS,
     UNITS,
     Pack,
     UnitState,
     lot_key,
     unit_key,
 )
+from p2pmed.medical.supply.drugs.views import under_way
 from p2pmed.medical.supply.products import product_of
 
 STEPS: Final = {
@@ -130,8 +130,8 @@ def _is_away(state: Readable, pack: Pack) -> bool:
 
 def coming(desk: Desk, shelf: Sequence[bytes]) -> Iterator[Coming]:
     """Shipments on their way to a shelf."""
-    for key, row in SHIPMENTS.scan(desk.state()):
-        if row.to in shelf and not row.received:
+    for key, row in under_way(desk):
+        if row.to in shelf:
             serials = tuple(unit.serial for unit in row.units)
             sender = desk.describe(row.sender)
             yield Coming(shipment=key, packs=len(serials), serials=serials, sender=sender)
@@ -139,8 +139,8 @@ def coming(desk: Desk, shelf: Sequence[bytes]) -> Iterator[Coming]:
 
 def leaving(desk: Desk, shelf: Sequence[bytes]) -> Iterator[Leaving]:
     """Shipments on their way from a shelf."""
-    for key, row in SHIPMENTS.scan(desk.state()):
-        if row.sender in shelf and not row.received:
+    for key, row in under_way(desk):
+        if row.sender in shelf:
             serials = tuple(unit.serial for unit in row.units)
             to = desk.describe(row.to)
             yield Leaving(shipment=key, packs=len(serials), serials=serials, to=to)

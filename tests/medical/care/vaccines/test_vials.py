@@ -9,6 +9,7 @@ from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
+from state_views import StateViews
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar
@@ -66,6 +67,7 @@ class Desk:
     def __init__(self, hamlet: Any, name: str) -> None:
         self._hamlet, self._name = hamlet, name
         self.key, self.days = hamlet.key(name), Days(hamlet)
+        self.views = StateViews(self)
 
     def state(self) -> Any:
         return self._hamlet.view
@@ -143,7 +145,7 @@ async def test_a_day_of_three_teams(clinic: Any) -> None:
                     code, "1 vial", "waste", source=f"team {team}", reason=Why.BROKEN
                 )
         await clinic.vials.evening(team=team)
-    lines = team_days(clinic.desk.state(), PLACE, clinic.desk.days.this_day())
+    lines = team_days(clinic.desk, PLACE, clinic.desk.days.this_day())
     assert {(each.team, each.item): told(each) for each in lines} == {
         ("A", "penta"): (8, 7, 1, 0, 62, 0, 8),
         ("B", "penta"): (8, 6, 2, 0, 55, 0, 5),
@@ -186,11 +188,11 @@ async def test_enough_for_13_more_today(clinic: Any) -> None:
     clinic.vials.taken[vial.vial] = 7
     [shown] = (await clinic.vials.vials()).vials
     assert (shown.left, shown.doses, shown.mine, shown.over) == (13, 20, True, False)
-    [line] = team_days(clinic.desk.state(), PLACE, TODAY, clinic.vials.taken)
+    [line] = team_days(clinic.desk, PLACE, TODAY, clinic.vials.taken)
     assert (line.given, line.wasted, line.left, line.wastage) == (7, 0, 13, 0)
     evening = await clinic.vials.evening()
     assert evening.thrown == ("BCG, lot B1: 13 of 20 doses left",)
-    [line] = team_days(clinic.desk.state(), PLACE, clinic.desk.days.this_day())
+    [line] = team_days(clinic.desk, PLACE, clinic.desk.days.this_day())
     assert (line.given, line.wasted, line.wastage) == (7, 13, 65)
 
 
@@ -201,7 +203,7 @@ async def test_an_extra_dose_and_one_too_many(clinic: Any) -> None:
         await clinic.vials.close_vial(vial.vial, given=given)
         found = list(open_discrepancies(clinic.desk.state()))
         assert [each.reason for each in found] == ["vial_overdrawn"] * contradictions
-    [line] = team_days(clinic.desk.state(), PLACE, clinic.desk.days.this_day())
+    [line] = team_days(clinic.desk, PLACE, clinic.desk.days.this_day())
     assert line.given == 23
     lying = {each.code: each.quantity for each in clinic.stock.show(item="penta").lying}
     assert lying == {"penta": 280}
@@ -227,7 +229,7 @@ async def test_a_dose_that_is_put_right_after_the_evening(clinic: Any) -> None:
     clinic.vials.taken[vial.vial] = 8
     await clinic.vials.evening()
     await clinic.vials.recount(vial.vial, -1)
-    [line] = team_days(clinic.desk.state(), PLACE, TODAY)
+    [line] = team_days(clinic.desk, PLACE, TODAY)
     [(_, row)] = vials_at(clinic.desk.state(), PLACE)
     assert (row.given, row.wasted, row.ended) == (7, 3, True)
     assert (line.given, line.wasted) == (7, 3)
@@ -243,11 +245,11 @@ async def test_single_doses_are_booked_in_the_evening(clinic: Any) -> None:
     await clinic.vials.evening()
     clinic.vials.alone = {("hpv", "H1"): 4}
     await clinic.vials.evening()
-    [line] = team_days(clinic.desk.state(), PLACE, TODAY)
+    [line] = team_days(clinic.desk, PLACE, TODAY)
     assert (line.given, line.opened, line.wasted, line.missing) == (4, 4, 0, 0)
     assert [each.quantity for each in clinic.stock.show(item="hpv").lying] == [16]
     await clinic.vials.rebook("hpv", "H1", TODAY, -1)  # one was voided on the next day
-    [line] = team_days(clinic.desk.state(), PLACE, TODAY)
+    [line] = team_days(clinic.desk, PLACE, TODAY)
     assert (line.given, line.opened) == (3, 3)
     assert [each.quantity for each in clinic.stock.show(item="hpv").lying] == [17]
 

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
+from state_views import StateViews
+
 from p2pmed.ledger.state import Layer
 from p2pmed.medical.insurance.claims.adjudication import (
     POLICIES,
@@ -55,6 +57,7 @@ def test_the_keys_are_asked_once_for_each_insurer_and_not_for_each_policy() -> N
         return ring
 
     desk: Any = SimpleNamespace(state=lambda: view, ring=ring_of)
+    desk.views = StateViews(desk)
     policies, claims = cover_of(desk, PATIENT)
     assert ([policy for policy, _ in policies], claims) == ([b"\x07" * 32], [])
     assert asked == [PATIENT]
