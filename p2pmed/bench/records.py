@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import hmac
 import random
+import shutil
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
@@ -20,14 +21,15 @@ from typing import Any, Final
 import msgspec
 from nacl import bindings
 
-from p2pmed.bench.lone_home import lone_home
+from p2pmed.bench.big_home import fill, made
 from p2pmed.bench.machine import Machine, open_bare, store_bare
 from p2pmed.bench.people import Villager, villagers
 from p2pmed.bench.results import CPU, Result, median_of, percentile, rate
 from p2pmed.bench.size import Size
+from p2pmed.bench.views import views_bench
 from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.identity import sealing
-from p2pmed.medical.record.blind_index import SPREAD, Field, IndexUse
+from p2pmed.medical.record.blind_index import SPREAD, Field
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
@@ -47,18 +49,23 @@ CODES: Final = ("I10", "E11.9", "J06.9", "J45.909", "M54.5", "K29.7", "N39.0", "
 async def records_bench(machine: Machine, size: Size) -> list[Result]:
     """``size.patients`` people, one of whom has a long life."""
     folder = machine.folder / "records"
-    folder.mkdir()
-    home = lone_home(folder, "clinic")
-    people = villagers(size.patients)
+    if size.filled:
+        await asyncio.to_thread(shutil.copytree, size.filled, folder)
+    home = made(folder)
     async with open_node(home, passphrase=PASSPHRASE, config=_config(), network=False) as node:
         start = time.perf_counter()
-        pseudonyms = await _fill(node, people)
+        if not size.filled:
+            await fill(node, size.patients, 1)
+        pseudonyms = node.patients.known()
+        people = villagers(len(pseudonyms))
         patient = pseudonyms[len(pseudonyms) // 2]
         await _live(node, patient)
         dice = random.Random(7)
         chosen = [dice.randrange(len(people)) for _ in range(LOOKUPS)]
         cards = [(await node.cards.first(pseudonyms[n])).text for n in dict.fromkeys(chosen)]
         filled = time.perf_counter() - start
+    name = f"{people[0].family}{people[0].given}"
+    of_views = await views_bench(home, name)
     opening = time.perf_counter()
     async with open_node(home, passphrase=PASSPHRASE, config=_config(), network=False) as node:
         await node.catch_up()
@@ -70,7 +77,8 @@ async def records_bench(machine: Machine, size: Size) -> list[Result]:
             "open_s": round(opened, 2),
             "home_mb": round(_bytes(home) / 1e6),
         }
-        return await _asked(machine, node, [people[n] for n in chosen], cards, patient, details)
+        asked = await _asked(machine, node, [people[n] for n in chosen], cards, patient, details)
+    return [*asked, *of_views]
 
 
 async def _asked(
@@ -191,19 +199,6 @@ async def _by_card(node: Node, text: str) -> None:
 
 def _config() -> Config:
     return Config(discovery=False)
-
-
-async def _fill(node: Node, people: Sequence[Villager]) -> list[bytes]:
-    """Register and index all; their pseudonyms in the order of ``people``."""
-    await node.found_mesh()
-    await node.search.keys.begin(IndexUse.SEARCH)
-    found: list[bytes] = []
-    for at in range(0, len(people), AT_ONCE):
-        some = people[at : at + AT_ONCE]
-        made = await asyncio.gather(*(node.patients.register(one.to_fhir()) for one in some))
-        found += [pseudonym for pseudonym, _ in made]
-        await node.search.index()
-    return found
 
 
 async def _live(node: Node, patient: bytes) -> None:

@@ -36,6 +36,8 @@ class Size(Value, kw_only=True):
     """For how long nothing is done: two signs of life on each channel, or none would be counted."""
     patients: int = 1_000
     """Registered in the home of the records bench."""
+    filled: str = ""
+    """A folder that ``big_home`` has filled: the records bench measures a copy of it instead."""
     packs: int = 10_000
     """In the home of the supply bench."""
     life: int = 20_480

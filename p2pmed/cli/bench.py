@@ -38,6 +38,7 @@ def add(commands: Any) -> None:
     parser.add_argument("--nodes", type=int, help="of `consensus`, `gossip` and `idle`")
     parser.add_argument("--entries", type=int, help="of `open`, `catch-up` and `bundle`")
     parser.add_argument("--patients", type=int, help="of `records` (by name alone 50,000)")
+    parser.add_argument("--filled", help="of `records`: copy this folder of p2pmed.bench.big_home")
     parser.add_argument("--seconds", type=float, help="of each load")
     parser.add_argument("--in-flight", type=int, help="submissions in flight at each node")
     parser.add_argument("--batch", type=int, help="transactions in each submission")
@@ -81,6 +82,7 @@ def _chosen(parsed: argparse.Namespace, size: Size) -> Size:
                 say("--{0} {1} where {2} to {3} can be", name.replace("_", "-"), value, low, high)
             )
         chosen |= {} if value is None else {of: value}
+    chosen |= {"filled": parsed.filled} if parsed.filled else {}
     if parsed.nodes is not None:
         engines = (parsed.engine,) if parsed.engine else ("bft", "raft")
         chosen["meshes"] = tuple((engine, parsed.nodes) for engine in engines)

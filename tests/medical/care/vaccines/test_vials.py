@@ -27,7 +27,7 @@ from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.table_file import read_schedule, who_schedule
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
-from p2pmed.medical.care.vaccines.vials import VialCount, VialOpen, vials_at
+from p2pmed.medical.care.vaccines.vials import VIALS, VialCount, VialOpen
 from p2pmed.medical.record.sealed import Sealed
 from p2pmed.medical.supply.products import Product
 from p2pmed.medical.supply.products.rules import DescribeProducts
@@ -59,6 +59,10 @@ class Days:
 
     def begun(self, moment_ms: int) -> int:
         return moment_ms // DAY_MS
+
+
+def vials_at(view: Any, place: str) -> Any:
+    return VIALS.scan(view, f"{place}\0".encode())
 
 
 class Desk:

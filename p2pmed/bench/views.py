@@ -1,0 +1,142 @@
+"""What the views cost in a home: the first build, a restart, a new person, and an erasure.
+
+Times are processor time. Each part runs in a process of its own, so that a restart includes
+Python's start, and memory is that of a node.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import resource
+import sys
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Final
+
+from p2pmed.aio.loop import run
+from p2pmed.bench.people import villagers
+from p2pmed.bench.results import Result
+from p2pmed.bench.worker import PASSPHRASE
+from p2pmed.identity.persons import PersonKeys
+from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.records import RECORDS
+from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.node.home.config import Config
+from p2pmed.node.node import Node, open_node
+
+SAME: Final = "<= 1.25 times that of 500 patients"
+FIGURES: Final = {
+    "build": ("views: first build, for each record", "ms", "<= 1 ms"),
+    "restart": ("views: restart, a complete search and Today", "ms", SAME),
+    "person": ("views: new person, a complete search and Today", "ms", SAME),
+    "erasure": ("views: an erasure, until they are complete", "ms", "one patient's"),
+    "held": ("views: longest hold of the loop", "ms", "<= 100 ms"),
+    "memory": ("views: most memory", "MB", "<= 200 MB"),
+}
+RESTARTS: Final = 3
+TICK_S: Final = 0.001
+
+
+async def views_bench(home: Path, name: str) -> list[Result]:
+    """Measure a stopped home, in which somebody is called ``name``."""
+    for file in list(await asyncio.to_thread(home.glob, "*views.*")):
+        file.unlink()
+    found: dict[str, list[float]] = {}
+    for part in ("build", *["restart"] * RESTARTS, "erasure"):
+        child = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-m", __name__, part, str(home), name), stdout=asyncio.subprocess.PIPE
+        )
+        said, _ = await child.communicate()
+        for figure, value in json.loads(said).items():
+            found.setdefault(figure, []).append(value)
+    return [
+        Result(
+            name=title,
+            value=max(values) if figure in ("held", "memory") else sorted(values)[len(values) // 2],
+            unit=unit,
+            goal=goal,
+            details={"each": [round(value, 2) for value in values]},
+        )
+        for figure, (title, unit, goal) in FIGURES.items()
+        if (values := found[figure])
+    ]
+
+
+@asynccontextmanager
+async def _timed(figures: dict[str, float], name: str) -> AsyncIterator[None]:
+    """Note the block's processor time, and the most that the loop worked between two turns."""
+
+    async def tick() -> None:
+        while True:
+            before = time.thread_time()
+            await asyncio.sleep(TICK_S)
+            figures["held"] = max(figures.get("held", 0), (time.thread_time() - before) * 1_000)
+
+    ticking, start = asyncio.create_task(tick()), time.process_time()
+    await asyncio.sleep(0)
+    try:
+        yield
+        figures[name] = (time.process_time() - start) * 1_000
+        await asyncio.sleep(2 * TICK_S)
+    finally:
+        ticking.cancel()
+
+
+async def _search_and_today(node: Node, name: str) -> None:
+    people, day = await node.search.patients(name=name), await node.visits.today()
+    assert people.patients, "somebody is called so"
+    assert not people.unread + day.unread, "both are complete"
+
+
+async def _build(node: Node, name: str, figures: dict[str, float]) -> None:
+    views = node.views.declared()
+    async with _timed(figures, "build"):
+        await node.views.refresh(*views)
+    prefixes = [table.key(bytes([first])) for table in (PATIENTS, RECORDS) for first in range(256)]
+    figures["build"] /= sum(1 for prefix in prefixes for _ in node.state().scan(prefix))
+    await node.search.patients(name=name)  # it reads the search tokens that are new
+    await node.sessions.add("Bench", PASSPHRASE)
+
+
+async def _restart(node: Node, name: str, figures: dict[str, float]) -> None:
+    async with _timed(figures, "restart"):
+        await _search_and_today(node, name)
+    figures["restart"] = time.process_time() * 1_000
+    node.sessions.lock()
+    async with _timed(figures, "person"):
+        await node.sessions.unlock(PASSPHRASE, name="Bench")
+        await _search_and_today(node, name)
+
+
+async def _erasure(node: Node, name: str, figures: dict[str, float]) -> None:
+    views, staff = node.views.declared(), [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+    patient, _ = await node.patients.register(villagers(1)[0].to_fhir())
+    await node.views.refresh(*views)
+    async with _timed(figures, "erasure"):
+        await node.erasure.shred(patient, reason=ShredReason.COURT_ORDER, staff=staff)
+        await node.views.refresh(*views)
+
+
+async def main(part: str, home: str, name: str) -> None:
+    """Measure one part, and print its figures as JSON."""
+    figures: dict[str, float] = {}
+    config = Config(discovery=False)
+    async with open_node(home, passphrase=PASSPHRASE, config=config, network=False) as node:
+        await {"build": _build, "restart": _restart, "erasure": _erasure}[part](node, name, figures)
+    figures["memory"] = _most_memory_mb()
+    print(json.dumps(figures))
+
+
+def _most_memory_mb() -> float:
+    """Linux's ``ru_maxrss`` would begin with that of the parent."""
+    status = Path("/proc/self/status")
+    if status.exists():
+        return int(status.read_text().partition("VmHWM:")[2].split()[0]) * 1_024 / 1e6
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6
+
+
+if __name__ == "__main__":
+    run(main(*sys.argv[1:]))
