@@ -80,6 +80,7 @@ async def _timed(figures: dict[str, float], name: str) -> AsyncIterator[None]:
     try:
         yield
         figures[name] = (time.process_time() - start) * 1_000
+        figures.setdefault("memory", _most_memory_mb())  # before a passphrase is stretched
         await asyncio.sleep(2 * TICK_S)
     finally:
         ticking.cancel()
@@ -126,7 +127,6 @@ async def main(part: str, home: str, name: str) -> None:
     config = Config(discovery=False)
     async with open_node(home, passphrase=PASSPHRASE, config=config, network=False) as node:
         await {"build": _build, "restart": _restart, "erasure": _erasure}[part](node, name, figures)
-    figures["memory"] = _most_memory_mb()
     print(json.dumps(figures))
 
 

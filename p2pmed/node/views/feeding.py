@@ -61,6 +61,7 @@ class _Plan:
     ours: bool = False
     permission: tuple[bytes, int | None] | None = None
     """``None`` for a patient who is erased or unknown: no row is kept."""
+    ring: KeyRing | None = None
     life: Life = ()
     standing: list[Entry] = field(default_factory=list)
     """The registration and the records that any of the views wants."""
@@ -107,7 +108,7 @@ class Batch:
                     size += len(plans[-1].standing)
                     if size >= RECORDS_MAX or len(plans) == PATIENTS_MAX:
                         break
-                readable = {plan.patient: plan.readable for plan in plans}
+                readable = [(plan.ring, plan.readable) for plan in plans if plan.ring is not None]
                 async with node.reads.indexed(readable, self._pause):
                     for plan in plans:
                         await self._feed(plan)
@@ -149,6 +150,7 @@ class Batch:
         ring = KeyRing(patient)
         with contextlib.suppress(Denied):
             ring = node.opener.ring(patient)
+        plan.ring = ring
         if registration is not None and any(b"" in records for records in wanted.values()):
             plan.life = node.people.versions(patient)
             plan.standing.append(registration)

@@ -187,23 +187,23 @@ class Audit:
     @contextlib.asynccontextmanager
     async def indexed(
         self,
-        records: Mapping[bytes, Sequence[tuple[Category, Entry]]],
+        records: Iterable[tuple[KeyRing, Sequence[tuple[Category, Entry]]]],
         pause: Callable[[], Awaitable[None]],
     ) -> AsyncIterator[None]:
-        """As ``searched``, for the records that feed the views, by patient: upkeep, with one tag
-        for each patient and category. ``pause`` is awaited between patients.
+        """As ``searched``, for the records that feed the views, with each patient's keys: upkeep,
+        with one tag for each patient and category. ``pause`` is awaited in between.
         """
         desk, purpose = self._node.desk, Purpose.UPKEEP
         day, keys = max(0, desk.clock.wall_ms()) // DAY_MS, list[bytes]()
         batch, drafts = Batch(), list[Draft]()
-        for patient, entries in records.items():
+        for ring, entries in records:
             await pause()
+            patient = ring.patient
             told = [(kind, entry.id) for kind, entry in entries if not self._is_recent(entry)]
             with contextlib.suppress(Denied):  # closed meanwhile
                 if told and self._is_apart(patient, told):
                     drafts += self._drafts({patient: told}, purpose, b"")
                 elif told:
-                    ring = self._node.opener.ring(patient)
                     newest = {key.category: key for key in ring if key.key}
                     if not newest.keys() >= dict(told).keys():
                         continue
