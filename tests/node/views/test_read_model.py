@@ -22,6 +22,7 @@ from p2pmed.medical.record.shredding import is_erased, receipts
 from p2pmed.node.views import feeding, service
 from p2pmed.testing import PASSPHRASE, local_network, until
 from p2pmed.values import replace
+from p2pmed.world import Space, rows_under
 
 pytest.importorskip("sqlcipher3")
 
@@ -334,6 +335,79 @@ async def test_without_sqlcipher_nothing_is_written(pair, monkeypatch):
     assert not list(pair.home.glob("views*"))
 
 
+async def test_the_fhir_index_has_what_a_passphrase_opens_only_while_it_does(pair):
+    """The other views never have it."""
+    node, words = pair.node, "a phrase of her own"
+    patient, _ = await node.patients.register(person("Wang"))
+    await node.consent.lock(patient, category=Category.MENTAL_HEALTH, words=words)
+    await node.consent.lock(patient, category=Category.MENTAL_HEALTH, words=words, open=True)
+    await node.patients.add(note("secret"), patient=patient, category=Category.MENTAL_HEALTH)
+    found = "SELECT count(*) FROM resource WHERE type = 'Encounter'", []
+    await node.resources.whole([patient])
+    assert (node.resources.table.numbers(found), await fresh_texts(node)) == ([1], ["Wang"])
+    node.opener.forget(patient)
+    await node.resources.whole([patient])
+    assert node.resources.table.numbers(found) == [0]
+
+
+async def test_the_indexes_of_the_version_before_are_deleted(pair):
+    """No erasure would reach them."""
+    files = [pair.home / name for name in ("names-0a.index", "fhir-0a.index", "fhir-0a.key")]
+    for file in files:
+        file.write_bytes(b"sealed")
+    pair.node.desk.disk.stage(Space.LOCAL, b"day.who" + bytes(16), b"sealed")
+    await pair.node.desk.flush()
+    await pair.stack.aclose()
+    await pair.start()
+    assert not any(file.exists() for file in files)
+    assert not list(rows_under(pair.node.desk.disk, Space.LOCAL, b"day."))
+
+
+async def test_a_list_of_patients_has_pages_and_is_one_transaction(pair):
+    """Each patient sees it among those who opened the record, and no other member whom it had."""
+    patients = sorted([(await pair.shared(family))[0] for family in ("Wang", "Li", "Zhao")])
+    before = pair.node.status()["own_next"]
+    whole = await pair.node.patients.everybody()
+    assert ([row.patient for row in whole.patients], whole.more) == (patients, False)
+    assert pair.node.status()["own_next"] == before + 1
+    await pair.carry()
+    for patient in patients:
+        [read] = [each for each in pair.clinic.reads.of(patient) if each.author == pair.node.key]
+        assert read.purpose == "TREAT"
+    first = await pair.node.patients.everybody(limit=2)
+    rest = await pair.node.patients.everybody(limit=2, after=first.patients[-1].patient)
+    assert (first.patients + rest.patients, first.more, rest.more) == (whole.patients, True, False)
+
+
+async def test_a_death_is_shown_though_its_registration_is_on_another_page(pair):
+    """Two registrations are one person."""
+    patients = pair.node.patients
+    one, other = sorted([(await patients.register(person(name)))[0] for name in ("Wang", "Wong")])
+    await pair.node.linking.link(one, other, reason="same")
+    await patients.correct(other, Correction(died="2025-01-02"))
+    [row] = (await patients.everybody(limit=1)).patients
+    assert (row.patient, row.died) == (one, "2025-01-02")
+
+
+async def test_a_provisional_row_that_never_becomes_final_leaves_a_view_of_the_state(pair):
+    """Also across a restart at the same block."""
+    node = pair.node
+    await node.found_mesh()
+    one, other = [(await node.patients.register(person(name)))[0] for name in ("Wang", "Wong")]
+    linked = await node.linking.link(one, other, reason="same")
+    await linked.final()
+    sql = "SELECT key, undone FROM joined ORDER BY key"
+    assert node.views.query(JOINED, sql) == [(linked.id, 0)]
+    overlay = node.inner.replica.overlay
+    row = LINKS.get(node.state(), linked.id)
+    overlay.restart()
+    LINKS.put(overlay.state(), row, bytes(32))
+    assert node.views.query(JOINED, sql) == [(bytes(32), 0), (linked.id, 0)]
+    await pair.stack.aclose()
+    await pair.start()
+    assert pair.node.views.query(JOINED, sql) == [(linked.id, 0)]
+
+
 # --- at random ----------------------------------------------------------------------------------
 
 
@@ -348,13 +422,26 @@ async def contents(views, every):
     }
 
 
+async def fhir_index(node):
+    """What the FHIR index holds, without its own numbers."""
+    await node.resources.filled()
+    sql = node.resources.table.sql
+    terms = [
+        sql.execute(f"SELECT id, {columns} FROM {table} LEFT JOIN resource USING (n)").fetchall()
+        for table, columns in (("token", "p, code"), ("string", "p, folded"), ("span", "p, low"))
+    ]
+    resources = sql.execute("SELECT patient, record, type, id, version, how, marks FROM resource")
+    return [sorted(rows, key=repr) for rows in (resources.fetchall(), *terms)]
+
+
 async def from_nothing(node, every):
-    views = service.Views(node)
-    views._path = lambda name: None
+    kept, node.views = node.views, service.Views(node)
+    node.views._path = lambda name: None
     try:
-        return await contents(views, every)
+        return await contents(node.views, every), await fhir_index(node)
     finally:
-        views.close()
+        node.views.close()
+        node.views = kept
 
 
 async def by_timelines(node):
@@ -487,9 +574,11 @@ async def test_after_any_story_every_view_equals_one_built_from_nothing(pair, se
         await story.step()
         views = pair.node.views
         await views.refresh(*story.dice.sample(every, story.dice.randint(0, len(every))))
-        if number % 10 == 0:
+        if story.dice.random() < 0.3:
+            await pair.node.resources.filled()
+        if number % 20 == 0:
             kept = await contents(views, every)
-            assert kept == await from_nothing(pair.node, every)
+            assert (kept, await fhir_index(pair.node)) == await from_nothing(pair.node, every)
             records = sorted(row[1] for row in kept["said"] if row[3] != "Patient")
             assert records == await by_timelines(pair.node)
 

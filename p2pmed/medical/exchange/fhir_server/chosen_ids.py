@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode
 
+from p2pmed.errors import Locked
 from p2pmed.medical.fhir.references import is_uuid, read_pointer
 from p2pmed.medical.fhir.rest.asking import pairs_of
 from p2pmed.medical.fhir.rest.given import CHOSEN, references
@@ -116,7 +117,9 @@ class ChosenIds:
         return await self.own(kind, name) if self._is_any() else name
 
     def _is_any(self) -> bool:
-        return self._index.table.has_chosen()
+        with suppress(Locked):  # a locked node answers with no resource
+            return self._index.table.has_chosen()
+        return False
 
     def answered(self, raw: bytes) -> bytes:
         """An answer or an address, with chosen ids in place of the node's."""
