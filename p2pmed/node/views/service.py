@@ -219,7 +219,12 @@ class Views:
         if self._follower is None and (path is None or not path.exists()):
             return True
         try:
-            with contextlib.suppress(StorageError), self._guarded():  # it deleted the file
+            # A damaged file is deleted whole.
+            with (
+                self._node.sessions.unattended(),
+                contextlib.suppress(StorageError),
+                self._guarded(),
+            ):
                 follower = self._opened()
                 follower.reset([patient])
                 follower.store.commit(scrub=True)

@@ -20,7 +20,7 @@ SCHEMA: Final = (
 )
 """``early``: transactions that were mapped before one that they refer to was here."""
 LOOKED_AT_ONCE: Final = 256
-MAPPED_AT_ONCE: Final = 16
+MAPPED_AT_ONCE: Final = 8
 
 
 class TransactionView:

@@ -137,8 +137,12 @@ class Opener:
 
     def beyond_views(self) -> list[bytes]:
         """The patients of whom ``opens_more`` is true."""
-        known = (*self._lent, *self.glass.patients(), *(who for who, _ in self._unlocked))
-        return list(filter(self.opens_more, dict.fromkeys(known)))
+        return list(filter(self.opens_more, self._opened_besides()))
+
+    def _opened_besides(self) -> dict[bytes, None]:
+        """Patients of whom anybody has a card, an emergency or a passphrase at hand."""
+        lent = (patient for patient, cards in self._lent.items() if cards)
+        return dict.fromkeys((*lent, *self.glass.patients(), *(name[0] for name in self._unlocked)))
 
     def _passphrases(self, patient: bytes) -> list[tuple[Category, bytes]]:
         said = () if LASTING.get() else self._unlocked.items()
@@ -160,7 +164,7 @@ class Opener:
         """
         if patient in self._unshared:
             self._unshared.remove(patient)
-            if drop and not self.opens_more(patient):
+            if drop and patient not in self._opened_besides():
                 self.forget(patient)
 
     def hand(self, patient: bytes) -> PatientSecrets | None:
