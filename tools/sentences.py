@@ -59,6 +59,9 @@ def errors(*, telling: bool = True) -> Iterator[str]:
 def finished() -> Iterator[str]:
     """Sentences with values that some file returns as finished text."""
     for path, tree in _trees():
+        for call in ast.walk(tree):
+            if isinstance(call, ast.Call) and getattr(call.func, "id", "") == "error_text":
+                yield _sentence(call.args[0])  # a warning may quote it
         if path.as_posix().endswith(TELLING):
             told = _said_in(tree, is_telling=True)
             yield from (_sentence(each) for each in told if isinstance(each, ast.JoinedStr))
@@ -110,6 +113,8 @@ def _told(each: ast.AST, is_telling: bool) -> Iterator[ast.expr]:
                 yield ast.Constant(
                     f"{{0}} {several(noun.value)} have a number that begins with {{1}}"
                 )
+    if name == "error_text":
+        yield from call.args
     if name == "Safeguard":
         yield from (one.value for one in call.keywords if one.arg in ("text", "renewal"))
     is_raised = isinstance(each, ast.Raise) and name[:1].isupper() and name not in PROGRAMS

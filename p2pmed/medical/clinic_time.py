@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.sentences import say
+from p2pmed.sentences import error_text, say
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -36,7 +36,9 @@ def doubts_of_today(node: Records) -> Iterator[str]:
     if theirs is None or abs(theirs - node.desk.now_ms()) <= DAY_MS:
         return  # a clock that is behind does no harm while the ledger knows the day
     ours, other = today(node), _date(max(0, theirs))
-    yield f"This machine says that today is {ours}, its neighbours say {other}."
+    yield error_text(
+        say("This machine says that today is {0}, its neighbours say {1}.", ours, other)
+    )
 
 
 class ClinicDays:

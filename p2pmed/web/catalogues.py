@@ -124,7 +124,8 @@ class Catalogue:
         if text.english.startswith("{0}: ") and not isinstance(text.values[0], Sentence):
             values[0] = self._called(text.values[0])
         if text.english.endswith(f": {{{len(values) - 1}}}") and values[-1] == text.values[-1]:
-            values[-1] = self.words.gettext(values[-1]) if " " in values[-1] else values[-1]
+            # After a colon an error may quote a stored line, or the warnings about a medicine.
+            values[-1] = self.told(values[-1]) if " " in values[-1] else values[-1]
         return template.format(*values)
 
     def _template(self, english: str) -> str:

@@ -7,6 +7,7 @@ from p2pmed.medical.care.prescriptions.bodies import PrescriptionRefusal as No
 from p2pmed.medical.care.prescriptions.contents import Prescribed
 from p2pmed.medical.care.prescriptions.finding import Found
 from p2pmed.medical.supply.medicines.quantities import exact
+from p2pmed.sentences import error_text, say
 
 
 def counted(prescribed: Prescribed | None, count: int) -> str:
@@ -37,31 +38,47 @@ def why_not(found: Found, no: No, day: int) -> str:
             given, most = facts.standing(day).given, terms.quantity * terms.supplies
             if given > most:
                 places = " and ".join(dict.fromkeys(row.place for _, row in facts.given))
-                return (
-                    f"{given} of {counted(found.prescribed, most)} were given, at {places}: "
-                    "neither knew of the other. Call the patient, who may have taken too much."
+                return error_text(
+                    say(
+                        "{0} of {1} were given, at {2}: neither knew of the other. Call the "
+                        "patient, who may have taken too much.",
+                        given,
+                        counted(found.prescribed, most),
+                        places,
+                    )
                 )
-            return f"Given in full on {day_text(last.day)} at {last.place}."
+            return error_text(say("Given in full on {0} at {1}.", day_text(last.day), last.place))
         case No.HELD if facts.held:
-            return (
-                f"{facts.held.place} has been preparing it since {day_text(facts.held.day)}. "
-                "Call there."
+            return error_text(
+                say(
+                    "{0} has been preparing it since {1}. Call there.",
+                    facts.held.place,
+                    day_text(facts.held.day),
+                )
             )
         case No.ELSEWHERE:
-            return f"Only {terms.pharmacy} may fill this one."
+            return error_text(say("Only {0} may fill this one.", terms.pharmacy))
         case No.OVER:
             left = facts.standing(day).left
             verb = "is" if left == 1 else "are"
-            return f"Only {counted(found.prescribed, left)} {verb} left on this prescription."
+            return error_text(
+                say(
+                    "Only {0} {1} left on this prescription.", counted(found.prescribed, left), verb
+                )
+            )
         case No.EARLY if due := facts.standing(day).due:
-            return f"The next supply is due from {day_text(due)}."
+            return error_text(say("The next supply is due from {0}.", day_text(due)))
         case No.EXPIRED:
             who = (found.prescribed and found.prescribed.prescriber) or "Its prescriber"
-            return f"Valid until {day_text(terms.until)}. {who} can write a new one."
+            return error_text(
+                say("Valid until {0}. {1} can write a new one.", day_text(terms.until), who)
+            )
         case No.CANCELLED | No.CLOSED if facts.ended:
             _, end = facts.ended[0]
             why = end.reason.replace("-", " ")
             if end.cancelled:
-                return f"Cancelled on {day_text(end.day)}: {why}. Do not give it."
-            return f"Closed on {day_text(end.day)}: {why}. Do not give it."
+                return error_text(
+                    say("Cancelled on {0}: {1}. Do not give it.", day_text(end.day), why)
+                )
+            return error_text(say("Closed on {0}: {1}. Do not give it.", day_text(end.day), why))
     return no.meaning

@@ -20,7 +20,7 @@ from p2pmed.medical.supply.stockbook.finding import own_place
 from p2pmed.medical.supply.stockbook.lineage import carried_holds, coded, passed, warm_percent
 from p2pmed.medical.supply.stockbook.queries import expiry_of, history, shelves
 from p2pmed.medical.supply.stockbook.sharing import there
-from p2pmed.sentences import say
+from p2pmed.sentences import error_text, say
 
 Goods: TypeAlias = tuple[str, str]
 """An item's code, and a lot."""
@@ -110,10 +110,10 @@ def is_held(desk: Desk, code: str, lot: str, place: str) -> str:
 def unfit(desk: Desk, code: str, lot: str, day: int | None = None) -> str:
     """Why a lot that lies here should not be used on ``day``, or today; empty if it may be."""
     if held := is_held(desk, code, lot, own_place(desk)):
-        return f"This lot is set aside ({held}): do not use it."
+        return error_text(say("This lot is set aside ({0}): do not use it.", held))
     last = expiry_of(desk.state(), code, lot)
     expired = last and (desk.days.this_day() if day is None else day) > last
-    return f"It expired on {day_text(last)}: do not use it." if expired else ""
+    return error_text(say("It expired on {0}: do not use it.", day_text(last))) if expired else ""
 
 
 def which_lot(desk: Desk, goods: Typed, source: End) -> str:

@@ -10,6 +10,7 @@ from typing import Final
 
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.supply.supplies.bodies import Fact, GiftPledge, Goods
+from p2pmed.sentences import error_text, say
 
 EMPTY: Final[Mapping[str, str]] = {}
 _OF_ALL: Final = {Fact.ASKED: "Nobody here has asked for it."}
@@ -58,6 +59,10 @@ def _findings(
     for line in pledge.lines:
         if line.expiry and line.expiry < arrives + days:
             name = names.get(line.item, line.item)
-            yield f"{name} expires on {day_text(line.expiry)}, too soon after it arrives."
+            yield error_text(
+                say("{0} expires on {1}, too soon after it arrives.", name, day_text(line.expiry))
+            )
     if pledge.carton_kg > carton_kg:
-        yield f"A carton of {pledge.carton_kg} kg is too heavy: {carton_kg} kg at most."
+        yield error_text(
+            say("A carton of {0} kg is too heavy: {1} kg at most.", pledge.carton_kg, carton_kg)
+        )

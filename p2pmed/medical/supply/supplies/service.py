@@ -47,7 +47,7 @@ from p2pmed.medical.supply.supplies.bodies import (
 from p2pmed.medical.supply.supplies.rows import GIFTS, REQUESTS, GiftRow, allocated, received
 from p2pmed.medical.supply.supplies.sharing import allotted_to, left_for
 from p2pmed.medical.supply.supplies.showing import against, followed, gifts_here
-from p2pmed.sentences import say
+from p2pmed.sentences import error_text, joined, say
 
 _LINE: Final = re.compile(r"\A(?P<item>[^=]+)=(?P<quantity>[^@]+)(?:@(?P<expiry>.+))?\Z", re.DOTALL)
 SEE: Final = "see `p2pmed supplies gifts`"
@@ -138,7 +138,8 @@ class Supplies:
         found = against(self._desk, row.pledge)
         if found and not reason.strip():
             raise ConfigError(
-                " ".join(found), hint="decline it, or say why it is right all the same (--reason)"
+                joined(" ", map(error_text, found)),
+                hint="decline it, or say why it is right all the same (--reason)",
             )
         return await self._decide(gift, row, accepted=True, reason=reason, found=found)
 
