@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import Locked
 from p2pmed.medical.fhir.references import is_uuid, read_pointer
 from p2pmed.medical.fhir.rest.asking import pairs_of
@@ -74,7 +75,8 @@ class ChosenIds:
 
     async def links(self, raw: bytes, base: str) -> dict[str, str]:
         """References by chosen ids, each with what it is stored as."""
-        written = {name: read_pointer(name.removeprefix(base)) for name in references(raw)}
+        names = await by_size(len(raw), references, raw)
+        written = {name: read_pointer(name.removeprefix(base)) for name in names}
         found = {}
         for name, to in written.items():
             if to and not to.base:
