@@ -82,7 +82,7 @@ def test_time_grows_no_faster_than_the_input(name: str) -> None:
     ]
     for run in map(str.encode, RUNS if parser.is_typed else ()):
         times = parser.limit // len(run) - 1
-        pairs.append((run * (times // 10) + b"!", run * times + b"!"))
+        pairs.append((b"1" + run * (times // 10) + b"!", b"1" + run * (times - 1) + b"!"))
     took = [(seconds(parser, small), seconds(parser, large), large) for small, large in pairs]
     print(f"{name}: {took[0][1]:.3f} s tenfold, {max(e[1] for e in took):.3f} s at its limit")
     for small, large, raw in took:

@@ -18,7 +18,7 @@ _DAILY: Final = re.compile(
     rf"(?: {_PIECES})? (?:a|per|each|every) (?:day|morning|evening|night)\b"
 )
 _STRENGTH: Final = re.compile(
-    r"\b\d[\d.,/+ ]* ?(?:mg|g|mcg|µg|ug|ml|iu|units|%)(?!\w)|for \d+ days"
+    r"\b\d[\d.,/+ ]{0,32} ?(?:mg|g|mcg|µg|ug|ml|iu|units|%)(?!\w)|for \d+ days"
 )
 _MORE: Final = re.compile(
     r"[½¼¾]|\b(?:\d|half|quarter|times|daily|morning|noon|midday|evening|night|bedtime)"

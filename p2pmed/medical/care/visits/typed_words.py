@@ -24,7 +24,7 @@ _SAID: Final = re.compile(
 
 def test_and_result(text: str) -> tuple[str, str]:
     """The name of a test, and what came of it; the latter is empty until there is a result."""
-    text = text.strip()
+    text = re.sub(r"\s{8,}", " ", text.strip())  # the patterns would try each space of a long run
     found = _PARTED.fullmatch(text) or _SAID.fullmatch(text)
     return (found[1], found[2]) if found else (text.rstrip(" :："), "")
 

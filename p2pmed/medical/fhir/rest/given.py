@@ -39,7 +39,7 @@ MODIFIERS: Final = frozenset(
 """Elements that change what others say: without them a copy could say the opposite."""
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _REFERENCE: Final = re.compile(
-    rb'(?<!\\)"(?:reference|url|uri|valueUri|valueUrl)"\s*:\s*"([^"\\]+)"'
+    rb'"(?<!\\")(?:reference|url|uri|valueUri|valueUrl)"\s*:\s*"([^"\\]+)"'
 )
 """A link as it stands in JSON: within a text its quotation marks would be escaped."""
 
