@@ -126,15 +126,28 @@ class Moving:
         if home is None or ledger in (b"", home.ledger):
             return None
         executed = self._disk.get(Space.META, STATE_SUM + ledger)
-        height = self._anchoring.villages.height_of(ledger, entry) if executed else None
-        if executed is None or not height or height > int.from_bytes(executed[-8:], "big"):
+        if executed is None:
             return None
-        raw = self._disk.get(Space.VERDICT, ledger + entry.id)
-        code, other = (APPLIED, b"") if raw is None else cbor.decode(raw)
-        if code == Rejection.UNKNOWN_TYPE:
-            later = outcome_of(DurableState(self._disk, ledger), entry.id)
-            return ledger, height, later or Verdict(code=code)
-        return ledger, height, Verdict(code=code, other=other)
+        height = self._anchoring.villages.height_of(ledger, entry)
+        if height and height <= int.from_bytes(executed[-8:], "big"):
+            raw = self._disk.get(Space.VERDICT, ledger + entry.id)
+            code, other = (APPLIED, b"") if raw is None else cbor.decode(raw)
+            if code != Rejection.UNKNOWN_TYPE:
+                return ledger, height, Verdict(code=code, other=other)
+        return self._former_outcome(entry, home) or (
+            (ledger, height, Verdict(code=Rejection.UNKNOWN_TYPE.value)) if height else None
+        )
+
+    def _former_outcome(self, entry: Entry, home: HomeLedger) -> tuple[bytes, int, Verdict] | None:
+        """The first verdict that it got later, in its own ledger or one that took that in."""
+        ledger = entry.envelope.ledger
+        for _ in self._ledgers.chains.heads():
+            if ledger in (b"", home.ledger):
+                break
+            if verdict := outcome_of(DurableState(self._disk, ledger), entry.id):
+                return ledger, self._anchoring.villages.height_of(ledger, entry) or 0, verdict
+            ledger = closed_into(self._ledgers.chains.epoch(ledger))
+        return None
 
     def _is_left_over(self, entry: Entry) -> bool:
         """Whether it is a spend for a former home that closed: the new home will execute it."""
