@@ -16,6 +16,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -49,6 +50,9 @@ PUBLIC: Final = "public-views.db"
 DOMAIN: Final = "views"
 KEY_BYTES: Final = 32
 LOOK_S: Final = 1.0
+FIRST_TURN: Final = 5
+STATE_TURNS: Final = 60
+"""Views of the state are refreshed at the fifth look, and then at every sixtieth."""
 FEW: Final = 256
 FEW_RECORDS: Final = 2_048
 """So many patients with so many records are read while the caller waits, whatever its patience."""
@@ -218,6 +222,7 @@ class Views:
             delete_files(path)
         if self._follower is None and (path is None or not path.exists()):
             return True
+        unattended = self._node.sessions.unattended
         try:
             # A damaged file is deleted whole.
             with (
@@ -248,11 +253,18 @@ class Views:
                 )
 
     async def keep(self) -> None:
-        """Background task: finish erasures as soon as somebody signs in."""
-        while True:
+        """Background task: finish erasures as soon as somebody signs in, and keep the views of the
+        state so near to it that no question has much to map.
+        """
+        for turn in count(1):
             await asyncio.sleep(LOOK_S)
             if self._node.sessions.unlocked:
                 await self.finish_erasures()
+            if turn % STATE_TURNS == FIRST_TURN:
+                try:
+                    await self.refresh(*(view for view in self.declared() if view.state))
+                except Exception as error:  # whoever asks is told; erasures must go on
+                    log.error("the views are not complete: %s", type(error).__name__)
 
     # --- the files ----------------------------------------------------------------------------
 

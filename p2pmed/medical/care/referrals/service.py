@@ -531,7 +531,7 @@ class Referrals:
     @act(example="77c0", words=shown)
     async def show(self, referral: ReferralId) -> ReferralCase:
         """Show a referral: the letter, the records that came along, results."""
-        (found,) = (each for each in self.all() if each.id == referral)
+        (found,) = filter(None, [self.by_id(referral)])
         letter, records, refusal = None, list[Result](), ""
         try:
             letter = await self.letter(referral)
