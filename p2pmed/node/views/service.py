@@ -222,7 +222,6 @@ class Views:
             delete_files(path)
         if self._follower is None and (path is None or not path.exists()):
             return True
-        unattended = self._node.sessions.unattended
         try:
             # A damaged file is deleted whole.
             with (

@@ -15,6 +15,7 @@ from p2pmed.errors import ConfigError, Denied, Locked, StorageError
 from p2pmed.functions import View
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import ShredReason
+from p2pmed.medical.patient.erasure import words as erasure_words
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import LINKS
 from p2pmed.medical.record.person import Correction
@@ -250,6 +251,8 @@ async def test_a_locked_device_says_that_a_copy_is_left_until_it_is_unlocked(pai
     await pair.carry()
     await until(lambda: node.key in receipts(node.state(), shred), "the receipt")
     assert receipts(node.state(), shred)[node.key].left == 1
+    answered = [{"name": "Ward", "left": 1}, {"name": "Desk", "left": 0}]
+    assert erasure_words._done(answered) == "copies are left on Ward"
     await pair.stack.aclose()
     await pair.start()
     assert receipts(pair.node.state(), shred)[node.key].left == 0

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from p2pmed.functions.columns import columns, moment
@@ -23,6 +23,11 @@ def erased(answer: Mapping[str, Any]) -> list[str]:
     return lines
 
 
+def _done(answered: Sequence[Mapping[str, Any]]) -> str:
+    names = [each["name"] for each in answered if each["left"]]
+    return say("copies are left on {0}", joined(", ", names)) if names else say("done everywhere")
+
+
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """A line for each erasure."""
     rows = [
@@ -37,7 +42,7 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             say("{0} answered", len(each["answered"])),
             say("waiting for ") + joined(", ", (one["name"] for one in each["waiting"]))
             if each["waiting"]
-            else say("done everywhere"),
+            else _done(each["answered"]),
         )
         for each in answer["erasures"]
     ]
