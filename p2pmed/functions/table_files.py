@@ -12,7 +12,9 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from io import StringIO
+from string import ascii_letters, digits
 from typing import Any, Final, TypeAlias
+from unicodedata import normalize
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.saved_tables import NEXT_SHEET
@@ -22,6 +24,11 @@ from p2pmed.values import Value
 SEPARATORS: Final = "\t;|,"
 TITLES_MAX: Final = 20
 _TOTAL: Final = re.compile(r"((grand |sub)?totals?|sum|合计|总计|المجموع):?", re.IGNORECASE)
+_SAME: Final = {0: None, 0xA0: " ", 0x202F: " "} | {
+    ord(char) + 0xFEE0: char for char in ascii_letters + digits
+}
+"""Padding, spaces that do not break, and wide letters."""
+_CONTROL: Final = re.compile(r"[\x01-\x08\x0b-\x1f\x7f]")
 _COMMA: Final = "write numbers without commas, such as 1250.00"
 
 Line: TypeAlias = tuple[int, list[str]]
@@ -96,6 +103,7 @@ def find_table(text: str, columns: Sequence[str], needed: Sequence[str]) -> Tabl
 
     A column that is missing, or a cell at the end of a line, is empty.
     """
+    text = normalize("NFC", text).translate(_SAME)
     sheets = [(_head(sheet, needed), sheet) for sheet in re.split(NEXT_SHEET[:-1] + r"\r?\n", text)]
     (count, start, separator), sheet = max(sheets, key=lambda each: each[0][0])
     if count == len(needed) and sum(head[0] == count for head, _ in sheets) > 1:
@@ -108,9 +116,11 @@ def find_table(text: str, columns: Sequence[str], needed: Sequence[str]) -> Tabl
         where = f"table: line {number}"
         if len(cells) > len(names):
             raise ConfigError(say("{0}: more columns than the table's head", where), hint=_COMMA)
+        if _CONTROL.search("".join(cells)):
+            raise ConfigError(say("{0}: there is a character in it that nobody can read", where))
         row = dict.fromkeys(columns, "") | dict(zip(names, cells, strict=False))
         is_total = _TOTAL.fullmatch(next(filter(None, cells)))
-        if cells == head or (is_total and not re.search(r"\d", row[needed[0]])):
+        if cells in (head, ["```"]) or (is_total and not re.search(r"\d", row[needed[0]])):
             skipped.append(number)
         else:
             rows.append((where, {name: row[name] for name in columns}))

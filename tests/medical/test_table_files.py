@@ -26,6 +26,7 @@ ROWS = [
         "gtin,amount,currency,place\n1,250.00,MMK,shan\n2,12.50,MMK,\n",
         "\ufeffGTIN;Amount;Currency;Place\r\n1;250.00;MMK;shan\r\n2;12.50;MMK\r\n",
         "gtin\tamount\tcurrency\tplace\r1\t250.00\tMMK\tshan\r2\t12.50\tMMK\t",
+        "```\ngtin,amount,currency,place\n1,250.00,ＭＭＫ,shan\0\n2,12.50,MMK,\n```\n",
         "sep=;\ngtin;amount;currency;place\n1;250.00;MMK;shan\n2;12.50;MMK;\n",
         "Prices 2026\n\ngtin,amount,currency,place\n1,250.00,MMK,shan\n2,12.50,MMK,",
         "gtin,amount,currency,place,,\n1,250.00,MMK,shan,,\n,,,,,\n  \n2,12.50,MMK,,,\n",

@@ -94,7 +94,7 @@ def norms_under(state: Readable, start: str) -> tuple[dict[str, Norm], bool]:
 def read_norms(table: Any) -> StockNorms:
     """The norms of a file. Raises ``ConfigError``."""
     rows = table.get("norms") if isinstance(table, Mapping) else None
-    if not isinstance(rows, list) or not isinstance(table.get("source"), str):
+    if not rows or not isinstance(rows, list) or not isinstance(table.get("source"), str):
         raise ConfigError("norms: a file with its source, and a list of norms")
     try:
         return msgspec.convert([tuple(map(_norm, rows)), table["source"]], StockNorms)
@@ -119,6 +119,10 @@ def known_names(body: StockNorms) -> StockNorms:
 def _norm(row: Any) -> Norm:
     name = Fields(row, Norm.__struct_fields__, "norms").text("name")
     given = Fields(row, Norm.__struct_fields__, name or "norms")
+    try:
+        msgspec.convert(name, Code)
+    except msgspec.ValidationError:
+        raise ConfigError(say("{0}: nothing is called {1}", name[:64], repr(name[:64]))) from None
     return msgspec.convert([name, given.number("value"), given.text("text")], Norm)
 
 

@@ -19,7 +19,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 
-__all__ = ["NormLine", "Norms", "StockNorms", "write"]
+__all__ = ["NormLine", "Norms", "PublishedNorms", "StockNorms", "write"]
 
 KIND: Final = "stock.move"
 
