@@ -137,7 +137,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
     return {"vaccines": [{"code": code, **whole} for code, whole in found.items()]}
 
 
-SHEET: Final = Sheet(
+SHEET: Final[Sheet] = Sheet(
     columns=(
         *("code", "name", "products", "live", "zero_age", "open", "girls", "confirmed_by"),
         *("from_age", "course_products", "dose", *AGES, "grace_days", "optional"),

@@ -154,7 +154,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
     return {"source": "; ".join(sources), "limits": [row for _, row in lines]}
 
 
-SHEET: Final = Sheet(
+SHEET: Final[Sheet] = Sheet(
     columns=Limit.__struct_fields__,
     needed=("code", *sorted(NEEDED - {"code"})),
     example="code,above,degrees,minutes,effect,kinds,evidence,source\n"

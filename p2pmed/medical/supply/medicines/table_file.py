@@ -181,7 +181,7 @@ _WARNINGS: Final = {
     "weeks_from": "unborn",
     "under": "kidneys",
 }
-SHEET: Final = Sheet(
+SHEET: Final[Sheet] = Sheet(
     columns=(
         *("code", "names", "groups", *sorted(FIELDS["doses"]), *_WARNINGS),
         *("level", "effect", "instead", "what", "confirmed_by"),

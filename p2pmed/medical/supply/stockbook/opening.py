@@ -149,7 +149,7 @@ def opened(answer: Mapping[str, Any]) -> list[str]:
     return [*lines, *left_out_lines(answer), *verdict_lines(answer)]
 
 
-SHEET: Final = Sheet(
+SHEET: Final[Sheet] = Sheet(
     columns=("item", "name", "unit", "packs", "gtin", "quantity", "lot", "expiry"),
     needed=("item", "quantity"),
     example="item,name,unit,packs,quantity,lot,expiry\n"

@@ -59,7 +59,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
     return {"source": "; ".join(sources), "norms": [row for _, row in lines]}
 
 
-SHEET: Final = Sheet(
+SHEET: Final[Sheet] = Sheet(
     columns=("name", "value", "text"),
     needed=("name", "value"),
     example="name,value,source\nstock.soon-days,90,Example\ndevice.months.ventilator,6,\n",
