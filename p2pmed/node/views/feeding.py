@@ -18,7 +18,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
-from p2pmed.errors import Denied
+from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.stored import is_directory
@@ -215,7 +215,11 @@ class Batch:
             await self._pause()
         if plan.life:
             people = {name: raw for name, (kind, raw) in opened.items() if kind == "Patient"}
-            who = put_together((version, people.get(version.id)) for version, _ in plan.life)
+            who = None
+            with contextlib.suppress(
+                InvalidTransaction, AttributeError, TypeError, ValueError
+            ):  # no Patient
+                who = put_together((version, people.get(version.id)) for version, _ in plan.life)
             opened.pop(plan.standing[0].id, None)
             opened |= {plan.standing[0].id: ("Patient", who)} if who else {}
         records = {
@@ -305,6 +309,8 @@ class Batch:
                 store.delete(view.name, "patient = ?", (patient,))
             elif view.summary:
                 store.delete(view.name, "patient = ? AND record = x''", (patient,))
+                gone = "DELETE FROM closed WHERE view = ? AND patient = ? AND record = x''"
+                store.sql.execute(gone, mine)
             for source, some in rows.items():
                 store.insert(view, (patient, *source), some)
             for entry in closed:
@@ -327,10 +333,26 @@ class Batch:
             self._store.sql.executemany(closed, [(view.name, who)] if rows is None else [])
 
 
+def _must_be_storable(view: View, row: Row) -> None:
+    """Raises for a value that SQLite would refuse, such as half of a surrogate pair."""
+    if row[0] not in view.tables:
+        raise KeyError
+    for value in row:
+        if isinstance(value, str):
+            value.encode()
+        elif isinstance(value, int):
+            value.to_bytes(8, signed=True)
+        elif not isinstance(value, bytes | float | None):
+            raise TypeError
+
+
 def _tried(view: View, mapping: Callable[[Any], Iterable[Row]], given: Any) -> list[Row] | None:
     """What a mapping yields; ``None`` if it fails, so that one odd record stops no other."""
     try:
-        return list(mapping(given))
+        rows = list(mapping(given))
+        for row in rows:
+            _must_be_storable(view, row)
+        return rows
     except Exception as error:
         log.error("the view %s could not map a record: %s", view.name, type(error).__name__)
         return None

@@ -315,6 +315,20 @@ async def test_a_new_version_builds_that_view_again_and_a_failing_mapping_is_cou
         View(name="none", tables={})
 
 
+@pytest.mark.parametrize("value", ["\ud800", 2**63, object()], ids=["text", "number", "type"])
+async def test_a_value_that_cannot_be_stored_stops_no_other_record(pair, value):
+    """Its record is counted as closed."""
+    await pair.shared("Wang")
+
+    def mapping(record):
+        return said(record) if record.type == "Patient" else [("said", "", value)]
+
+    odd = replace(NOTES, record=mapping)
+    assert await pair.node.views.refresh(odd) == 0
+    assert pair.node.views.query(odd, "SELECT text FROM said") == [("Wang",)]
+    assert pair.node.views.closed(odd) == 1
+
+
 @pytest.mark.parametrize("at", [0, 4096, 30_000])
 async def test_a_damaged_file_is_built_again(pair, at):
     """At most one question fails, and says so."""

@@ -99,6 +99,7 @@ def beginning_so(views: Views, asked: tuple[str, ...]) -> Iterator[bytes]:
 
 def called(views: Views, text: str) -> list[bytes]:
     """Patients whose names have all words of ``text``, or all of it however it is spaced."""
+    text = text.encode(errors="replace").decode()  # a terminal may pass on broken characters
     keys = [f"w{word}" for word in sorted(words_of(text))][:PAGE]
     one = "SELECT patient FROM name_key WHERE key = ?"
     sql = " INTERSECT ".join([one] * len(keys)) + f" UNION {one}"
