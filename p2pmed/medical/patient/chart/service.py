@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import date
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import act
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.display import Described, describe
+from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import (
@@ -28,7 +28,7 @@ from p2pmed.medical.patient.chart import (
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
 from p2pmed.medical.patient.chart.medicines import bars_by_name, dose_text
 from p2pmed.medical.patient.timelines.service import TimelineItem
-from p2pmed.medical.patient.timelines.wording import describe_items
+from p2pmed.medical.patient.timelines.wording import Said, read_together
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
@@ -43,7 +43,7 @@ class Opened(Discreet, kw_only=True):
     """The FHIR Patient; an empty object if it is closed here."""
     died: str
     items: tuple[TimelineItem, ...]
-    said: Mapping[bytes, tuple[Described, dict[str, Any]]]
+    said: Said
     """By record that is open here: what it says, and its members."""
 
     @property
@@ -55,7 +55,7 @@ class Opened(Discreet, kw_only=True):
     def records(self) -> list[Source]:
         """Those that stand."""
         standing = (each.id for each in self.items if GONE.isdisjoint(each.marks))
-        return [(record, self.said[record][1]) for record in standing if record in self.said]
+        return [(record, self.said.members[record]) for record in standing if record in self.said]
 
 
 class Charts:
@@ -114,7 +114,7 @@ class Charts:
             registration=await node.people.known(patient) or b"{}",
             died=await self.died(patient),
             items=tuple(items),
-            said=await describe_items(node, items, today(node).isoformat()),
+            said=Said(await read_together(node, items), items, today(node).isoformat()),
         )
 
     def of(

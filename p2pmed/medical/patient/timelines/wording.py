@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import InvalidTransaction
@@ -53,6 +53,33 @@ def came_with(items: Iterable[TimelineItem]) -> dict[bytes, Origin]:
                 for record, url in urls.items():
                     found[record] = Origin(document=item.id, url=url, identifier=identifier)
     return found
+
+
+class Said(Mapping[bytes, tuple[Described, dict[str, Any]]]):
+    """As ``describe_items`` answers, but a record is put into words only when it is asked for."""
+
+    def __init__(
+        self, references: References[Filed], items: Iterable[TimelineItem], today: str
+    ) -> None:
+        self._references, self._today = references, today
+        self._described: dict[bytes, Described] = {}
+        self.members = {e.id: references.named(references[e.id]) for e in items if _is_read(e)}
+        """By record, without any words."""
+
+    def __getitem__(self, record: bytes) -> tuple[Described, dict[str, Any]]:
+        members, references = self.members[record], self._references
+        if record not in self._described:
+            self._described[record] = references.describe(references[record], self._today)
+        return self._described[record], members
+
+    def __contains__(self, record: object) -> bool:
+        return record in self.members
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self.members)
+
+    def __len__(self) -> int:
+        return len(self.members)
 
 
 async def describe_items(

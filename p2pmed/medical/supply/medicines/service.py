@@ -483,22 +483,19 @@ class Medicines:
         used = {item.record for each in lists for item in each.items}
         used |= {item.record for item in chart.medicines.past if item.ended is Ended.ALLERGY}
         used |= {*chart.pregnancy.records, *chart.weight.records, *whole.filtration_from}
-        secret = {
-            record
-            for record in used - {b""}
-            if node.patients.category_of(node.find(record)) in SENSITIVE
-            or is_delicate(opened.said[record][0].what, opened.said[record][1])
-        }
+
+        def is_secret(record: bytes) -> bool:
+            words, members = opened.said[record]
+            category = node.patients.category_of(node.find(record))
+            return category in SENSITIVE or is_delicate(words.what, members)
+
         told = [raw for raw in extra if not is_delicate(raw.decode(), parse(raw, "record"))]
-        if not secret and len(told) == len(extra):
+        if not any(map(is_secret, used - {b""})) and len(told) == len(extra):
             return whole, whole
-        public = {
-            record: said
-            for record, said in opened.said.items()
-            if node.patients.category_of(node.find(record)) not in SENSITIVE
-            if not is_delicate(said[0].what, said[1])
-        }
-        opened = replace(opened, said=public)
+        public = (
+            each for each in opened.items if each.id in opened.said and not is_secret(each.id)
+        )
+        opened = replace(opened, items=tuple(public))
         chart = node.charts.of(opened, day=day, unwritten=told)
         return whole, known_of(chart, opened.records, day, closed=closed)
 
