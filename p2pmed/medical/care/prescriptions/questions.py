@@ -149,6 +149,32 @@ GO_THERE: Final = (
 )
 
 
+def _too_much(allowed: str, before: str, who: str, *, abroad: bool) -> ConfigError:
+    """The refusal of more than a week's supply; ``who`` is the pharmacy that may give all."""
+    if abroad:
+        return ConfigError(
+            say(
+                "This was written in another village's mesh: {0} may be given now, {1} "
+                "days' supply{2}.",
+                allowed,
+                ALONE_DAYS,
+                before,
+            ),
+            hint=GO_THERE,
+        )
+    return ConfigError(
+        say(
+            "There is no connection: {0} may be given now, {1} days' supply{2}.",
+            allowed,
+            ALONE_DAYS,
+            before,
+        ),
+        hint=say("all of it may be given by {0}, or here once there is a connection", who)
+        if who
+        else NAME_IT,
+    )
+
+
 def refuse_alone(
     desk: Desk, found: Found, other: Substitute, quantity: int, pack: int, *, box_empty: bool
 ) -> None:
@@ -184,28 +210,7 @@ def refuse_alone(
     if given + quantity > most:
         before = f", {other.count(given)} of which you gave this week" if given else ""
         allowed = other.prescribed.unit.many(int(most / other.worth))
-        if abroad:
-            raise ConfigError(
-                say(
-                    "This was written in another village's mesh: {0} may be given now, {1} "
-                    "days' supply{2}.",
-                    allowed,
-                    ALONE_DAYS,
-                    before,
-                ),
-                hint=GO_THERE,
-            )
-        raise ConfigError(
-            say(
-                "There is no connection: {0} may be given now, {1} days' supply{2}.",
-                allowed,
-                ALONE_DAYS,
-                before,
-            ),
-            hint=say("all of it may be given by {0}, or here once there is a connection", who)
-            if who
-            else NAME_IT,
-        )
+        raise _too_much(allowed, before, who, abroad=abroad)
     if not box_empty and abroad:
         raise BoxUnseen(
             "This was written in another village's mesh: is the box on the sheet empty, but for "
