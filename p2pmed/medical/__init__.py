@@ -93,6 +93,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.drugs.rows import Pack
     from p2pmed.medical.supply.equipment.bodies import Udi
     from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
+    from p2pmed.medical.supply.medicines.wishes import Wish
     from p2pmed.medical.supply.stockbook.reasons import Why as StockReason
     from p2pmed.medical.supply.supplies.bodies import Fact as GiftFact
     from p2pmed.medical.supply.supplies.bodies import Goods as GiftKind
@@ -205,6 +206,7 @@ __all__ = [
     "Urgency",
     "VaccineSite",
     "VerifyReason",
+    "Wish",
     "as_typed",
     "holders_of_lot",
     "kinds",

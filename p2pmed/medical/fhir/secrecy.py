@@ -36,6 +36,8 @@ _ICD: Final = re.compile(
 """Where a letter and two digits are a code, and no size of a catheter or number of a room."""
 _LOINC: Final = re.compile(r"(?<![\d-])\d{4,6}-\d(?![\d-])")
 _TWO_DIGITS: Final = re.compile(r"\d\d")
+_UUID: Final = re.compile(r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+"""Narratives hold them, and their digits can spell CD4."""
 _HEAD: Final = re.compile(r"[^:,;(]*")
 _BETWEEN: Final = " 0 ("
 """Joins texts so that no phrase spans two, and a code at the beginning of each is found."""
@@ -137,7 +139,7 @@ def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:
                 if not isinstance(value, str):
                     waiting.append(value)
                 elif _TEXTS.fullmatch(name):
-                    texts += () if _is_opened(value) else (value,)
+                    texts += () if _is_opened(value) else (_UUID.sub(" ", value),)
                 elif name == "code" and _CODE_SYSTEMS.search(str(part.get("system", ""))):
                     codes.append(value)
                 elif name == "data" and str(part.get("contentType")).startswith("text/"):

@@ -155,7 +155,7 @@ async def _mended(site: Site, request: web.Request) -> web.StreamResponse:
             raise web.HTTPSeeOther(request.path)
         if not may_mend(site.node, person, item):
             raise ConfigError("this entry is not to be changed here", hint="ask who wrote it")
-        if form.get("act") == "error":
+        if "error" in (form.get("entered"), form.get("act")):
             await take_back(site.node, item, form.get("reason", ""))
             if item.kind == "Encounter" and any(_left(site, person, item)):
                 raise web.HTTPSeeOther(request.path)  # it says what stays

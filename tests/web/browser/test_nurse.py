@@ -72,6 +72,7 @@ async def test_a_follow_up_visit_takes_eight_keys(browser: Any, served: Any, siz
     assert max(planned) == day + 28
     medicines = (await node.visits.before(patient)).medicines
     assert medicines == ("Amlodipine 5 mg, 30 tablets",)
+    assert [each.kind for each in await node.timelines.of(patient)].count("MedicationDispense") == 2
     assert await browser.run("return document.documentElement.scrollWidth") <= size[0]
 
 

@@ -33,7 +33,7 @@ async def test_a_misspelt_illness_is_recorded_with_its_code(
     await browser.enter("#who", "Wang Mei")
     await browser.press("a[href$='/visit']")
     await browser.type("[name=diagnosis]", "colera")
-    script = "return [...document.querySelectorAll('#words [data-code]')].map((one) => one.value)"
+    script = "return [...document.querySelectorAll('#illnesses [data-code]')].map(e => e.value)"
     for _ in range(100):
         if offered := await browser.run(script):
             break

@@ -53,7 +53,6 @@ from p2pmed.medical.care.referrals.rules import (
 )
 from p2pmed.medical.care.referrals.views import RETURNED, SENT
 from p2pmed.medical.care.referrals.words import agreed, examined, listed, sent, shown
-from p2pmed.medical.care.visits.known import danger_signs
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.sections import SECTIONS, section_of
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -97,6 +96,10 @@ if TYPE_CHECKING:
 
 
 LETTER_BYTES_MAX = 256 * 1024
+
+HowSoon: TypeAlias = Annotated[
+    Urgency | None, Says(help="else routine, or emergency after a danger sign")
+]
 
 
 class Referral(Discreet, kw_only=True):
@@ -291,9 +294,7 @@ class Referrals:
         records: Annotated[Iterable[Record], Says(help="a record that goes along", items=128)] = (),
         categories: Annotated[Categories, Says(help="a category, whole")] = (),
         orders: Orders = (),
-        urgency: Annotated[
-            Urgency | None, Says(help="else routine, or emergency after a danger sign")
-        ] = None,
+        urgency: HowSoon = None,
         until_ms: LeaveEnd = 0,
         actor: Hidden = b"",
     ) -> Sent:
@@ -308,8 +309,7 @@ class Referrals:
         self._island.must_treat()
         node = self._node
         if urgency is None:
-            standing = (members for _, members in (await node.charts.open(patient)).records)
-            urgency = Urgency.EMERGENCY if danger_signs(standing, today(node)) else Urgency.ROUTINE
+            urgency = Urgency.EMERGENCY if await node.visits.dangers(patient) else Urgency.ROUTINE
         chosen, asked = tuple(dict.fromkeys(categories)), tuple(dict.fromkeys(orders))
         found = await self.duplicates(patient, asked) if asked else []
         parties, (lent, told) = facility_parties(node.desk, to), await lend(node, patient, records)

@@ -116,10 +116,11 @@ class VaccineBook:
         doses = query(DOSES, sql.format("dose", "vaccine_dose", "written_ms, record"), (person,))
         if not who:
             return None
-        rows, held = (who[0], doses, day), self._known.get(person)
+        rows, held = (who, doses, day), self._known.get(person)
         if held is None or held[0] != rows:
             child = self._child(*who[0], tuple(_DOSE.decode(raw) for _, raw in doses))
-            held = self._known[person] = rows, child
+            deaths = (describe_person(raw)["died"] for _, raw in who)  # under any registration
+            held = self._known[person] = rows, replace(child, died=next(filter(None, deaths), ""))
         return held[1]
 
     async def child(self, patient: bytes) -> Child | None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
 from aiohttp import web
@@ -29,7 +30,7 @@ from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment
 
 NUMBERS: Final = tuple(each.name for each in usual().measurements)
-BEARING_MONTHS: Final = (10 * 12, 60 * 12)
+BEARING_MONTHS: Final = (10 * 12, 56 * 12)
 """At these ages the form offers an antenatal contact."""
 Typed = Mapping[str, Sequence[str]]
 
@@ -52,14 +53,9 @@ def add_visit(site: Site) -> None:
             wishes, said = await _wishes(site, patient, typed), _said(site, typed)
             visit = await visits.record(patient, **said, wishes=wishes, seen=seen)
         except (ConfigError, Denied, InvalidTransaction) as error:
-            if signs := texts_of(typed, "sign"):  # the patient is seen first meanwhile
+            if texts_of(typed, "sign"):  # the patient is seen first meanwhile
                 with suppress(P2pmedError):  # the page gives the reason, and keeps the ticks
-                    await visits.arrive(
-                        patient,
-                        reasons=texts_of(typed, "reason"),
-                        signs=signs,
-                        pregnant="pregnant" in typed,
-                    )
+                    await _arrive(site, patient, typed)
             return await _form(site, request, typed, 400, error.with_hint)
         await visits.unfinished.drop(patient)
         danger = visit.danger.level or visit.danger.again
@@ -72,35 +68,41 @@ def add_visit(site: Site) -> None:
             raise web.HTTPSeeOther(f"/p/{handle}/vaccines")
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved" if checks else "/today")
 
-    async def checked(request: web.Request) -> web.StreamResponse:
-        patient, typed = (
-            site.handles.patient(request.match_info["handle"]),
-            await typed_form(request),
-        )
-        wishes = await _wishes(site, patient, typed)
-        said = _said(site, {**typed, "next": ()})
-        judged = await visits.preview(
-            patient,
-            wishes,
-            words=(*said["reasons"], *said["diagnoses"]),
-            tests=(*said["tests"], *said["closed"]),
-            takes=said["takes"],
-            last_period=said["last_period"],
-            weight=said["weight"],
-        )
-        return site.show(request, "judged.html", judged=judged)
-
     async def arrived(request: web.Request) -> web.StreamResponse:
         typed = await typed_form(request)
         patient = site.handles.patient(request.match_info["handle"])
-        reasons, signs = texts_of(typed, "reason"), texts_of(typed, "sign")
-        await visits.arrive(patient, reasons=reasons, signs=signs, pregnant="pregnant" in typed)
+        await _arrive(site, patient, typed)
         at_once = typed.get("then") == ["visit"]
         raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/visit" if at_once else "/today")
 
     site.add("/p/{handle}/arrive", asked, changes=arrived, of="visits")
-    site.add("/p/{handle}/visit/check", asked, changes=checked, of="visits")
+    site.add("/p/{handle}/visit/check", asked, changes=partial(_checked, site), of="visits")
     site.add("/p/{handle}/visit", asked, changes=recorded, shared=lambda request: b"", of="visits")
+
+
+async def _arrive(site: Site, patient: bytes, typed: Typed) -> None:
+    reasons, signs, pregnant = (
+        texts_of(typed, "reason"),
+        texts_of(typed, "sign"),
+        "pregnant" in typed,
+    )
+    await site.node.visits.arrive(patient, reasons=reasons, signs=signs, pregnant=pregnant)
+
+
+async def _checked(site: Site, request: web.Request) -> web.StreamResponse:
+    """What the gate says of the medicines of a form that is being typed."""
+    patient, typed = site.handles.patient(request.match_info["handle"]), await typed_form(request)
+    said = _said(site, {**typed, "next": ()})
+    judged = await site.node.visits.preview(
+        patient,
+        await _wishes(site, patient, typed),
+        words=(*said["reasons"], *said["diagnoses"]),
+        tests=(*said["tests"], *said["closed"]),
+        takes=said["takes"],
+        last_period=said["last_period"],
+        weight=said["weight"],
+    )
+    return site.show(request, "judged.html", judged=judged)
 
 
 async def _wishes(site: Site, patient: bytes, typed: Typed) -> list[Wish]:

@@ -6,6 +6,7 @@ Rule: what was typed stands in the record already. An answer here puts another v
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
+from functools import partial
 from typing import Any
 
 from aiohttp import web
@@ -25,28 +26,7 @@ def add_saved_visit(site: Site) -> None:
     """``/p/HANDLE/visit/saved``."""
     saved = site.shared(Saved)
 
-    async def looked_at(
-        request: web.Request, fault: P2pmedError | None = None
-    ) -> web.StreamResponse:
-        person = await site.person(request)
-        visit = saved.visit(person.patient)
-        before = await before_visit(site, person)
-        shown = visit.measured if visit else before.measured
-        return site.show(
-            request,
-            "saved.html",
-            400 if fault else 200,
-            fault=fault,
-            held=await site.node.medicines.judge(
-                person.patient, visit.held if visit else (), opened=person.opened
-            ),
-            signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
-            person=person,
-            visit=visit,
-            measured=shown,
-            note=usual().note,
-            withheld=site.node.visits.withheld(patient=person.patient).entries,
-        )
+    looked_at = partial(_page, site, saved)
 
     async def corrected(request: web.Request) -> web.StreamResponse:
         typed = await typed_form(request)
@@ -85,6 +65,30 @@ def add_saved_visit(site: Site) -> None:
     site.add("/p/{handle}/visit/give", looked_at, changes=answered, of="visits")
     site.add("/p/{handle}/visit/slip", slip, of="visits")
     site.add("/p/{handle}/visit/saved", looked_at, changes=corrected, of="visits")
+
+
+async def _page(
+    site: Site, saved: Saved, request: web.Request, fault: P2pmedError | None = None
+) -> web.StreamResponse:
+    person = await site.person(request)
+    visit = saved.visit(person.patient)
+    before = await before_visit(site, person)
+    shown = visit.measured if visit else before.measured
+    return site.show(
+        request,
+        "saved.html",
+        400 if fault else 200,
+        fault=fault,
+        held=await site.node.medicines.judge(
+            person.patient, visit.held if visit else (), opened=person.opened
+        ),
+        signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
+        person=person,
+        visit=visit,
+        measured=shown,
+        note=usual().note,
+        withheld=site.node.visits.withheld(patient=person.patient).entries,
+    )
 
 
 async def _give(site: Site, saved: Saved, patient: bytes, typed: Typed) -> None:

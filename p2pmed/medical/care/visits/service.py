@@ -14,12 +14,11 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, U
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.errors import ConfigError, Denied, P2pmedError
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, Patient, Record, When
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
-from p2pmed.identity.persons import Signer
 from p2pmed.medical.care.visits import resources as fhir
 from p2pmed.medical.care.visits import words
 from p2pmed.medical.care.visits.answers import (
@@ -61,7 +60,8 @@ from p2pmed.medical.care.visits.follow_up import (
     offered,
 )
 from p2pmed.medical.care.visits.growth import GrowthTables, read_table
-from p2pmed.medical.care.visits.known import known_of
+from p2pmed.medical.care.visits.handing import Wanted, hand_out
+from p2pmed.medical.care.visits.known import danger_signs, known_of
 from p2pmed.medical.care.visits.lists import EARLY_DAYS
 from p2pmed.medical.care.visits.numbers import (
     Before,
@@ -72,7 +72,6 @@ from p2pmed.medical.care.visits.numbers import (
 )
 from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
@@ -94,7 +93,7 @@ from p2pmed.medical.patient.chart import (
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
-from p2pmed.medical.supply.medicines.gate import Giving, Judged
+from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.wishes import Wish
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, asdict, replace
@@ -197,15 +196,6 @@ class _Said(Discreet):
         return (*self.reasons, *self.diagnoses, *self.tests, self.note, pregnant)
 
 
-class _Answer(Discreet, kw_only=True):
-    """What somebody says to the gate's findings."""
-
-    because: str
-    second: Sequence[Signer]
-    happened: bool
-    seen: Container[str] | None
-
-
 class Visits:
     """``node.visits``: record visits, and list who waits, missed a visit or has a result."""
 
@@ -270,6 +260,12 @@ class Visits:
             signs=signs_for(now.age, pregnant=pregnant or pregnancy.after),
             note=usual().note,
         )
+
+    async def dangers(self, patient: bytes) -> tuple[str, ...]:
+        """The danger signs for which somebody is seen first, or was sent to hospital today."""
+        records = (await self._node.charts.open(patient)).records
+        day = EPOCH + timedelta(days=self._node.desk.days.this_day())
+        return danger_signs((members for _, members in records), day)
 
     async def _pregnancy(self, now: Standing, unwritten: Iterable[bytes] = ()) -> Pregnancy:
         """By the person's whole record, and by resources that are about to be written."""
@@ -537,40 +533,56 @@ class Visits:
         ``wishes`` are further medicines with their dose in fields. Given ``seen``, a medicine is
         also held if the gate cannot check something of it that is not among these sentences.
         """
-        wanted = [*(Wish(medicine=text) for text in gives), *wishes]
         now = await self._standing(patient, self._undoubted(at))
         if isinstance(next_visit, After):
             next_visit += now.day - self._node.desk.days.this_day()
-        readings, written = self._read(numbers, now, sure=sure), VisitRecords(self._node, patient)
         begun = self._date(last_period) if last_period is not None else ""
         said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)
+        happened = happened or now.day < self._node.desk.days.this_day()
+        wishes = [*(Wish(medicine=text) for text in gives), *wishes]
+        wanted = Wanted(wishes, packs, because, second, happened, seen)
+        readings = self._read(numbers, now, sure=sure)
+        return await self._save(now, said, readings, wanted, next_visit, done)
+
+    async def _save(
+        self,
+        now: Standing,
+        said: _Said,
+        readings: Sequence[Reading],
+        wanted: Wanted,
+        next_visit: int | None,
+        done: Ended | None,
+    ) -> Recorded:
+        written, reasons = VisitRecords(self._node, now.about.patient), said.reasons
         said, danger, expects = await self._judge(now, said, readings)
         measured, saved = _offer_numbers(written, now.about, readings)
         _offer_words(written, now, said, danger)
         if next_visit is not None:
-            written.add(self._planned(now, next_visit, [*reasons, *diagnoses], pregnant=expects))
-        if not (written or written.withheld or reasons or danger.level or wanted or packs or done):
+            written.add(
+                self._planned(now, next_visit, [*reasons, *said.diagnoses], pregnant=expects)
+            )
+        is_given = bool(wanted.wishes or wanted.packs)
+        if not (written or written.withheld or reasons or danger.level or is_given or done):
             raise ConfigError("nothing was recorded", hint="one thing at least: a number, a word")
         self._mark(written, now, danger, done)
-        answer = _Answer(because=because, second=second, happened=happened, seen=seen)
-        giving, held, refused = await self._hand_out(written, now, said, wanted, packs, answer)
-        given = _given(tuple(each.medicine for each in wanted), giving, refused)
-        receipts = await self._finish(written, now, reasons)
-        secret, left_open = closed_and_open(said.texts, said.signs, (*given, *takes), closed)
+        handed = await hand_out(self._node, written, now.about, wanted, _findings(now, said))
+        receipts, giving = await self._finish(written, now, reasons), handed.giving
+        medicines = (*handed.given, *said.takes)
+        secret, left_open = closed_and_open(said.texts, said.signs, medicines, said.closed)
         return Recorded(
             receipt=receipts[-1],
             measured=_told(saved, measured, receipts, self._date(now.day)),
-            questions=_questions(saved, begun, now),
+            questions=_questions(saved, said.period, now),
             danger=danger,
             planned=self._date(next_visit) if next_visit is not None else "",
-            given=given,
+            given=handed.given,
             stopped={each.text: each.against for each in giving.stopped},
-            held=held,
+            held=handed.held,
             encounter=now.about.visit,
             unchecked=giving.unchecked,
             short=self._short(now, giving.given, next_visit),
             again=days_until_again(readings) if next_visit is None else 0,
-            packs=refused,
+            packs=handed.refused,
             allergies=giving.despite,
             withheld=written.withheld,
             closed=secret,
@@ -620,11 +632,7 @@ class Visits:
         self, now: Standing, given: Sequence[Judged], next_visit: int | None
     ) -> dict[str, str]:
         """Medicines given that do not last until the next visit."""
-        ends = {
-            e.text: now.day + days
-            for e in given
-            if (days := e.amounts.days or days_of_supply(e.text))
-        }
+        ends = {e.text: now.day + days for e in given if (days := e.amounts.days)}
         return {drug: self._date(day) for drug, day in ends.items() if day < (next_visit or 0)}
 
     async def _finish(self, written: VisitRecords, now: Standing, reasons: Texts) -> list[Receipt]:
@@ -635,73 +643,6 @@ class Visits:
         raw = fhir.encounter(now.about, status="finished", reasons=why, **times)
         written.add(raw, instead=now.arrived, reason="visit-recorded")
         return await written.write()
-
-    async def _hand_out(
-        self,
-        written: VisitRecords,
-        now: Standing,
-        said: _Said,
-        wishes: Sequence[Wish],
-        packs: Texts,
-        answer: _Answer,
-    ) -> tuple[Giving, tuple[Wish, ...], Texts]:
-        """Medicines go through the gate, and packs then through ``node.drugs``: what became of
-        each, the loose ones that are held, and the packs that the ledger refused, with the reason.
-        """
-        medicines, drugs, about = self._node.medicines, self._node.drugs, now.about
-        packs, extra = tuple(filter(str.strip, packs)), _findings(now, said)
-        gives = [each.medicine for each in wishes]
-        named = bool(packs) and len(packs) == len(gives)
-        happened = answer.happened or now.day < self._node.desk.days.this_day()
-        wishes, unseen = () if named else wishes, list[Judged]()
-        if answer.seen is not None and not happened:
-            wishes = list(dict.fromkeys(each for each in wishes if each.medicine.strip()))
-            told = await medicines.judge(about.patient, wishes, extra=(*written.resources, *extra))
-            unseen = [e for e in told if any(gap not in answer.seen for gap in e.unchecked)]
-            passing = [w for w, one in zip(wishes, told, strict=True) if one not in unseen]
-        else:
-            passing = list(wishes)
-        loose = await medicines.hand_out(
-            written,
-            about.patient,
-            passing,
-            at=about.at,
-            encounter=about.encounter,
-            extra=extra,
-            because=answer.because,
-            second=answer.second,
-            happened=answer.happened,
-        )
-        given, stopped, refused = list(loose.given), [*loose.stopped, *unseen], []
-        held = tuple(e.wish if not e.is_typed else Wish(medicine=e.text) for e in stopped)
-        for code, drug in zip(packs, gives if named else [""] * len(packs), strict=True):
-            try:
-                checked = drugs.verify(code, patient=about.patient)
-                if checked.handed is not None and checked.handed.yours:
-                    continue  # the form was sent twice
-                name = drug or drugs.name_of(code) or code
-                judged = await medicines.screen(
-                    about.patient, name, extra=(*written.resources, *extra)
-                )
-                if not (happened or judged.passes(answer.because, seconded=bool(answer.second))):
-                    stopped.append(judged)
-                    continue
-                handed = await drugs.dispense(
-                    code,
-                    None,
-                    about.patient,
-                    drug=drug,
-                    because=answer.because,
-                    second=answer.second,
-                    happened=happened,
-                )
-                if handed.receipt.verdict.applied:
-                    given.append(judged)
-                else:
-                    refused.append(f"{drug or code}: {handed.receipt.meaning}")
-            except P2pmedError as error:
-                refused.append(f"{drug or code}: {error}")
-        return Giving(given=tuple(given), stopped=tuple(stopped)), held, tuple(refused)
 
     def _planned(
         self, now: Standing, day: int, problems: Sequence[str], *, pregnant: bool
@@ -820,13 +761,6 @@ class Visits:
             danger = Danger(level=Level(fact.code), words=(fact.text,))
             raw = fhir.danger_flag(now.about, danger, ended=done.words, start=self._time(fact))
             written.add(raw, instead=fact.record, reason="settled")
-
-
-def _given(gives: Texts, giving: Giving, refused: Texts) -> Texts:
-    """Those that the gate did not stop, and whose pack the ledger did not refuse."""
-    stopped = {name for each in giving.stopped for name in (each.text, each.row and each.row.code)}
-    passed = (drug for drug in gives if " ".join(drug.split()) not in stopped)
-    return tuple(drug for drug in passed if not any(each.startswith(drug) for each in refused))
 
 
 def _offer_numbers(

@@ -17,11 +17,17 @@ from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.identity.roles import Role
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical import ClaimLine
+from p2pmed.medical.fhir.display.codes import codings_of
+from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.insurance.claims.adjudication import product_row
 from p2pmed.medical.insurance.claims.answers import Claim, InsurancePolicy
 from p2pmed.medical.patient.chart import GONE
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.supply.medicines.fhir import LIST
+from p2pmed.medical.supply.medicines.gate import is_delicate
 from p2pmed.medical.supply.prices.table_file import minor_units
+from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.web.pages.outcomes import drawn
 from p2pmed.web.pages.person import Person
@@ -126,6 +132,9 @@ async def _page(
     blank = {
         f"{name}{number}": "" for name in ("item", "count", "price") for number in range(LINES)
     }
+    given = _given(site.node, person)
+    for number, (item, count) in enumerate(given[:LINES] if "given" in request.query else ()):
+        blank |= {f"item{number}": item, f"count{number}": count}
     return site.show(
         request,
         "claim.html",
@@ -136,6 +145,7 @@ async def _page(
         visits=_visits(site, person),
         lines=range(LINES),
         items=sorted({word for each in cover.policies for word in _items(site, each.product)}),
+        given=given,
         typed={"policy": "", "visit": ""} | blank | dict(typed),
         made=made,
         money=money,
@@ -156,6 +166,23 @@ def _items(site: Site, product: bytes) -> Iterator[str]:
             trees += tree
             if any(each in (["var", "item"], ("var", "item")) for each in tree):
                 yield from (each for each in tree[1:] if isinstance(each, str))
+
+
+def _given(node: Node, person: Person) -> list[tuple[str, str]]:
+    """Code and count of the listed medicines of the last visit, except those that tell a secret."""
+    standing = person.opened.records if node.desk.reads_records() else []
+    visits = [members for _, members in standing if members.get("resourceType") == "Encounter"]
+    last = {"reference": f"Encounter/{visits[-1].get('id')}"} if visits else None
+    return [
+        (plain(coding.get("code")), str(quantity.get("value")))
+        for record, members in standing
+        if last and members.get("context") == last
+        if not is_delicate(person.said[record][0].what, members)
+        if node.patients.category_of(node.find(record)) not in SENSITIVE
+        for coding in codings_of(members.get("medicationCodeableConcept"))
+        if coding.get("system") == LIST
+        for quantity in objects([members.get("quantity")])
+    ]
 
 
 def _visits(site: Site, person: Person) -> list[tuple[str, str, str]]:

@@ -121,7 +121,7 @@ def chart_of(
     The caller leaves out what was retracted or superseded, and says if any is ``closed`` to it,
     and if another registration of the person says that they ``died``.
     """
-    every = list(records)
+    every = sorted(records, key=lambda each: each[0])  # ties never follow the order of arrival
     own = [each for each in every if stands_in_summary(each[1]) and not is_of_another(each[1])]
     age = age_of(plain(person.get("birthDate")), today)
     weight, unsaid = weight_of(own, age, today), State.CLOSED if closed else State.UNKNOWN

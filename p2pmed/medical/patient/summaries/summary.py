@@ -134,7 +134,7 @@ class _Document(Mutable):
         named = [(each.record, self.references.named(each)) for each in self.kept]
         chart = chart_of(self.patient.members, named, day, bars=self.bars)
         medicines = (*chart.medicines.items, *(e for e in chart.medicines.past if not e.ended))
-        listed = {each.record for each in medicines}
+        shown = {each.record for each in medicines}
         past = {each.record for each in chart.problems.past}
         placed: dict[str, list[Kept]] = {}
         for each in self.kept:
@@ -143,7 +143,7 @@ class _Document(Mutable):
                 section, each = "past_problems", replace(each, marks=(*each.marks, PAST))
             elif section == "medications" and each.type in MEDICINES:
                 is_barred = each.members.get("doNotPerform") is True
-                section = section if each.record in listed or is_barred else ""
+                section = section if each.record in shown or is_barred else ""
             placed.setdefault(section, []).append(each)
         return placed
 

@@ -43,6 +43,8 @@ class Judged(Discreet, kw_only=True):
     whole: Checked
     shared: Checked
     """The same for other readers."""
+    asked: Wish | None = None
+    """The wish as it came, before its line was read."""
     is_typed: bool = False
     """Whether ``text`` is a typed line with its own figures, and no mere name."""
     row: Medicine | None = None

@@ -378,7 +378,7 @@ class Medicines:
             one, order = self._planned(wish)
             lots, of_lots, gaps = self.lots_for(one, day, source)
             whole, shared = self._checked(order, known, of_lots, gaps)
-            found.append(replace(one, whole=whole, shared=shared, lots=lots))
+            found.append(replace(one, asked=wish, whole=whole, shared=shared, lots=lots))
             taken = Taken(words=order.words, days=None)
             whole_known, open_known = (replace(e, taken=(*e.taken, taken)) for e in known)
             is_open = not is_delicate(one.text, {"resourceType": "MedicationDispense"})

@@ -89,9 +89,8 @@ async def test_a_known_allergy_stops_it_without_any_table(clinic: Any) -> None:
     assert "The patient had rash in 2019 from penicillin." in page
     _, _, page = await clinic.post(visit, give="Metformin 500 mg")
     assert "Allergic to penicillin: ask, and compare" in page
-    assert 'name="compared" value="Metformin 500 mg"' in page
-    _, path, _ = await clinic.post(visit, give="Metformin 500 mg", compared="Metformin 500 mg")
-    assert path == "/today"
+    _, _, page = await clinic.post(f"{visit}/give", give="Metformin 500 mg", because="Compared")
+    assert "Not given" not in page
 
 
 @pytest.mark.parametrize("clinic", [["clinic", "county"]], indirect=True)

@@ -7,8 +7,9 @@ from decimal import Decimal
 import pytest
 
 from p2pmed.medical.care.visits.numbers import Before, read_numbers
-from p2pmed.medical.care.visits.supply import days_of_supply
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.medical.supply.medicines.wishes import Wish, amounts_of, read_line
 
 ADULT, BABY, TODDLER = 600, 0, 20
 
@@ -136,20 +137,20 @@ def test_nobody_is_told_that_the_values_are_confirmed():
         ("Metformin 500 mg, 60 tablets, 2 a day", 30),
         ("Amlodipine 5 mg, 30 tablets, 1 each morning", 30),
         ("Amlodipine 5 mg, 30 tablets", None),
-        ("60 tablets, 2 tablets 3 times a day", None),
+        ("60 tablets, 2 tablets 3 times a day", 10),
         ("30 tablets, 1 a day, 1 every evening", None),
         ("Zinc 2 a day", None),
         ("Amoxicillin 500/125 mg, 20 tablets, 4 a day for 5 days", 5),
         ("60 tablets, 1 in the morning and 1 every evening", None),
-        ("30 tablets, 1/2 a day", None),
-        ("30 tablets, 1,5 a day", None),
+        ("30 tablets, 1/2 a day", 60),
+        ("30 tablets, 1,5 a day", 20),
         ("30 tablets, 1 to 2 a day", None),
         ("30 tablets, half of 1 a day", None),
     ],
 )
 def test_a_supply_is_read_where_it_is_plain(text, days):
     """One amount and one daily dose, or nothing is said."""
-    assert days_of_supply(text) == days
+    assert (amounts_of(read_line(Wish(medicine=text)), Unit.TABLET, None).days or None) == days
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import random
 from datetime import date, timedelta
+from functools import partial
 from itertools import permutations
 
 import pytest
@@ -283,3 +285,24 @@ def test_a_pregnancy_that_is_over_is_no_problem():
     after = lists(found("Pregnancy check", 90), coded("", "Z37.0", 15))
     assert "Pregnancy check" not in names(after.problems)
     assert after.pregnancy.ended == TODAY - timedelta(days=15)
+
+
+def test_any_order_of_arrival_gives_the_same_chart():
+    """Of records of every kind, many of one day and in contradiction."""
+    dice, over = random.Random(1), {"clinicalStatus": {"coding": [{"code": "resolved"}]}}
+    makers = [
+        *(partial(found, text) for text in ("Malaria", "Gout", "Pregnancy check", "Miscarriage")),
+        *(partial(strip, result) for result in ("positive", "negative")),
+        *(partial(make, name) for make in (ordered, handed, stopped) for name in (FIVE, TEN)),
+        *(partial(allergy, name) for name in ("Amlodipine", "No known allergies")),
+        *(partial(weighs, kilograms) for kilograms in (60, 61)),
+        *(partial(handed, FIVE, supply=9, dosageInstruction=[{"text": e}]) for e in "12"),
+        lambda days: period(days + 70, days),
+        lambda days: found("Gout", days) | over | {"abatementDateTime": ago(days)},
+        tick,
+    ]
+    for _ in range(150):
+        records = [(b"%d" % at, dice.choice(makers)(dice.choice((0, 2, 50)))) for at in range(14)]
+        first = chart_of(WOMAN, records, TODAY)
+        dice.shuffle(records)
+        assert chart_of(WOMAN, records, TODAY) == first

@@ -15,6 +15,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.medical.care.referrals.pages import _along
 from p2pmed.medical.care.visits.danger import OUTCOME
 from p2pmed.medical.clinic_time import today
+from p2pmed.medical.insurance.claims.pages import _given
 from p2pmed.medical.record.referrals import Urgency
 from p2pmed.medical.record.typed_fields import reference
 from p2pmed.medical.supply.medicines.gate import Against
@@ -302,15 +303,28 @@ async def test_seam_25_tetanus_on_the_antenatal_form_is_one_dose_on_the_card(nod
     assert len([*card.others, *(dose for line in card.lines for dose in line.doses)]) == 1
 
 
-async def test_seam_26_twenty_tablets_of_a_visit_count_once(node):
-    """On the shelf, in the stock book that an order rests on, and for a claim."""
-    patient = await somebody(node)
+async def test_seam_26_twenty_tablets_of_a_visit_count_once(clinic):
+    """On the shelf and in the order, before and after the day is booked; and for a claim."""
+    node = clinic.node
+    await node.medicines.adopt()
     await node.stock.receive("Zinc 20 mg", "100", lot="L1", expiry="2099-03")
-    await node.visits.record(patient, gives=("Zinc 20 mg, 20 tablets",))
-    assert node.medicines.find("Zinc 20").medicines[0].stock == 80
-    await node.medicines.book()
-    await node.medicines.book()
-    assert node.medicines.find("Zinc 20").medicines[0].stock == 80
+    _, path, _ = await clinic.post("/register", name="Mei", sex="male", years="30")
+    await clinic.post(f"{path}/visit", medicine="Zinc 20 mg", dose="1", times="1", days="20")
+    for _ in range(3):
+        assert node.medicines.find("Zinc 20").medicines[0].stock == 80
+        assert [each.stock for each in node.drugs.order().products] == [80]
+        await node.medicines.book()
+    person = await person_of(node, node.patients.known()[0], "")
+    assert _given(node, person) == [("zinc-20-mg-tablet", "20")]
+
+
+async def test_a_death_under_one_registration_ends_the_vaccine_calls_of_the_other(node):
+    """Whichever of the two comes first."""
+    for which in (0, 1):
+        both = sorted([await somebody(node, "8m"), await somebody(node, "8m")])
+        await node.linking.link(*both, reason="same-card")
+        await node.patients.put_right(both[which], died="unknown")
+    assert (await node.vaccines.due()).people == ()
 
 
 async def test_the_emergency_card_has_the_chart_s_allergies_and_no_secret(node):

@@ -96,6 +96,8 @@ def told_by(r: dict[str, Any]) -> Told | None:
         case "Condition":
             code, at = words(r["code"]), r["onsetDateTime"]
             if r["clinicalStatus"]["coding"][0]["code"] == "active":
+                if code == "Normal pregnancy" and at >= "2020-07":  # going on at the export
+                    return "past_problems", at, code, line(at, code, mark="past")
                 return "problems", at, code, line(at, code)
             over = f"until {r['abatementDateTime'][:10]}"
             return "past_problems", at, code, line(at, code, over, mark="resolved")
