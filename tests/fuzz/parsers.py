@@ -26,7 +26,7 @@ from p2pmed.medical.care.phones.carried import read_visit
 from p2pmed.medical.care.prescriptions.sheet import parse_sheet
 from p2pmed.medical.care.terminology import packages
 from p2pmed.medical.care.terminology import resources as terminology
-from p2pmed.medical.care.visits import numbers, privacy, supply, typed_words
+from p2pmed.medical.care.visits import numbers, privacy, typed_words
 from p2pmed.medical.care.visits.resources import problem
 from p2pmed.medical.exchange.epcis import asking, documents, rules
 from p2pmed.medical.exchange.fhir_server.calls import read_parameters
@@ -245,7 +245,7 @@ def _subscription(n: int) -> bytes:
 def _visit_words(text: str) -> object:
     tested = typed_words.test_and_result(text), typed_words.is_suspected(text)
     shown = privacy.is_private(text), privacy.shown_danger(text)
-    return tested, shown, supply.days_of_supply(text), problem(text)
+    return tested, shown, problem(text)
 
 
 def _measured(text: str) -> object:

@@ -6,6 +6,7 @@ of it. Nothing that somebody typed stops the rest from being saved.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Container, Iterable, Mapping, Sequence
 from datetime import date, timedelta
 from decimal import Decimal
@@ -72,6 +73,7 @@ from p2pmed.medical.care.visits.numbers import (
 )
 from p2pmed.medical.care.visits.privacy import closed_and_open, flag_text, is_secret_sign
 from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.care.visits.typed_words import must_be_few
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.care.visits.whole import WholeVisits
 from p2pmed.medical.care.visits.withheld import VisitRecords, WithheldEntries
@@ -436,6 +438,7 @@ class Visits:
         at: When = None,
     ) -> Receipt:
         """Check a patient in; patients with a danger sign are seen first."""
+        must_be_few(reasons, signs)
         now = await self._standing(patient, self._undoubted(at))
         reasons = reasons or now.came_for or now.planned_for
         pregnancy = (
@@ -533,6 +536,7 @@ class Visits:
         ``wishes`` are further medicines with their dose in fields. Given ``seen``, a medicine is
         also held if the gate cannot check something of it that is not among these sentences.
         """
+        must_be_few(reasons, diagnoses, signs, tests, closed, gives, takes)
         now = await self._standing(patient, self._undoubted(at))
         if isinstance(next_visit, After):
             next_visit += now.day - self._node.desk.days.this_day()
@@ -556,7 +560,9 @@ class Visits:
         written, reasons = VisitRecords(self._node, now.about.patient), said.reasons
         said, danger, expects = await self._judge(now, said, readings)
         measured, saved = _offer_numbers(written, now.about, readings)
+        await asyncio.sleep(0)  # judging and sealing a long visit must not hold the loop
         _offer_words(written, now, said, danger)
+        await asyncio.sleep(0)
         if next_visit is not None:
             written.add(
                 self._planned(now, next_visit, [*reasons, *said.diagnoses], pregnant=expects)

@@ -5,6 +5,13 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from p2pmed.errors import ConfigError
+from p2pmed.sentences import say
+
+TEXTS_MAX: Final = 64
+CHARS_MAX: Final = 12_000
+"""Of one visit, besides its note: all of them are judged and sealed at once."""
+
 _SUSPECTED: Final = re.compile(
     r"^\s*[?？¿]|[?？]\s*$|疑似|可疑|^疑"
     r"|\b(?:suspected|suspicion|possible|probable|probably|maybe|perhaps|r/o|rule out)\b",
@@ -20,6 +27,15 @@ _SAID: Final = re.compile(
     re.IGNORECASE,
 )
 """A result without a colon before it; *Covid 19* and *CA 125* are names."""
+
+
+def must_be_few(*lists: tuple[str, ...]) -> None:
+    """Raises ``ConfigError`` for more texts than one visit takes."""
+    texts = [text for each in lists for text in each if text]
+    if len(texts) > TEXTS_MAX or sum(map(len, texts)) > CHARS_MAX:
+        raise ConfigError(
+            say("a visit takes {0} entries with {1} characters at most", TEXTS_MAX, CHARS_MAX)
+        )
 
 
 def test_and_result(text: str) -> tuple[str, str]:

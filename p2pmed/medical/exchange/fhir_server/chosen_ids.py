@@ -77,7 +77,7 @@ class ChosenIds:
         """References by chosen ids, each with what it is stored as."""
         names = await by_size(len(raw), references, raw)
         written = {name: read_pointer(name.removeprefix(base)) for name in names}
-        found = {}
+        found: dict[str, str] = {}
         for name, to in written.items():
             if to and not to.base:
                 own = await self._referred(to.type, to.id)

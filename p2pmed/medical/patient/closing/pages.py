@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Final
+from typing import Any, Final
 
 from aiohttp import web
 
@@ -35,7 +35,7 @@ def add_closing(site: Site) -> None:
                 tuple(text for text, name in typed.items() if name not in MEDICINES),
                 medicines=tuple(text for text, name in typed.items() if name in MEDICINES),
             )
-        chosen = {name: form.getall(name, []) for name in (CLOSE, LEAVE_OPEN)}
+        chosen: dict[str, Any] = {name: form.getall(name, []) for name in (CLOSE, LEAVE_OPEN)}
         return site.show(request, "audience_texts.html", texts=found.texts, **chosen)
 
     async def refile(request: web.Request) -> web.StreamResponse:

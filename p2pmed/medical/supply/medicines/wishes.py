@@ -47,7 +47,7 @@ _COUNT: Final = re.compile(
     rf"(?<![\d.,/])(?<!/ )(\d{{1,6}}) ?{_PIECES}|(?<=, )(\d{{1,6}}) ?ml\b", re.IGNORECASE
 )
 _STRENGTH: Final = re.compile(
-    rf"\d[\d.,/+ ]* ?(?:{MASSES}|iu|units|l|%)(?!\w)(?: ?/ ?[\d.]* ?ml\b)?", re.IGNORECASE
+    rf"\d[\d.,/+ ]{{0,32}} ?(?:{MASSES}|iu|units|l|%)(?!\w)(?: ?/ ?[\d.]* ?ml\b)?", re.IGNORECASE
 )
 _MORE: Final = re.compile(
     r"[½¼¾]|\b(?:\d|half|quarter|times|daily|morning|noon|midday|evening|night|bedtime|week|kg"

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import islice
 from typing import Annotated, Any, Final
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, verdict_lines
@@ -113,7 +114,8 @@ class Products:
         makes = me is not None and Role.MANUFACTURER.value in me.roles
         if me is not None and OVERSEERS.isdisjoint(me.roles) and not makes:
             raise ConfigError("only an authority or the manufacturer says what a GTIN stands for")
-        found = read_products(table, maker=me.place if me is not None and makes else "")
+        maker = me.place if me is not None and makes else ""
+        found = await by_size(len(table), read_products, table, maker)
         if not 0 < len(found) <= PRODUCTS_MAX:
             raise ConfigError(say("table: 1 to {0} products at a time", PRODUCTS_MAX))
         if me is not None and makes:
