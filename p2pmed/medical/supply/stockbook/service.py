@@ -61,7 +61,6 @@ if TYPE_CHECKING:
 
 STEPS_TOLD: Final = 50
 NOON: Final = 12 * 60
-NOT_ON_CHART: Final = "The patient's record is closed here: this does not stand on the chart."
 
 Item = Annotated[str, Says(help="its name, code, or what the scanner read", limit=512)]
 Amount = Annotated[str, Says(help="20, or 2 boxes", limit=80)]
@@ -243,7 +242,8 @@ class Stockbook:
             )
         except Denied:
             moved = await record(desk, asked)
-            return replace(moved, warnings=(*moved.warnings, say(NOT_ON_CHART)))
+            closed = say("The patient's record is closed here: this does not stand on the chart.")
+            return replace(moved, warnings=(*moved.warnings, closed))
         left = medicines.loose.lying(asked.source).get(goods.code, {}).get(lot, (-1, 0))[0]
         return Moved(
             receipt=receipt,
