@@ -21,6 +21,7 @@ from p2pmed.functions.columns import field_lines
 from p2pmed.functions.finding import several
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
+from p2pmed.medical.care.prescriptions.service import OTHER_UNIT
 from p2pmed.medical.patient.cards.words import scanned
 from p2pmed.medical.supply.medicines.checks import ASK, DIED, ON_THE_CARD
 from p2pmed.medical.supply.medicines.fhir import WARNED
@@ -212,7 +213,13 @@ def warnings() -> Iterator[str]:
     trees = (ast.parse((PACKAGE / "medical/supply" / name).read_text("utf-8")) for name in files)
     told = [each for tree in trees for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
     texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first.", DIED, ON_THE_CARD, WARNED]
-    texts += [NO_LOT, NO_COUNT, "The book has too few. Count them.", "DO NOT GIVE IT ALONE"]
+    texts += [
+        NO_LOT,
+        NO_COUNT,
+        OTHER_UNIT,
+        "The book has too few. Count them.",
+        "DO NOT GIVE IT ALONE",
+    ]
     texts += ["pregnancy: nobody has asked. Could the patient be pregnant?"]
     texts += filter(None, map(_sentence, told))
     for part in [part for text in texts for part in re.split(r"(?<=[.?]) ", text)]:

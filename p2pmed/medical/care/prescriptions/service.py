@@ -116,6 +116,7 @@ Prescription: TypeAlias = Annotated[
     str, Says(help="the code on its sheet, or its number", limit=4_096)
 ]
 
+OTHER_UNIT: Final = "stock: it is counted in another unit here, so it is not lowered"
 LINES_MAX: Final = 8
 """Of what could not be checked, on a prescription."""
 
@@ -190,7 +191,7 @@ class Prescriptions:
         new, gaps = await self.against(found, other.prescribed)
         if ask_about_findings(new, because):
             reason = f"{reason} (allergy considered: {because.strip()})".strip()[:200]
-        loose = [] if scan else self._loose(found, other.prescribed, count, lot)
+        loose, more = ([], ()) if scan else self._loose(found, other.prescribed, count, lot)
         changed = (count, other.prescribed.unit) != (wanted, found.prescribed.unit)
         gave = other.prescribed.unit.many(count)
         if changed and len(scan) >= PACKS_MAX:
@@ -208,7 +209,7 @@ class Prescriptions:
             owed=other.counted(after.left) if after.left else "",
             due=day_text(after.due) if after.due is not None else None,
             alone=alone,
-            unchecked=(*unchecked, *gaps),
+            unchecked=(*unchecked, *gaps, *more),
             dose=how_taken(other.prescribed),
         )
 
@@ -634,21 +635,25 @@ class Prescriptions:
 
     def _loose(
         self, found: Found, said: Prescribed, count: int, lot: str
-    ) -> list[tuple[bytes, bytes]]:
-        """The row that lowers the loose stock, if the medicine lies here.
+    ) -> tuple[list[tuple[bytes, bytes]], tuple[str, ...]]:
+        """The row that lowers the loose stock if the medicine lies here, or why there is none.
 
         Raises ``Against`` if it would come from a lot that is recalled, set aside or expired.
         """
         medicines, day = self._node.medicines, self._desk.days.this_day()
         row, store = medicines.row_of(said.medicine, said.unit), medicines.loose.store
-        if row is None or row.unit is not said.unit or row.code not in medicines.loose.lying(store):
-            return []
+        if row is None or row.code not in medicines.loose.lying(store):
+            return [], ()
         lots, against = medicines.loose.pick(
             row.code, count, lot=typed_code(lot), source=store, day=day, days=0
         )
         if told := " ".join(sentences(against)):
             raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
-        return [medicines.loose.row(self._booking(found), row.code, lots, source=store, day=day)]
+        if row.unit is Unit.PIECE is not said.unit:  # bottles, say, for millilitres
+            return [], (OTHER_UNIT,)
+        return [
+            medicines.loose.row(self._booking(found), row.code, lots, source=store, day=day)
+        ], ()
 
     def _booking(self, found: Found, before: int = 2**64) -> bytes:
         """The stock book's number for what this place gives after all that it gave ``before``."""

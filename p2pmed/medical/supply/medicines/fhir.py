@@ -59,12 +59,14 @@ def dispense_json(
 def _dosage(judged: Judged) -> list[dict[str, Any]] | None:
     """Nothing for a typed line, which says it in its own words."""
     dose, times = judged.amounts.dose, judged.wish.times
-    if judged.is_typed or not (judged.wish.dose and times):
+    if judged.is_typed or not (judged.wish.dose or times):
         return None
     often = {1: "once", 2: "twice"}.get(times, f"{times} times")
     much = f"{spelled(dose)} {judged.unit.word(dose)}" if dose else judged.wish.dose
+    if not times:
+        return [{"text": f"{much} at one time"}]
     dosage: dict[str, Any] = {
-        "text": f"{much} {often} a day",
+        "text": f"{much} {often} a day".strip(),
         "timing": {"repeat": {"frequency": times, "period": 1, "periodUnit": "d"}},
     }
     if dose:

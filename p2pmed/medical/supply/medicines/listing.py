@@ -25,11 +25,17 @@ from p2pmed.ledger.state import Readable
 from p2pmed.medical.supply.medicines import starter
 from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.medical.supply.medicines.checks import named_in
-from p2pmed.medical.supply.medicines.quantities import Strength, Unit, strength_of, unit_for
+from p2pmed.medical.supply.medicines.quantities import (
+    Strength,
+    Unit,
+    strength_of,
+    unit_for,
+    unit_in,
+)
 from p2pmed.medical.supply.medicines.rules import Medicine, MedicineList, Translation, rows_of
 from p2pmed.medical.supply.medicines.starter import LANGUAGES, StarterPart, code_for
 from p2pmed.medical.supply.medicines.tables import Substance, substances
-from p2pmed.medical.supply.products import gtin_in, products
+from p2pmed.medical.supply.products import gtin_in, products, singular
 from p2pmed.medical.supply.stockbook import StockItem, items
 from p2pmed.medical.supply.stockbook import Unit as CountedIn
 from p2pmed.sentences import say
@@ -119,9 +125,13 @@ def as_item(row: Medicine) -> StockItem:
 
 
 def _unit(name: str, counted: str) -> Unit:
-    with suppress(ValueError):
-        return Unit(counted.casefold().removesuffix("s"))
-    return Unit.PIECE if counted else unit_for(name, "", None)
+    """A piece of what is a tablet by its name is a tablet; a box or a bottle is a piece."""
+    word = singular(counted.casefold())
+    if word in ("", Unit.PIECE):
+        by_name = unit_for(name, "", None)
+        is_solid = by_name is not Unit.ML and (unit_in(name) or _HAS_STRENGTH.search(name))
+        return by_name if is_solid or not word else Unit.PIECE
+    return Unit(word) if word in tuple(Unit) else Unit.PIECE
 
 
 def names_of(row: Medicine) -> Iterator[str]:

@@ -59,7 +59,7 @@ from p2pmed.medical.supply.medicines.rules import (
 )
 from p2pmed.medical.supply.medicines.starter import StarterPart
 from p2pmed.medical.supply.medicines.tables import Substance, substances
-from p2pmed.medical.supply.medicines.wishes import Wish, amounts_of, read_line
+from p2pmed.medical.supply.medicines.wishes import Wish, amounts_of, counts_in, read_line
 from p2pmed.medical.supply.stockbook import End, find_goods, own_place
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.mesh.membership import member
@@ -73,6 +73,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.chart.service import Opened
     from p2pmed.medical.ports import Records
 
+SWALLOWED: Final = (Unit.TABLET, Unit.CAPSULE)
+"""People say either for both."""
 BOOK_S: Final = 3_600
 PURPOSE: Final = "prescription.accept"
 NO_LOT: Final = "recall and expiry: no loose lot of it lies here. Read the pack"
@@ -160,7 +162,10 @@ class Medicines:
         only one that lies here.
         """
         found = listing.meant(self.rows().values(), text)
-        found = [row for row in found if unit in (None, row.unit) or row.unit is Unit.PIECE]
+        alike = {Unit.PIECE, *(SWALLOWED if unit in SWALLOWED else ())}
+        found = [row for row in found if unit in (None, row.unit)] or [
+            row for row in found if row.unit in alike
+        ]
         if len(found) > 1:
             lying = self.loose.lying(self.loose.store)
             found = [row for row in found if row.code in lying]
@@ -423,6 +428,8 @@ class Medicines:
             row = self.row_of(read.medicine, unit_in(typed))
         unit = row.unit if row else unit_in(typed) or Unit.TABLET
         amounts = amounts_of(read, unit, listing.strength_in(row, read.medicine))
+        if is_line and row is not None and not wish.quantity and not counts_in(typed, unit):
+            amounts = replace(amounts, quantity=0)
         nothing = Checked(found=(), checked=(), unchecked=())
         judged = Judged(
             wish=replace(read, lot=typed_code(read.lot)),

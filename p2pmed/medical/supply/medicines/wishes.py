@@ -103,6 +103,14 @@ def read_line(wish: Wish) -> Wish:
     )
 
 
+def counts_in(line: str, unit: Unit) -> bool:
+    """Whether a typed line counts in ``unit``: 100 ml are not 100 bottles, nor tablets boxes."""
+    if unit is Unit.PIECE:
+        return re.search(r"\d ?pieces?\b", line, re.IGNORECASE) is not None
+    in_ml = re.search(r"(?<![/\d.])(?<!/ )[\d.]+ ?ml\b", line, re.IGNORECASE) is not None
+    return in_ml is (unit is Unit.ML) or not re.search(rf"{_PIECES}|, \d+ ?ml\b", line)
+
+
 def _without(text: str, found: re.Match[str], start: int) -> str:
     """A dose in milligrams that is the line's only such figure is the strength too, and stays."""
     before, is_mass = text[: found.start()], re.fullmatch(MASSES, found[2] or "", re.IGNORECASE)

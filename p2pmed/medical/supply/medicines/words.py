@@ -8,7 +8,7 @@ from typing import Any
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.medical.supply.medicines.quantities import Unit
-from p2pmed.sentences import say, say_count
+from p2pmed.sentences import say
 
 
 def found(answer: Mapping[str, Any]) -> list[str]:
@@ -28,7 +28,7 @@ def found(answer: Mapping[str, Any]) -> list[str]:
 def listed(answer: Mapping[str, Any]) -> list[str]:
     """How many rows, and those that cannot be checked."""
     unknown = [say("CAREFUL: no table knows what is in {0}", each) for each in answer["unknown"]]
-    count = say_count(len(answer["codes"]), "medicine")
+    count = say("medicines: {0}", len(answer["codes"]))
     return [count, *unknown, *left_out_lines(answer), *verdict_lines(answer)]
 
 

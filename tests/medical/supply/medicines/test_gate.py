@@ -116,6 +116,21 @@ async def test_a_prescription_and_a_visit_lower_the_stock_and_give_it_back(mu: A
     assert left(mu) == (100, 100, 100)
 
 
+async def test_millilitres_are_no_bottles_and_tablets_no_boxes(mu: Any) -> None:
+    """The stock stays, and the answer says so; a piece of a tablet's name is a tablet."""
+    patient = await person(mu)
+    for code, name, unit, line, after in (
+        ("a", "Quinine syrup 100 mg/5 ml", "bottle", "60 ml", 100),
+        ("b", "Quinine 300 mg", "box", "20 tablets", 100),
+        ("c", "Quinine 200 mg", "piece", "20 tablets", 80),
+    ):
+        await mu.stock.item(code, name, unit=unit)
+        await mu.stock.receive(code, "100")
+        said = await mu.medicines.give(patient, f"{name}, {line}")
+        assert mu.medicines.find(name).medicines[0].stock == after
+        assert ("not lowered" in said.check.unchecked[-1]) is (after == 100)
+
+
 async def test_a_count_at_another_device_is_not_subtracted_twice(
     mu: Any, opened_at: Any, meet: Any
 ) -> None:
