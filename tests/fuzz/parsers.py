@@ -39,6 +39,7 @@ from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
 from p2pmed.medical.supply.drugs.codes import expiry_day, pack_readings
 from p2pmed.medical.supply.medicines.quantities import amount
+from p2pmed.medical.supply.medicines.wishes import Wish, read_line
 from p2pmed.medical.supply.products.table_file import read_products
 from p2pmed.medical.supply.stockbook.quantities import read_quantity
 from p2pmed.medical.supply.waste.weighing import read_weight
@@ -272,6 +273,11 @@ PARSERS: Final[Mapping[str, Parser]] = {
     "measurements": typed(_measured, "37,5", "98.6 F", "Hi", limit=32),
     "dates": typed(_dates, "12/03/2027 10:00 PM", "2027-03-12T10:00+06:30", "၁၂.၃.၂၀၂၇"),
     "numbers": typed(typed_numbers.number_meanings, "1.234,5", "-0.5", "٣٫٥"),
+    "line of a medicine": typed(
+        lambda text: read_line(Wish(medicine=text)),
+        "Amoxicillin 250 mg/5 ml, 30 tablets, 2 a day for 5 days",
+        "阿莫西林 1/2 tablet twice daily",
+    ),
     "dose": typed(amount, "12.5 mg/kg", "1/2"),
     "quantity": typed(lambda text: read_quantity(text, None), "80", "8 vials"),
     "weight of waste": typed(read_weight, "2,1 kg"),

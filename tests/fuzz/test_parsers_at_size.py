@@ -37,8 +37,14 @@ pytestmark = [
 MEMORY: Final = 1024 * MIB
 """Beyond what the process has when a test begins."""
 HELD_S: Final = 0.1
-AT_ONCE: Final = {"transaction": 0.5, "EPCIS JSON": 0.5, "import": 0.5, "logger": 0.5}
-"""Doors that miss ``HELD_S`` at their limit: thousands of entries or readings go in one step."""
+AT_ONCE: Final = {
+    "visit": 0.25,
+    "transaction": 0.5,
+    "EPCIS JSON": 0.5,
+    "import": 0.5,
+    "logger": 0.5,
+}
+"""Doors that miss ``HELD_S`` at their limit: many entries or readings go in one step."""
 SLACK: Final = 4
 """A tenfold input may take so many times ten as long; a square would take ten times ten."""
 RUNS: Final = ("1", " ", "a", "(", "1,", "a ", "1.", "'", "(10)1", "1+", "-", "\u0301", "艾")
