@@ -42,7 +42,10 @@ def add_episodes(site: Site) -> None:
 
 
 async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeEnded | None:
-    episodes, get = site.node.episodes, lambda name: typed.get(name, "")
+    def get(name: str) -> str:
+        return typed.get(name, "")
+
+    episodes = site.node.episodes
     if "cure" in typed:
         return await episodes.cure(patient, get("cure"))
     if "stop" in typed:
@@ -62,7 +65,7 @@ async def _end(site: Site, patient: bytes, typed: Mapping[str, str]) -> EpisodeE
         raise ConfigError("that is no date", hint="write it as 2027-03-31")
     if get("how") != "birth":
         return await episodes.loss(patient, day, choice(Loss, get("how")))
-    child = site.node.desk.patient(get("child")) if get("child") else None
+    child = await site.node.desk.patient(get("child")) if get("child") else None
     sex = get("sex") or "unknown"
     await episodes.birth(patient, day, name=get("name"), sex=sex, weight=get("weight"), child=child)
     return None

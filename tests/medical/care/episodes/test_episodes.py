@@ -130,3 +130,6 @@ async def test_the_page_ends_each_of_them(clinic):
     assert "A pregnancy ended on" in page
     child = page.partition('Child: <a href="')[2].partition('"')[0]
     assert f'Mother: <a href="{path}"' in await clinic.get(child)
+    twin = (await node.patients.receive(family="Bo", birth_date=born)).patient
+    await clinic.post(f"{path}/end", how="birth", day=born, child=twin.hex()[:12])
+    assert [each.patient for each in (await node.charts.read(twin)).relatives] == [mother]
