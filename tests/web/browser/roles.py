@@ -508,6 +508,7 @@ async def doctor_with_a_referred_patient(day: Day) -> None:
         await me.press("[href$='/prescribe']")
         order = {"medicine": "Paracetamol 500 mg", "dose": "1", "days": "3"}
         await me.send("main button.go", **order)
+        await me.press("main .save button.go")  # after reading what could not be checked
         assert await me.printed_code()
         await me.go("/ward")
         await me.press("[href^='/refer/']")

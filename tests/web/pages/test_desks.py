@@ -73,10 +73,11 @@ async def test_two_people_write_and_read_at_once_under_their_own_names(
         colleague.post("/register", name="Daw Zin", sex="female", years="21"),
     )
     assert sorted(each.envelope.actor for each in written(node, "patient.register")) == [b"", hers]
-    for who, actor in ((colleague, hers), (clinic, b"")):
-        before = len(written(node, "audit.read"))
-        await who.find("Khin Oo" if actor else "Daw Zin")
-        assert {each.envelope.actor for each in written(node, "audit.read")[before:]} == {actor}
+    for who, name, actor in ((colleague, "Khin Oo", hers), (clinic, "Daw Zin", b"")):
+        before = len(written(node, "audit.search"))
+        await who.find(name)
+        read = written(node, "audit.search")[before:]
+        assert {x.envelope.actor for x in read if node.body(x).purpose == "TREAT"} == {actor}
     his = await clinic.find("Khin Oo")
     async with colleague.client.get(his) as page:
         assert page.status == 404
