@@ -30,7 +30,7 @@ from p2pmed.node.functions import all_functions
 from p2pmed.node.node import Node
 from p2pmed.node.operations import carry_out
 
-MARKER: Final = re.compile("zq[a-j]{4}qz", re.IGNORECASE)
+MARKER: Final = re.compile("zqmk[a-j]{4}qz", re.IGNORECASE)
 NEVER: Final = (
     "session.* staff.* mesh.* pages.* updat* network.* storage.* backup.* bundle.* erase.* "
     "general.dial general.attempt general.online general.revoke patient.revoke patient.policy "
@@ -216,8 +216,8 @@ class Planter:
             if its is act and parameter is each:
                 return marker
         letters = f"{len(self.markers):04}".translate(str.maketrans("0123456789", "abcdefghij"))
-        self.markers[f"zq{letters}qz"] = act, each
-        return f"zq{letters}qz"
+        self.markers[f"zqmk{letters}qz"] = act, each
+        return f"zqmk{letters}qz"
 
     def _marked(self, act: Act, each: Parameter) -> Any:
         """A text that names a secret, so that readers with an ordinary grant must not see it."""
