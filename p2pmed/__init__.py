@@ -16,6 +16,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.errors import (
+    CommandFailed,
     ConfigError,
     CredentialError,
     DecodeError,
@@ -34,10 +35,14 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import FinalPlace, Receipt
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.ledger.state import View
+    from p2pmed.mesh.own_machine import Machine, command
     from p2pmed.node.connecting import connect
     from p2pmed.node.core.events import Alarm, Draft
     from p2pmed.node.home.config import Config
     from p2pmed.node.home.setup import answer_request, create_network, enrol, init_home
+    from p2pmed.node.joining.invitations import invite
+    from p2pmed.node.joining.joining import join
+    from p2pmed.node.joining.topics import Message, Topic
     from p2pmed.node.meshes import MeshEngine
     from p2pmed.node.neighbours import Neighbour, PeerBehind, PeerDown, PeerEqual, PeerUp
     from p2pmed.node.node import Happening, Node, open_node
@@ -52,6 +57,7 @@ except ImportError:
 
 __all__ = [
     "Alarm",
+    "CommandFailed",
     "Config",
     "ConfigError",
     "CredentialError",
@@ -65,8 +71,10 @@ __all__ = [
     "InvalidTransaction",
     "LocalProtocolError",
     "Locked",
+    "Machine",
     "MeshEngine",
     "MeshPolicy",
+    "Message",
     "Neighbour",
     "Node",
     "P2pmedError",
@@ -79,13 +87,17 @@ __all__ = [
     "RemoteProtocolError",
     "StaffRole",
     "StorageError",
+    "Topic",
     "View",
     "Wire",
     "answer_request",
+    "command",
     "connect",
     "create_network",
     "enrol",
     "init_home",
+    "invite",
+    "join",
     "open_node",
 ]
 
@@ -95,8 +107,10 @@ _WHERE = {
     "Draft": "p2pmed.node.core.events",
     "FinalPlace": "p2pmed.aio.receipts",
     "Happening": "p2pmed.node.node",
+    "Machine": "p2pmed.mesh.own_machine",
     "MeshEngine": "p2pmed.node.meshes",
     "MeshPolicy": "p2pmed.sync.founding",
+    "Message": "p2pmed.node.joining.topics",
     "Neighbour": "p2pmed.node.neighbours",
     "Node": "p2pmed.node.node",
     "PeerBehind": "p2pmed.node.neighbours",
@@ -106,13 +120,17 @@ _WHERE = {
     "PersonKeys": "p2pmed.identity.persons",
     "Receipt": "p2pmed.aio.receipts",
     "StaffRole": "p2pmed.node.staff_roles",
+    "Topic": "p2pmed.node.joining.topics",
     "View": "p2pmed.ledger.state",
     "Wire": "p2pmed.wire.codec",
     "answer_request": "p2pmed.node.home.setup",
+    "command": "p2pmed.mesh.own_machine",
     "connect": "p2pmed.node.connecting",
     "create_network": "p2pmed.node.home.setup",
     "enrol": "p2pmed.node.home.setup",
     "init_home": "p2pmed.node.home.setup",
+    "invite": "p2pmed.node.joining.invitations",
+    "join": "p2pmed.node.joining.joining",
     "open_node": "p2pmed.node.node",
 }
 """Where a public name lives; it is imported when it is first used."""

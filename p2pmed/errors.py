@@ -10,6 +10,7 @@ it never carries a key, a name or a diagnosis.
     │   ├── InvalidTransaction   a field of a transaction breaks its type's rule
     │   ├── ConfigError          a file, a form or a command line
     │   │   └── InUse            another process has the file
+    │   ├── CommandFailed        a state machine's command raised, and changed nothing
     │   ├── Locked               the keystore is locked, or the passphrase is wrong
     │   └── Denied               no grant gives this reader the key
     ├── RemoteProtocolError      a peer's fault: drop the channel, keep the node
@@ -33,6 +34,7 @@ from typing import Final
 from p2pmed.sentences import Sentence, error_text, say
 
 __all__ = [
+    "CommandFailed",
     "ConfigError",
     "CredentialError",
     "DecodeError",
@@ -97,6 +99,13 @@ class InUse(ConfigError):
 
 class Locked(LocalProtocolError):
     """The keystore is locked, or the passphrase does not open it."""
+
+
+class CommandFailed(LocalProtocolError):
+    """A command of a ``Machine`` raised, and changed nothing.
+
+    Raise it in a command to give the caller a reason; of other errors only the class is told.
+    """
 
 
 class Denied(LocalProtocolError):

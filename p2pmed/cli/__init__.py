@@ -29,6 +29,7 @@ __all__ = ["add_all", "build_parser", "main"]
 
 FAMILIES: Final = {
     "network": ("network", "init", "enrol"),
+    "invite": ("invite",),
     "run": ("run",),
     "service": ("service",),
     "staff": ("unlock", "lock", "staff"),

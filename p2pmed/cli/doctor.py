@@ -40,6 +40,7 @@ from p2pmed.cli.session import (
 from p2pmed.errors import P2pmedError, counted
 from p2pmed.functions.columns import size_text, utc_text
 from p2pmed.node.mesh_words import waits_told
+from p2pmed.storage.files import NO_MEDICINE, open_passphrase
 
 ROOM_FAIL_BYTES: Final = 64 * 1024 * 1024
 ROOM_WARN_BYTES: Final = 512 * 1024 * 1024
@@ -158,6 +159,8 @@ def _node(patient: Patient) -> Iterator[Line]:
 
 
 def _recovery(patient: Patient) -> Iterator[Line]:
+    if (patient.home / NO_MEDICINE).exists():
+        return
     if (patient.status or ask_status(patient.parsed))["recoverable"]:
         yield Line("recovery", OK, "the recovery words were shown: is the paper still there?")
     else:
@@ -183,6 +186,10 @@ def _backup(patient: Patient) -> Iterator[Line]:
 def _keystore(patient: Patient) -> Iterator[Line]:
     from p2pmed.node.home.setup import load_keys
 
+    if open_passphrase(patient.home):
+        load_keys(patient.home, passphrase_of(patient.parsed))
+        yield Line("keystore", OK, "it has no passphrase: whoever reads the folder has the keys")
+        return
     given = patient.parsed.passphrase_file or os.environ.get(PASSPHRASE_VARIABLE)
     if not given:
         yield Line(

@@ -64,7 +64,7 @@ async def _pages(node: Node) -> AsyncIterator[int]:
     """The port of the HTTP server, or 0 if there is none: the node does its work all the same."""
     async with AsyncExitStack() as stack:
         bound = 0
-        if port := node.desk.settings.web:
+        if node.has_medicine and (port := node.desk.settings.web):
             from p2pmed.web.server import serve_http
 
             try:
@@ -106,6 +106,7 @@ async def _run(parsed: argparse.Namespace) -> str:
         passphrase=passphrase,
         unlock=not parsed.locked,
         apart=True,
+        commands=False,
         idle_s=parsed.idle or None,
         patience_s=0 if await is_served(home) else STARTING_S_MAX,
     )
@@ -119,9 +120,10 @@ async def _run(parsed: argparse.Namespace) -> str:
         serve_control(node, home),
         _pages(node) as web,
     ):
-        node.updates.on_restart = again.set
+        if node.has_medicine:
+            node.updates.on_restart = again.set
         note(home, Standing.RUNS)
-        locked = not node.sessions.unlocked
+        locked = node.has_medicine and not node.sessions.unlocked
         ready = {"ready": True, "device": node.key.hex(), "port": node.port, "locked": locked}
         ready |= {"web": web} if web else {}
         said = ready_line(
@@ -143,7 +145,7 @@ async def _until_told(node: Node, *events: asyncio.Event) -> None:
     from p2pmed.node.home.updates.turns import keep_telling
 
     with node.sessions.unattended():  # a task takes the context in which it was made
-        telling = asyncio.ensure_future(keep_telling(node))
+        telling = asyncio.ensure_future(keep_telling(node) if node.has_medicine else node.ended())
     ended = asyncio.ensure_future(node.ended())
     waiting: set[asyncio.Future[Any]] = {asyncio.ensure_future(each.wait()) for each in events}
     try:

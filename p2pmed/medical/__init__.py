@@ -39,6 +39,7 @@ if TYPE_CHECKING:
         ProductPublish,
     )
     from p2pmed.medical.insurance.claims.late_claims import ClaimWithdraw, DatedClaim
+    from p2pmed.medical.patient.registration.following import Followed
     from p2pmed.medical.ports import Records
     from p2pmed.medical.record.case_keys import Attachment as ConsultAttachment
     from p2pmed.medical.record.consent import AccessGrant, AccessRevoke, AccessRotate, Purpose
@@ -144,6 +145,7 @@ __all__ = [
     "Encounter",
     "Finding",
     "Fitness",
+    "Followed",
     "GiftFact",
     "GiftKind",
     "Identifier",
@@ -220,13 +222,7 @@ __getattr__ = on_demand(globals())
 
 
 _KINDS_IN: Final = (
-    "p2pmed.mesh.membership",
-    "p2pmed.mesh.held_logs",
-    "p2pmed.mesh.late_machine",
-    "p2pmed.mesh.merging",
-    "p2pmed.mesh.time_reset",
     "p2pmed.medical.record.records",
-    "p2pmed.mesh.files",
     "p2pmed.medical.record.disputes",
     "p2pmed.medical.record.consent",
     "p2pmed.medical.record.delegation",
@@ -242,18 +238,8 @@ _KINDS_IN: Final = (
     "p2pmed.medical.record.blind_index",
     "p2pmed.medical.record.links",
     "p2pmed.medical.record.matching",
-    "p2pmed.mesh.qualifications",
-    "p2pmed.mesh.retirements",
-    "p2pmed.mesh.discrepancies",
-    "p2pmed.mesh.county",
-    "p2pmed.mesh.evidence",
-    "p2pmed.mesh.seat_changes",
-    "p2pmed.mesh.rule_changes",
-    "p2pmed.mesh.elections",
-    "p2pmed.mesh.first_elections",
-    "p2pmed.mesh.programs",
 )
-"""Modules with the ``KINDS`` of the mesh and the record; each function names its own."""
+"""Modules with the ``KINDS`` of the record; each function names its own."""
 
 
 @cache
@@ -267,6 +253,8 @@ def medical_registry() -> Registry:
 def kinds() -> tuple[Kind[Any], ...]:
     """All transaction types that come with p2pmed."""
     from p2pmed.medical.functions import functions
+    from p2pmed.mesh.kinds import mesh_kinds
 
     shared = (kind for name in _KINDS_IN for kind in import_module(name).KINDS)
-    return (*shared, *(kind for each in functions() for kind in each.transaction_types()))
+    declared = (kind for each in functions() for kind in each.transaction_types())
+    return (*mesh_kinds(), *shared, *declared)

@@ -6,16 +6,14 @@ and documents them. The clock, randomness and this device's own rows are on ``de
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncGenerator, Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
+from p2pmed.functions.ports import Ledger, Writing
+
 if TYPE_CHECKING:
-    from p2pmed.aio.receipts import FinalPlace, Receipt
     from p2pmed.functions.function import Function
-    from p2pmed.identity.keys import DeviceKeys
-    from p2pmed.ledger.drafts import Draft, LocalRows
-    from p2pmed.ledger.state import Readable
+    from p2pmed.functions.upkeep import Upkeep
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
@@ -39,58 +37,17 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import Timelines
     from p2pmed.medical.record.access.opening import Opener
     from p2pmed.medical.record.access.people import People
-    from p2pmed.medical.record.access.upkeep import Upkeep
-    from p2pmed.medical.record.typed import Clinical
     from p2pmed.medical.supply.drugs.service import Drugs
     from p2pmed.medical.supply.medicines.service import Medicines
     from p2pmed.node.arrivals import Arrivals
-    from p2pmed.node.desk import NodeDesk
+    from p2pmed.node.news import Happening
     from p2pmed.node.sessions import Sessions
     from p2pmed.node.tokens import Tokens
     from p2pmed.node.views.service import Views
     from p2pmed.sync.attachments.events import AttachmentEvent
-    from p2pmed.wire.codec import Wire
 
 
-class Ledger(Protocol):
-    """Read access to transactions and to the state."""
-
-    desk: NodeDesk
-
-    @property
-    def key(self) -> bytes: ...
-    @property
-    def network(self) -> bytes: ...
-    @property
-    def ledger(self) -> bytes | None: ...
-    def state(self) -> Readable: ...
-    async def catch_up(self) -> None: ...
-    def find(self, entry_id: bytes) -> Entry | None: ...
-    def body(self, entry: Entry) -> Wire | None: ...
-    def receipt(self, entry_id: bytes) -> Receipt: ...
-    def final_place(self, entry: Entry) -> FinalPlace | None: ...
-    def final_height(self, entry: Entry) -> int | None: ...
-
-
-class Writing(Ledger, Protocol):
-    """Read access, and submitting transactions in this device's name."""
-
-    @property
-    def keys(self) -> DeviceKeys: ...
-    async def submit(
-        self,
-        body: Wire | Clinical,
-        *,
-        patient: bytes = b"",
-        refs: Sequence[bytes] = (),
-        actor: bytes = b"",
-    ) -> Receipt: ...
-    async def submit_drafts(
-        self, drafts: Sequence[Draft], *, local: LocalRows | None = None
-    ) -> list[Receipt]: ...
-    @property
-    def heard(self) -> asyncio.Event: ...
-    async def news(self, heard: asyncio.Event) -> bool: ...
+__all__ = ["Ledger", "Records", "Writing"]
 
 
 class Records(Writing, Protocol):
@@ -135,4 +92,5 @@ class Records(Writing, Protocol):
         @property
         def resources(self) -> Index: ...
         async def ask_files(self, make: Callable[[int], AttachmentEvent]) -> None: ...
+        def events(self, *, cursor: bytes | None = None) -> AsyncGenerator[Happening, None]: ...
         def context_of(self, function: Function) -> Any: ...

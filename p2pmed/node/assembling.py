@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from p2pmed.aio.clock import SystemClock, SystemEntropy, system_rng
-from p2pmed.errors import RottenRow, StorageError
+from p2pmed.errors import ConfigError, RottenRow, StorageError
 from p2pmed.functions.function import Function
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
@@ -20,15 +20,16 @@ from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.core.attaching import is_told
 from p2pmed.node.core.own_log import shows
+from p2pmed.node.core.record_rules import RecordRules
 from p2pmed.node.core.replica import MUTED, Identity, Replica
 from p2pmed.node.core.vote_keys import forget_votes
 from p2pmed.node.functions import all_functions, forget
 from p2pmed.node.home.config import Config, read_config
-from p2pmed.node.home.kinds import discovered_kinds, each_once
+from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
 from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
 from p2pmed.node.shell import Shell
-from p2pmed.storage.files import replace_file
+from p2pmed.storage.files import NO_MEDICINE, replace_file
 from p2pmed.storage.home import Home, HomeFile
 from p2pmed.storage.shelf import FOLDER, Shelf
 from p2pmed.values import Value
@@ -103,9 +104,7 @@ async def _parts(
     functions: tuple[Function, ...],
     config: Config | None,
 ) -> Parts:
-    from p2pmed.medical import kinds as medical_kinds
-    from p2pmed.node.shredding import medical_rules
-
+    medicine = has_medicine(folder)
     settings = config or read_config(opened.read(HomeFile.CONFIG))
     identity = await _identity(opened, folder, keys)
     world = World(
@@ -116,7 +115,9 @@ async def _parts(
         network=None,
     )
     declared = (kind for each in functions for kind in each.transaction_types())
-    registry = Registry([*medical_kinds(), *each_once(*discovered_kinds(), *declared, *kinds)])
+    registry = Registry(
+        each_once(*built_in_kinds(medicine=medicine), *discovered_kinds(), *declared, *kinds)
+    )
     shelf = await asyncio.to_thread(Shelf, folder / FOLDER)
     shelf.settle(partial(is_told, opened.disk))
 
@@ -130,10 +131,7 @@ async def _parts(
             policy=settings.mesh,
             files=shelf,
             attachments=settings.attachments,
-            records=medical_rules(
-                partial(forget, (*all_functions(), *functions)),
-                lambda patient: all(erase(patient) for erase in views),
-            ),
+            records=_medical_rules(functions, views) if medicine else RecordRules(),
         )
 
     opened.disk.mark()
@@ -152,6 +150,34 @@ async def _parts(
         begin=begin,
         views=views,
     )
+
+
+def _medical_rules(
+    functions: tuple[Function, ...], views: list[Callable[[bytes], bool]]
+) -> RecordRules:
+    from p2pmed.node.shredding import medical_rules
+
+    return medical_rules(
+        partial(forget, (*all_functions(), *functions)),
+        lambda patient: all(erase(patient) for erase in views),
+    )
+
+
+def choose_medicine(opened: Home, wanted: bool | None) -> bool:
+    """Whether the home has medicine; one that has written nothing yet may go without.
+
+    Raises ``ConfigError`` for any other change: a node without medicine would not erase records.
+    """
+    has = has_medicine(opened.path)
+    if wanted is None or wanted == has:
+        return has
+    if wanted or opened.disk.scan(Space.ENTRY, b"", b"\xff" * 64, limit=1):
+        raise ConfigError(
+            "a home keeps the choice of its first run: with or without medicine",
+            hint="leave out `medicine=`, or make another home",
+        )
+    replace_file(opened.path / NO_MEDICINE, b"")
+    return False
 
 
 async def _identity(opened: Home, folder: Path, keys: DeviceKeys) -> Identity:

@@ -13,10 +13,12 @@ from operator import attrgetter
 from typing import Any, Final
 
 from p2pmed.functions.function import Function
-from p2pmed.medical.ports import Records
-from p2pmed.node.ports import Operator
+from p2pmed.functions.hooks import load
 
-PROTOCOLS: Final[dict[str, type]] = {"records": Records, "machine": Operator}
+PROTOCOLS: Final = {
+    "records": "p2pmed.medical.ports:Records",
+    "machine": "p2pmed.node.ports:Operator",
+}
 """By the value of ``Function.context``."""
 
 
@@ -44,7 +46,7 @@ def members(context: str) -> frozenset[str]:
     """Names that a context offers without ``needs``."""
     return frozenset(
         name
-        for each in PROTOCOLS[context].__mro__
+        for each in load(PROTOCOLS[context]).__mro__
         for name in (*vars(each), *vars(each).get("__annotations__", ()))
         if not name.startswith("_")
     )
@@ -54,4 +56,4 @@ def members(context: str) -> frozenset[str]:
 def context_class(context: str) -> type[Context]:
     """A ``Context`` with a property for each member, which is faster than ``__getattr__``."""
     passed = {name: property(attrgetter(f"_whole.{name}")) for name in members(context)}
-    return type(PROTOCOLS[context].__name__, (Context,), {"__slots__": (), **passed})
+    return type(load(PROTOCOLS[context]).__name__, (Context,), {"__slots__": (), **passed})

@@ -60,10 +60,7 @@ class NodeDesk:
     """Each method says in ``functions/desk.py`` what it is for."""
 
     def __init__(self, node: Node) -> None:
-        from p2pmed.medical.clinic_time import ClinicDays
-
         self._node = node
-        self._days = ClinicDays(node)
 
     @property
     def logs(self) -> Logs:
@@ -158,10 +155,12 @@ class NodeDesk:
     shelf: Shelf
     """Where the files of attachments are."""
 
-    @property
+    @cached_property
     def days(self) -> ClinicDays:
         """By this machine's clock and zone."""
-        return self._days
+        from p2pmed.medical.clinic_time import ClinicDays
+
+        return ClinicDays(self._node)
 
     @property
     def key(self) -> bytes:
@@ -178,7 +177,7 @@ class NodeDesk:
 
     def now_ms(self) -> int:
         """For whoever asks now."""
-        return max(0, self._node.opener.now_ms())
+        return max(0, self.news_ms() or 0, self.clock.wall_ms())
 
     def news_ms(self) -> int | None:
         """By its newest block."""

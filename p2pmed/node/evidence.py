@@ -8,11 +8,11 @@ from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
+from p2pmed.functions.asked import local_path
 from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.ledger.evidence import EVIDENCE_BYTES_MAX, Case, check_evidence, decode_evidence
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, cases
 from p2pmed.node import words
 from p2pmed.node.ports import Machine

@@ -184,6 +184,12 @@ read and write files of its machine, or say who may open records.
 """
 
 
+ENGINE: Final = frozenset(
+    {"backups", "clock", "evidence", "itself", "mesh", "nearby", "roots", "rows", "storage"}
+)
+"""The services that a node without medicine has, by attribute."""
+
+
 def functions() -> Iterator[Function]:
     """Those of p2pmed itself, in the order in which help and pages list them."""
     from p2pmed.medical.functions import functions as medical_functions
@@ -192,10 +198,17 @@ def functions() -> Iterator[Function]:
     yield from OWN
 
 
-def all_functions() -> Iterator[Function]:
+def all_functions(*, medicine: bool = True) -> Iterator[Function]:
     """Those too that are offered by command and in Python only."""
-    yield from functions()
-    yield from AT_HOME
+    if medicine:
+        yield from (*functions(), *AT_HOME)
+    else:
+        yield from (each for each in (*OWN, *AT_HOME) if each.attribute in ENGINE)
+
+
+def no_medicine() -> ConfigError:
+    """Why a node without medicine refuses something."""
+    return ConfigError("this node runs without medicine")
 
 
 def not_offered(name: str) -> ConfigError:

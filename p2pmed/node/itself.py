@@ -14,7 +14,6 @@ from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
-from p2pmed.medical.oversight.discrepancies.service import things_named
 from p2pmed.node.core.pruning import keepers
 from p2pmed.node.lookup import find_entry_id
 from p2pmed.sentences import say
@@ -91,6 +90,8 @@ class Itself:
 
         Its envelope and the packs or visits that it names are told, never a sealed body's contents.
         """
+        from p2pmed.medical.oversight.discrepancies.service import things_named
+
         entry_id = find_entry_id(self._node, id)
         if (absent := self._absent(entry_id)) is not None:
             return absent

@@ -16,6 +16,7 @@ from collections.abc import AsyncGenerator, Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from p2pmed.engine import Instant
+from p2pmed.mesh.membership import member
 from p2pmed.node.core.events import Alarm
 from p2pmed.values import Mutable, Value
 
@@ -37,6 +38,8 @@ class Neighbour(Value, kw_only=True):
     name: str = ""
     """As its credential names it."""
     roles: tuple[str, ...] = ()
+    box_key: bytes = b""
+    """Its encryption key (32 bytes), by which it is given access to a patient's record."""
     address: str = ""
     """``host:port`` if this node dialled it, its host if it dialled us."""
     found_by: str = ""
@@ -124,6 +127,7 @@ class Neighbours:
                     device=view.peer,
                     name=known.name if known else "",
                     roles=tuple(known.roles) if known else (),
+                    box_key=known.box_key if known else b"",
                     address=link.address,
                     found_by=node.inner.shell.finder.found_by(view.peer),
                     up_ms=link.up_ms,
@@ -140,6 +144,16 @@ class Neighbours:
                 )
             )
         return found
+
+    async def first(self) -> Neighbour:
+        """Wait until a peer is connected and its log is here; the longest connected one."""
+        node = self._node
+        while True:
+            node.inner.refuse_if_stopped()
+            for peer in self.now():
+                if member(node.state(), peer.device) is not None:
+                    return peer
+            await asyncio.wait({node.inner.shell.stopped}, timeout=LOOK_S / 5)
 
     def hear(self, alarm: Alarm) -> None:
         """Internal: pass an alarm on to the subscribers of ``events``."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any, Final, Literal
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar
 
 from p2pmed.aio.receipts import Waiters
 from p2pmed.errors import ConfigError
@@ -21,6 +22,8 @@ from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.node.node import Node
+
+T = TypeVar("T")
 
 QUEUE_MAX: Final = 10_000
 """Happenings kept for one slow reader of ``events``; beyond it, it is told that it missed some."""
@@ -62,10 +65,8 @@ class News:
         wanted = tuple(kinds) if kinds is not None else None
         for each in wanted or ():
             self._check_kind(each)
-        unread, queue = Unread(self._node.inner.replica, cursor), deque[Happening]()
-        self._readers.append(unread)
-        self._listeners.append(queue)
-        try:
+        queue = deque[Happening]()
+        with self.reading(cursor) as unread, _among(self._listeners, queue):
             while True:
                 heard = self.heard  # taken first: what happens while the reader works is not lost
                 for entry in unread:
@@ -82,9 +83,10 @@ class News:
                         yield replace(happening, cursor=here)
                 if not await self.after(heard):
                     return
-        finally:
-            self._listeners.remove(queue)
-            self._readers.remove(unread)
+
+    def reading(self, cursor: bytes | None) -> AbstractContextManager[Unread]:
+        """A reader of stored transactions, from ``cursor`` or from now on, while the block runs."""
+        return _among(self._readers, Unread(self._node.inner.replica, cursor))
 
     def _check_kind(self, wanted: object) -> None:
         """Raises ``ConfigError`` for a class that no transaction has: it would never come."""
@@ -93,8 +95,7 @@ class News:
             name = getattr(wanted, "__name__", type(wanted).__name__)
             raise ConfigError(
                 say("{0} is not a registered transaction type", name),
-                hint="clinical facts arrive sealed, as RecordAdd: follow that, and read them "
-                "with node.patients.timeline",
+                hint="clinical facts arrive sealed: use node.patients.follow",
             )
 
     async def after(self, heard: asyncio.Event) -> bool:
@@ -121,7 +122,8 @@ class News:
                 self._waiters.moved(lane)
                 return
             case node_events.FileGrown():
-                self._node.attachments.on_grown()
+                if self._node.has_medicine:
+                    self._node.attachments.on_grown()
                 return
             case node_events.EntriesStored(entries):
                 for hear in self.stored:
@@ -164,3 +166,13 @@ class News:
                 queue.clear()
                 queue.append(Happening(what="alarm", text="missed: this reader is too slow"))
             queue.append(happening)
+
+
+@contextmanager
+def _among(items: list[T], item: T) -> Iterator[T]:
+    """Keep ``item`` in ``items`` while the block runs; by identity, as empty queues are equal."""
+    items.append(item)
+    try:
+        yield item
+    finally:
+        items[:] = [each for each in items if each is not item]

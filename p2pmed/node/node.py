@@ -16,14 +16,15 @@ from collections.abc import (
     Awaitable,
     Callable,
     Collection,
+    Coroutine,
     Iterable,
     Sequence,
 )
-from contextlib import asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from operator import attrgetter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, cast
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from p2pmed.aio.receipts import FinalPlace, Receipt
 from p2pmed.discovery.events import Source
@@ -36,6 +37,8 @@ from p2pmed.errors import (
     RottenRow,
 )
 from p2pmed.functions.function import Function
+from p2pmed.functions.references import references
+from p2pmed.functions.upkeep import Upkeep
 from p2pmed.identity.keys import DeviceKeys, short_id
 from p2pmed.kinds.fields import check_fields, check_types
 from p2pmed.kinds.registry import Kind
@@ -46,11 +49,19 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
 from p2pmed.node.arrivals import Arrivals
-from p2pmed.node.assembling import Parts, assembled
+from p2pmed.node.assembling import Parts, assembled, choose_medicine
 from p2pmed.node.core import events as node_events
 from p2pmed.node.core.barriers import Unconfirmed
 from p2pmed.node.desk import NodeDesk
-from p2pmed.node.functions import all_functions, functions, installed_functions, not_offered
+from p2pmed.node.functions import (
+    ENGINE,
+    OWN,
+    all_functions,
+    functions,
+    installed_functions,
+    no_medicine,
+    not_offered,
+)
 from p2pmed.node.home.config import DEFAULT_PORT, Config
 from p2pmed.node.home.daily_backup import keep_backing_up
 from p2pmed.node.home.earlier_logs import former_logs
@@ -81,10 +92,12 @@ if TYPE_CHECKING:
     from p2pmed.medical.exchange.fhir_files.exchange import Exports, Imports
     from p2pmed.medical.exchange.resources.index import Index
     from p2pmed.medical.record.typed import Clinical
+    from p2pmed.mesh.own_machine import Machine
     from p2pmed.node.clocks import Clocks
     from p2pmed.node.core.replica import Replica
     from p2pmed.node.evidence import Evidence
     from p2pmed.node.home.updates.service import Updates
+    from p2pmed.node.joining.topics import Topic
     from p2pmed.node.meshes import Meshes
     from p2pmed.node.pages import Pages
     from p2pmed.node.shell import Shell
@@ -94,9 +107,11 @@ if TYPE_CHECKING:
 
 __all__ = ["Happening", "Node", "open_node"]
 
+M = TypeVar("M", bound="Machine[Any]")
+
 MOVED = ("replica", "shell", "waiters", "world")
 """Attributes of version 0.1.0 that are now on ``node.inner``; they still work, and warn."""
-PARTS = ("arrivals", "ask_files", "context_of", "functions", "resources", "root_news")
+PARTS = ("arrivals", "ask_files", "context_of", "events", "functions", "resources", "root_news")
 """What a built-in function may name in its ``needs``, beside services."""
 RESTS_S = 0.01
 """Between looks at a ledger that executes what was imported."""
@@ -145,29 +160,33 @@ class Node(MedicalServices):
         shelf: Shelf,
         functions: tuple[Function, ...] = (),
         sessions_of: Callable[[Node], Sessions] = Sessions,
+        medicine: bool = True,
     ) -> None:
-        from p2pmed.medical.record.access.opening import Opener
-        from p2pmed.medical.record.access.people import People
-        from p2pmed.medical.record.access.upkeep import Upkeep
-        from p2pmed.node.views.service import Views
-
+        self.has_medicine = medicine
+        """Whether it has the medical types and services."""
         self.desk = NodeDesk(self)
         self.inner = inner = Inner(self, shell_of, replica, world)
         self.desk.shelf = shelf
         self.functions = functions
-        self._built_in = {each.attribute: each for each in all_functions()}
+        self._built_in = {each.attribute: each for each in all_functions(medicine=medicine)}
         declared = (*self._built_in.values(), *self.functions)
         self._declared = {name: each for each in declared for name in each.attributes}
         self._services: dict[Function, Any] = {}
+        self._machines: dict[type, object] = {}
         self.sessions = sessions_of(self)
-        self.opener = Opener(self)
-        self.views = Views(self)
         self.neighbours = Neighbours(self)
-        self.people = People(self)
-        self.arrivals = Arrivals(self)
+        if medicine:
+            from p2pmed.medical.record.access.opening import Opener
+            from p2pmed.medical.record.access.people import People
+            from p2pmed.node.views.service import Views
+
+            self.opener = Opener(self)
+            self.views = Views(self)
+            self.people = People(self)
+            self.arrivals = Arrivals(self)
         self.root_news = Upkeep(self, "roots.retire")
         for function in self._built_in.values():
-            if not function.on_demand:
+            if medicine and not function.on_demand:
                 self._service_of(function)
         inner.news.stored = (*self._hooks(attrgetter("hears")), self.root_news.heard)
 
@@ -181,7 +200,10 @@ class Node(MedicalServices):
             built_in = vars(self).get("_built_in", {}).values()
             function = next((each for each in built_in if name in each.attributes), None)
             if function is None or name not in ATTRIBUTES:
-                raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+                without = "" if vars(self).get("has_medicine", True) else " without medicine"
+                raise AttributeError(
+                    f"{type(self).__name__!r} object{without} has no attribute {name!r}"
+                )
             return self._service_of(function)
 
     def _service_of(self, function: Function) -> Any:
@@ -315,9 +337,8 @@ class Node(MedicalServices):
         its last reserve a full disk takes revocations only), ``StorageError`` (the disk failed; the
         node stops). Cancelled: the outcome is unknown.
         """
-        from p2pmed.medical.record.access.following import references
-        from p2pmed.medical.record.typed_fields import check_patient
-
+        if not self.has_medicine and (patient or hasattr(body, "to_fhir")):
+            raise no_medicine()
         if not isinstance(body, Wire):
             if not hasattr(body, "to_fhir"):
                 raise InvalidTransaction(
@@ -330,6 +351,8 @@ class Node(MedicalServices):
             # The program that made it answers for its dates; ``patients.add`` asks about them.
             return await self.patients.add(body, clock_behind=True)
         if patient:
+            from p2pmed.medical.record.typed_fields import check_patient
+
             check_patient(patient, "patient")
         refs = await references(self, body, patient, refs)
         draft = Draft(body=body, subject=patient, refs=tuple(refs), actor=actor)
@@ -406,12 +429,44 @@ class Node(MedicalServices):
         """What programs and pages may ask of this node: the functions that its place needs, those
         that its settings name, and those of applications.
         """
-        return (*filter(self._is_offered, functions()), *self.functions)
+        own = (
+            functions() if self.has_medicine else (each for each in OWN if each.attribute in ENGINE)
+        )
+        return (*filter(self._is_offered, own), *self.functions)
 
     def _is_offered(self, function: Function) -> bool:
         replica = self.inner.replica
         own = replica.trust.opener(replica.identity.chain, self.key)
         return function.is_offered(own.roles if own else (), self.inner.shell.config.functions)
+
+    # --- topics and state machines ------------------------------------------------------------
+
+    def topic(self, name: str) -> Topic:
+        """A durable stream of messages. Raises ``ConfigError`` if this node has no topics."""
+        from p2pmed.node.joining.topics import Topic
+
+        return Topic(self, name)
+
+    def machine(self, machine: type[M]) -> M:
+        """The replicated state machine of this class, whose commands are awaited.
+
+        A command returns its result once it is final, and waits while there is no quorum. A
+        cancelled one may still be run later. Raises ``ConfigError`` if the class is not registered.
+        """
+        from p2pmed.node.joining.machines import bind
+
+        if machine not in self._machines:
+            self._machines[machine] = bind(self, machine)
+        return cast("M", self._machines[machine])
+
+    async def close_invitation(self) -> Receipt:
+        """Let nobody else join; members stay. Raises ``ConfigError`` if this home has none open."""
+        from p2pmed.node.joining.invitations import closed, closing
+
+        home = self.sessions.folder
+        receipt = await self.submit(closing(home))
+        closed(home)
+        return receipt
 
     # --- meshes and ledgers -------------------------------------------------------------------
 
@@ -733,6 +788,8 @@ ATTRIBUTES = frozenset({*Node.__annotations__, *MedicalServices.__annotations__}
 
 
 def _sessions(folder: Path, apart: bool, idle_s: float | None, node: Node) -> Sessions:
+    if not node.has_medicine:
+        return Sessions(node, home=folder)
     from p2pmed.medical.record.vault.face import inside
     from p2pmed.node.vault.child import spawn
 
@@ -740,7 +797,9 @@ def _sessions(folder: Path, apart: bool, idle_s: float | None, node: Node) -> Se
     return Sessions(node, home=folder, vault=vault, idle_s=idle_s)
 
 
-def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], parts: Parts) -> Node:
+def _node(
+    own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], medicine: bool, parts: Parts
+) -> Node:
     node = Node(
         parts.shell,
         replica=parts.replica,
@@ -748,8 +807,10 @@ def _node(own: tuple[Function, ...], sessions_of: Callable[[Node], Sessions], pa
         shelf=parts.shelf,
         functions=own,
         sessions_of=sessions_of,
+        medicine=medicine,
     )
-    parts.views.append(node.views.erase)
+    if medicine:
+        parts.views.append(node.views.erase)
     return node
 
 
@@ -767,6 +828,8 @@ async def open_node(
     apart: bool = False,
     idle_s: float | None = None,
     patience_s: float = 0,
+    medicine: bool | None = None,
+    commands: bool = True,
 ) -> AsyncIterator[Node]:
     """Open the node whose home is the folder ``home``, and run it until the block ends.
 
@@ -774,6 +837,9 @@ async def open_node(
     those of installed applications are found anyway. ``config`` overrides ``p2pmed.toml``.
     ``app`` is an ``aiohttp.web.Application`` of yours, not yet started, on whose port peers shall
     connect. ``network=False`` works on the disk only.
+
+    ``medicine=False`` at a home's first run leaves out all medical types and services, for good.
+    With ``commands`` a node that is on the network answers ``p2pmed status`` and the others.
 
     With ``unlock`` records are open from the start if ``passphrase`` also opens the staff member
     that was made with the home; without it, or where there is none, ``node.sessions.unlock``
@@ -784,20 +850,19 @@ async def open_node(
     Raises ``ConfigError`` (no home, in use, a port taken, a wrong setting), ``Locked`` (the
     passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
     """
-    from p2pmed.node.views.leftovers import delete_leftovers
-
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
     sessions_of = partial(_sessions, folder, apart, idle_s)
 
     async with open_home(folder, patience_s=patience_s) as opened:
         declared = (*installed_functions(), *functions)
-        make = partial(_node, declared, sessions_of)
+        medicine = choose_medicine(opened, medicine)
+        make = partial(_node, declared, sessions_of, medicine)
         node = await assembled(make, opened, folder, keys, kinds, declared, config)
         if app is not None:
             node.inner.shell.links.attach(app)
         try:
-            if unlock:
+            if unlock and medicine:
                 await node.sessions.unlock_default(passphrase)
             await keep_state(node, opened.disk)
             async with (
@@ -805,13 +870,27 @@ async def open_node(
                 _keeping(node, folder, network=network),
                 _watching(node),
             ):
-                await delete_leftovers(node, folder)
-                await node.views.finish_erasures()
-                yield node
+                if medicine:
+                    await _finish_erasures(node, folder)
+                async with _answering(node, folder) if commands and network else nullcontext():
+                    yield node
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
         finally:
             _shut(node, folder)
+
+
+async def _finish_erasures(node: Node, folder: Path) -> None:
+    from p2pmed.node.views.leftovers import delete_leftovers
+
+    await delete_leftovers(node, folder)
+    await node.views.finish_erasures()
+
+
+def _answering(node: Node, folder: Path) -> AbstractAsyncContextManager[None]:
+    from p2pmed.web.control import serve_embedded
+
+    return serve_embedded(node, folder)
 
 
 def _shut(node: Node, folder: Path) -> None:
@@ -820,7 +899,8 @@ def _shut(node: Node, folder: Path) -> None:
         (folder / MARK).touch()
     node.sessions.lock("the node is closed")
     node.sessions.closed = True
-    node.views.close()
+    if node.has_medicine:
+        node.views.close()
     with suppress(P2pmedError):
         node.last_status = {**node.status(), "running": False}
     node.inner.on_stopped(LocalProtocolError("the node is closed"))
@@ -840,22 +920,17 @@ async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[
     """Keys turn and late records are sealed again while the node runs; opened for one question (no
     network), it writes what it is asked to only.
     """
-    from p2pmed.medical.exchange.resources.keeping import keep_index
+    chores: list[Callable[[], Coroutine[Any, Any, None]]] = []
+    if network:
+        chores += node._hooks(attrgetter("tasks"))
+        chores.append(partial(keep_pruning, node))
+        chores.append(partial(keep_backing_up, folder))
+        chores.append(partial(keep_retirements, node, folder))
+    if network and node.has_medicine:
+        from p2pmed.medical.exchange.resources.keeping import keep_index
 
+        chores = [node.arrivals.keep, node.views.keep, *chores, partial(keep_index, node)]
     with node.sessions.unattended():  # a task takes the context in which it was made
-        chores = (
-            (
-                node.arrivals.keep,
-                node.views.keep,
-                *node._hooks(attrgetter("tasks")),
-                partial(keep_pruning, node),
-                partial(keep_backing_up, folder),
-                partial(keep_retirements, node, folder),
-                partial(keep_index, node),
-            )
-            if network
-            else ()
-        )
         keeping = [asyncio.create_task(chore()) for chore in chores]
     try:
         yield

@@ -20,8 +20,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
-from p2pmed.medical.patient.search.naming import telling_whom
-from p2pmed.node.functions import all_functions
+from p2pmed.node.functions import all_functions, no_medicine
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import allowed_for, require_role
 
@@ -40,12 +39,14 @@ def operations() -> Mapping[str, Operation]:
 
 def operation_of(node: Node, name: str) -> Operation:
     """What ``name`` means at this node. Raises ``ConfigError`` if it means nothing."""
-    found = operations().get(name)
-    for function in node.functions if found is None else ():
-        found = found or dict(operations_of(function)).get(name)
-    if found is None:
-        raise ConfigError("no such operation", hint="the running node may be older")
-    return found
+    for function in (*all_functions(medicine=node.has_medicine), *node.functions):
+        if name.startswith(f"{function.name}.") and (
+            found := dict(operations_of(function)).get(name)
+        ):
+            return found
+    if not node.has_medicine:
+        raise no_medicine()
+    raise ConfigError("no such operation", hint="the running node may be older")
 
 
 def operations_of(function: Function) -> Iterator[tuple[str, Operation]]:
@@ -61,7 +62,11 @@ async def carry_out(
     service = node.service(function.attribute)
     require_role(node.sessions, allowed_for(act))
     telling: AbstractContextManager[list[dict[str, str]]] = nullcontext([])
-    with telling_whom() if act.reads else telling as found:
+    if act.reads and node.has_medicine:
+        from p2pmed.medical.patient.search.naming import telling_whom
+
+        telling = telling_whom()
+    with telling as found:
         answer = await act.call(service, node.desk, arguments, report)
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says

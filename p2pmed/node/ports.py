@@ -9,13 +9,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
-from p2pmed.medical.ports import Records, Writing
+from p2pmed.functions.ports import Writing
 
 if TYPE_CHECKING:
     from p2pmed.ledger.genesis import Genesis
     from p2pmed.ledger.state import Readable
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.patient.attachments.service import Attachments
+    from p2pmed.medical.ports import Records
     from p2pmed.node.home.updates.service import Updates
     from p2pmed.node.inner import Inner
     from p2pmed.node.neighbours import Neighbours
@@ -27,6 +28,7 @@ class Machine(Writing, Protocol):
     """The node's own parts: for sticks, updates, meshes and whatever tells how it is."""
 
     inner: Inner
+    has_medicine: bool
     sessions: Sessions
     neighbours: Neighbours
 
@@ -41,8 +43,10 @@ class Machine(Writing, Protocol):
     def status(self) -> dict[str, Any]: ...
 
 
-class Viewed(Machine, Records, Protocol):
-    """And its records: for the views, which are derived from both."""
+if TYPE_CHECKING:
+
+    class Viewed(Machine, Records, Protocol):
+        """And its records: for the views, which are derived from both."""
 
 
 class Operator(Machine, Protocol):

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import LocalProtocolError
+from p2pmed.functions.asked import local_path
 from p2pmed.functions.columns import utc_text
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.kinds.reasons import meaning_of
 from p2pmed.medical.oversight.cases.proof import PROOF_BYTES_MAX, Checked, Standing, check_proof
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.node import words
 from p2pmed.node.home.setup import read_retirements
 from p2pmed.node.itself import TransactionDigits

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError
+from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says, act
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.node import words
 from p2pmed.node.home.backup import copy_home, place_of
 from p2pmed.storage.report import Room, measure, sample
@@ -75,7 +75,7 @@ class Storage:
             "file": room.file,
             "free": room.free,
             "wal": room.wal,
-            "attachments": node.attachments.status()["held_bytes"],
+            "attachments": node.attachments.status()["held_bytes"] if node.has_medicine else 0,
             "entries": entries,
             "bytes_per_entry": round((room.file - room.free) / entries) if entries else 0,
             "prunable": {"entries": count, "bytes": size},

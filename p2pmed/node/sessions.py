@@ -438,7 +438,8 @@ class Sessions:
         return self.unlocked
 
     def _open(self, raw: bytes, words: str, pepper: bytes, by_pin: bool) -> tuple[Vault, Begun]:
-        assert self._vault_of is not None  # ``folder`` has looked
+        if self._vault_of is None:
+            raise ConfigError("this node runs without medicine")
         vault = self._vault_of()
         try:
             begun = vault.begin(raw, words, device=self._node.key, pepper=pepper, by_pin=by_pin)
@@ -566,7 +567,7 @@ class Sessions:
     @property
     def folder(self) -> Path:
         """The node's data folder. Raises ``ConfigError`` if this node has none."""
-        if self._home is None or self._vault_of is None:
+        if self._home is None:
             raise ConfigError("this node has no home in which staff could be")
         return self._home
 

@@ -26,8 +26,6 @@ import msgspec
 from p2pmed.errors import ConfigError, Denied, StorageError
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.stretching import CHARS_MAX
-from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
-from p2pmed.medical.record.searches import AuditSearch
 from p2pmed.node.functions import functions
 from p2pmed.node.home import staff_files
 from p2pmed.node.staff_roles import roles_at
@@ -350,10 +348,15 @@ class Tokens:
 def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
     """``local``, with the token that asks beside each announcement of a reading."""
     token = _asking.get()
+    if token is None:
+        return local
+    from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
+    from p2pmed.medical.record.searches import AuditSearch
+
     places = [
         at for at, each in enumerate(drafts) if isinstance(each.body, AuditRead | AuditSearch)
     ]
-    if token is None or not places:
+    if not places:
         return local
     told = msgspec.json.encode((token.name, token.maker))
     return lambda ids: [

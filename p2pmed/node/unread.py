@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 CURSOR_BYTES_MAX: Final = 8 * 1024 * 1024
 """Every log that a node may have, about 60 bytes each."""
 OWED_MAX: Final = 64
+BEGINNING: Final = cbor.encode([])
+"""The cursor before every transaction."""
 
 Bytes48 = Annotated[bytes, msgspec.Meta(min_length=48, max_length=48)]
 

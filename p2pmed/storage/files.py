@@ -25,12 +25,22 @@ FOLDER_MODE: Final = 0o700
 FILE_BYTES_MAX: Final = 4 * 1024 * 1024
 """Largest file of a home that is read whole; the manifest and keystore are far smaller."""
 
+NO_MEDICINE: Final = "no-medicine"
+NO_PASSPHRASE: Final = "no-passphrase"  # noqa: S105 (a file's name)
+OPEN_PASSPHRASE: Final = "this home has no passphrase"  # noqa: S105 (no secret)
+"""Only the folder's permissions protect the keys of a home that is sealed with it."""
+
 PROBE_BYTES: Final = 1024 * 1024
 """More than one write of SQLite: a disk that is short of room refuses it."""
 
 _FULL = {errno.ENOSPC, errno.EDQUOT}
 _NO_FLUSH = {errno.EINVAL, errno.ENOTSUP}
 _FORBIDDEN = {errno.EACCES, errno.EPERM, errno.EROFS}
+
+
+def open_passphrase(home: Path) -> str:
+    """What opens a home that has no passphrase; empty for one that has."""
+    return OPEN_PASSPHRASE if os.path.exists(home / NO_PASSPHRASE) else ""
 
 
 def disk_error(error: OSError, path: Path) -> P2pmedError:

@@ -7,6 +7,8 @@
     manifest        the network's signed manifest
     chain           this node's credential chain
     retired         root keys that no longer count, as its authority told, if there are any
+    no-medicine     empty; the node has no medical types or services
+    no-passphrase   empty; the keystore is sealed with ``OPEN_PASSPHRASE``
     boot            how often the node has run, and the incarnation of its log
     mark-<count>    empty; which file it is tells a copy (storage/mark.py)
     node.db         the database (storage/sqlite.py), with -wal, -shm, .lock, .ballast

@@ -42,12 +42,13 @@ from p2pmed.ledger.ordering import bodies_of, ordering_of
 from p2pmed.ledger.stored import STATE_SUM, STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical import kinds
 from p2pmed.node.core import events
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
 from p2pmed.node.core.home_ledger import HomeLedger
+from p2pmed.node.core.record_rules import RecordRules
 from p2pmed.node.core.replica import Identity, Replica
 from p2pmed.node.core.snapshots import BLOCKS_BEHIND
+from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.node.shredding import medical_rules
 from p2pmed.sync.attachments.events import Done, Work
 from p2pmed.sync.attachments.placement import AttachmentPolicy
@@ -158,6 +159,7 @@ class Simulation:
 
     ``extra_kinds`` are transaction types of the embedder. ``planted`` names a defect of
     ``planted.py`` to be found. A node that lacks ``blocks_behind`` blocks begins with a snapshot.
+    Without ``medicine`` the nodes have no medical types.
     Nothing here raises for what a node does wrong: it is written down in ``oracle.violations``.
     """
 
@@ -170,7 +172,9 @@ class Simulation:
         planted: str = "",
         attachments: AttachmentPolicy | None = None,
         blocks_behind: int = BLOCKS_BEHIND,
+        medicine: bool = True,
     ) -> None:
+        self._medicine = medicine
         self.seed = seed
         self._blocks_behind = blocks_behind
         self._attachments = attachments
@@ -187,7 +191,7 @@ class Simulation:
         """Faults by kind, as they struck."""
         self._plant = plant(planted) if planted else Plant()
         self._make_replica = make_replica or self._plant.replica
-        self._registry = Registry([*kinds(), *extra_kinds])
+        self._registry = Registry([*built_in_kinds(medicine=medicine), *extra_kinds])
         self._requests = 0
         self._submitted = 0
         """The last request that writes."""
@@ -372,7 +376,7 @@ class Simulation:
                 world=world,
                 identity=node.identity,
                 registry=node.registry or self._registry,
-                records=medical_rules(),
+                records=medical_rules() if self._medicine else RecordRules(),
                 policy=node.policy,
                 verify=self.verify,
                 engines=self._plant.engines,

@@ -18,9 +18,11 @@ import logging
 import os
 import secrets
 import shutil
+import socket
 import sys
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
+from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -32,9 +34,8 @@ from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.sentences import say, to_parts
-from p2pmed.storage.files import replace_file
+from p2pmed.storage.files import FILE_MODE, replace_file
 from p2pmed.web.asking import KEY_HEADER, PASSING, SOCKET, socket_path, view_of
-from p2pmed.web.metrics import serve_metrics
 from p2pmed.web.program import CHANGED, program_mark
 
 REQUEST_BYTES_MAX: Final = 1024 * 1024
@@ -50,16 +51,37 @@ log = logging.getLogger("p2pmed.control")
 
 @asynccontextmanager
 async def serve_control(node: Node, home: Path) -> AsyncIterator[None]:
-    """Serve the socket until the block ends. Raises ``ConfigError`` if it cannot be made."""
+    """Serve the socket and the metrics until the block ends. Raises ``ConfigError``."""
+    async with _commands(node, home, program_mark()), _figures(node, home):
+        yield
+
+
+@asynccontextmanager
+async def serve_embedded(node: Node, home: Path) -> AsyncIterator[None]:
+    """Serve the socket of a node inside a program, which also runs where none can be made."""
+    async with AsyncExitStack() as stack:
+        try:
+            await stack.enter_async_context(_commands(node, home, _first_mark()))
+        except ConfigError as error:
+            log.warning("%s", error)
+        yield
+
+
+_first_mark = cache(program_mark)
+"""A process keeps the code that it has loaded, however many nodes it opens."""
+
+
+@asynccontextmanager
+async def _commands(node: Node, home: Path, program: str) -> AsyncIterator[None]:
     app = web.Application(client_max_size=REQUEST_BYTES_MAX)
-    app[PROGRAM] = program_mark()
+    app[PROGRAM] = program
     await asyncio.to_thread(shutil.rmtree, home / PASSING, ignore_errors=True)  # of a crash
 
     async def handle(request: web.Request) -> web.StreamResponse:
         return await _handle(node, request)
 
     app.router.add_post("/v1/{operation}", handle)
-    async with listen_at(app, home), _figures(node, home):
+    async with listen_at(app, home):
         yield
 
 
@@ -90,6 +112,8 @@ async def _figures(node: Node, home: Path) -> AsyncIterator[None]:
     if not port:
         yield
         return
+    from p2pmed.web.metrics import serve_metrics
+
     async with serve_metrics(node, home, port):
         yield
 
@@ -113,12 +137,13 @@ async def _listen(runner: web.AppRunner, home: Path, key: str) -> None:
             await web.TCPSite(runner, "127.0.0.1", 0).start()
             replace_file(home / SOCKET, f"{runner.addresses[0][1]} {key}".encode())
             return
-        before = os.umask(0o177)
-        try:
+        with ExitStack() as failing:
+            bound = failing.enter_context(socket.socket(socket.AF_UNIX))
             with socket_path(home) as path:
-                await web.UnixSite(runner, path).start()
-        finally:
-            os.umask(before)
+                bound.bind(path)
+            os.chmod(home / SOCKET, FILE_MODE)  # before it listens; a umask is the whole process's
+            await web.SockSite(runner, bound).start()
+            failing.pop_all()
     except OSError as error:
         raise ConfigError(
             say("the control socket cannot be made: {0}", error.strerror or error)

@@ -27,7 +27,6 @@ from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.medical import kinds as medical_kinds
 from p2pmed.mesh.membership import CredentialOpener, LogOpen
 from p2pmed.node.audit.findings import DO_HOME, Findings
 from p2pmed.node.audit.ledgers import Ledger, audit_ledgers
@@ -36,7 +35,7 @@ from p2pmed.node.audit.replay import audit_home_ledger
 from p2pmed.node.audit.source import Source, open_source
 from p2pmed.node.core.county import is_county
 from p2pmed.node.home.config import read_config
-from p2pmed.node.home.kinds import discovered_kinds
+from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, has_medicine
 from p2pmed.node.home.setup import read_chain
 from p2pmed.sentences import sentence_of
 from p2pmed.storage.files import read_file
@@ -72,7 +71,8 @@ def audit_home(
             findings.notes.append("the home has never run: it has no database")
         elif (source := _open(home, findings, writable=writable)) is not None:
             stack.callback(source.close)
-            _database(source, findings, who, kinds, report)
+            known = (*built_in_kinds(medicine=has_medicine(home)), *discovered_kinds(), *kinds)
+            _database(source, findings, who, known, report)
     findings.counts["milliseconds"] = round((time.monotonic() - started) * 1_000)
     return findings
 
@@ -221,7 +221,7 @@ def _database(
     if who is None:
         findings.notes.append("logs and ledgers were not checked: there is no sound manifest")
         return
-    registry = Registry([*medical_kinds(), *discovered_kinds(), *kinds])
+    registry = Registry(kinds)
 
     def valid_opening(entry: Entry) -> bool:
         body = registry.body(entry)

@@ -43,6 +43,7 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError, DiskFull, StorageError
 from p2pmed.node.backup_files import TABLE, add_files, choose_files, put_files
+from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
@@ -51,6 +52,8 @@ from p2pmed.node.tokens import FILE as TOKENS
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,
+    NO_MEDICINE,
+    NO_PASSPHRASE,
     disk_error,
     make_folder,
     read_file,
@@ -72,7 +75,16 @@ ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
 
 STAFF: Final = "staff"
 LIBRARY: Final = "library"
-SOMETIMES: Final = (ENVELOPE, TOLD, RETIRED_FILE, "request.txt", TOKENS, ROLES)
+SOMETIMES: Final = (
+    ENVELOPE,
+    TOLD,
+    RETIRED_FILE,
+    "request.txt",
+    TOKENS,
+    ROLES,
+    NO_MEDICINE,
+    NO_PASSPHRASE,
+)
 """Files that a home may have, and that nobody else has."""
 MADE: Final = "backed-up"
 """The file of the home that says when."""
@@ -124,10 +136,9 @@ def copy_home(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
     its own and writers do not wait. Raises ``ConfigError`` (not enrolled, there already),
     ``DiskFull`` or ``StorageError``; nothing of the file is then left.
     """
-    from p2pmed.node.home.backup_works import pack_works
 
     refuse_existing(path, force=force)
-    files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: pack_works(home)}
+    files: dict[str, bytes | str] = {**_small_files(home), LIBRARY: _library(home)}
     database = home / DATABASE
     if not database.exists():
         raise ConfigError(say("{0} has never run: there is nothing to back up", home))
@@ -155,6 +166,14 @@ def copy_home(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
         "attachments": len(chosen.here),
         "attachments_elsewhere": chosen.elsewhere,
     }
+
+
+def _library(home: Path) -> str:
+    if not has_medicine(home):
+        return "{}"
+    from p2pmed.node.home.backup_works import pack_works
+
+    return pack_works(home)
 
 
 def _small_files(home: Path) -> dict[str, bytes]:

@@ -162,11 +162,13 @@ def read_config(text: str | bytes) -> Config:
 
 def _kept(days: Iterable[str]) -> list[str]:
     """Those of these types that are always kept, or unknown."""
-    from p2pmed.medical import kinds
-    from p2pmed.node.home.kinds import discovered_kinds
+    from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds
 
-    may_go = {kind.name for kind in (*kinds(), *discovered_kinds()) if kind.prunable}
-    return sorted(set(days) - may_go)
+    left = set(days)
+    for medicine in (False, True):
+        known = (*built_in_kinds(medicine=medicine), *discovered_kinds()) if left else ()
+        left -= {kind.name for kind in known if kind.prunable}
+    return sorted(left)
 
 
 def _no_function(names: Iterable[str]) -> list[str]:

@@ -1,16 +1,34 @@
-"""What installed applications add: transaction types (entry points ``p2pmed.transactions``), and
-whatever else names a group of its own.
+"""Which transaction types a home has: p2pmed's, with or without medicine, and those of installed
+applications (entry points ``p2pmed.transactions``).
 """
 
 from __future__ import annotations
 
 from functools import cache
 from importlib.metadata import EntryPoint, entry_points
+from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.kinds.registry import Kind
+from p2pmed.mesh.kinds import mesh_kinds
+from p2pmed.mesh.posts import POST
+from p2pmed.storage.files import NO_MEDICINE
 
 GROUP: Final = "p2pmed.transactions"
+
+
+def has_medicine(home: Path) -> bool:
+    """Whether the node of this home has the medical types and services."""
+    return not (home / NO_MEDICINE).exists()
+
+
+def built_in_kinds(*, medicine: bool) -> tuple[Kind[Any], ...]:
+    """p2pmed's own types: the mesh's, and either the medical ones or that of topics."""
+    if not medicine:
+        return (*mesh_kinds(), POST)
+    from p2pmed.medical import kinds
+
+    return kinds()
 
 
 def installed(group: str) -> list[EntryPoint]:

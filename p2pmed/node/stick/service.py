@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says, act
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.node.progress import Report, silent, tell
 from p2pmed.node.stick import words
 from p2pmed.node.stick.contents import NOTHING, describe_known, read_known

@@ -17,6 +17,7 @@ from p2pmed.functions.asked import Card, Facility, Patient, ReasonCode
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.references import references
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.identity.persons import Signer
 from p2pmed.kinds.fields import check_body
@@ -80,7 +81,6 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.secrecy import hints_at, secret_of
 from p2pmed.medical.record.access.by_hand import by_hand
-from p2pmed.medical.record.access.following import references
 from p2pmed.medical.record.access.medicine_names import (
     free_name,
     medicine_keys,

@@ -16,6 +16,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.finding import built
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.references import references
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.epcis import words
 from p2pmed.medical.exchange.epcis.acts import Lot, Movements, lot_of
@@ -38,7 +39,6 @@ from p2pmed.medical.exchange.epcis.rules import (
     Location,
     packed,
 )
-from p2pmed.medical.record.access.following import references
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.arguments import Arguments
-from p2pmed.functions.asked import Patient, ReasonCode
+from p2pmed.functions.asked import Patient, ReasonCode, local_path
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, find_row
 from p2pmed.functions.function import Says, act
@@ -41,7 +41,6 @@ from p2pmed.medical.oversight.cases.file import (
 from p2pmed.medical.oversight.cases.proof import Ordered
 from p2pmed.medical.oversight.cases.rules import CASES, REVIEWERS_MAX, CaseOpen
 from p2pmed.medical.oversight.cases.words import exported
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed import OpenedBody, Sealed
 from p2pmed.mesh.qualifications import (

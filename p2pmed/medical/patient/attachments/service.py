@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, LocalProtocolError
-from p2pmed.functions.asked import Patient
+from p2pmed.functions.asked import Patient, local_path
 from p2pmed.functions.columns import field_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
@@ -53,7 +53,6 @@ from p2pmed.medical.patient.attachments.streams import (
 )
 from p2pmed.medical.patient.attachments.words import listed
 from p2pmed.medical.record.access.by_hand import by_hand
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.medical.record.attachments import (
     ATTACHMENT_BYTES_MAX,
     DICOM,

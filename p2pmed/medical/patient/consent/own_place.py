@@ -21,8 +21,8 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied, LocalProtocolError, P2pmedError
+from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.record.access.upkeep import PAUSE_S, Upkeep
 from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.facilities import FacilityKeyRow, facility_keys
 from p2pmed.medical.record.keyring import Category

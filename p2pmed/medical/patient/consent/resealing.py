@@ -15,9 +15,9 @@ import contextlib
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
+from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.upkeep import PAUSE_S, Upkeep
 from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordReseal, reseals

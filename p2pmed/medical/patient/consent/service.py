@@ -21,6 +21,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity.sealing import box_id
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.asked import (
@@ -52,7 +53,6 @@ from p2pmed.medical.patient.consent.resealing import Resealing
 from p2pmed.medical.patient.consent.words import policy, renewed
 from p2pmed.medical.patient.consent.words import readers as reader_lines
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
-from p2pmed.medical.record.access.upkeep import PAUSE_S, Upkeep
 from p2pmed.medical.record.consent import (
     EPOCH_PURPOSE,
     EPOCHS,

@@ -28,6 +28,7 @@ from p2pmed.errors import (
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.identity import persons, sealing
 from p2pmed.identity.joint import deal
 from p2pmed.identity.persons import PersonKeys
@@ -48,7 +49,6 @@ from p2pmed.medical.patient.emergencies.answers import Emergencies as Found
 from p2pmed.medical.patient.emergencies.asks import Asked, EmergencyAsks
 from p2pmed.medical.patient.emergencies.event import EmergencyEvent
 from p2pmed.medical.patient.emergencies.words import asked, holder, key, listed, opened, seconded
-from p2pmed.medical.record.access.upkeep import PAUSE_S, Upkeep
 from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, readers
 from p2pmed.medical.record.emergency import (
     EMERGENCIES,

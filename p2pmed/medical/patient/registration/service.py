@@ -7,11 +7,11 @@ may read. Nothing is written in the clear. Results hold decrypted data: never lo
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, Unpack
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.aio.threads import by_size
@@ -45,6 +45,7 @@ from p2pmed.medical.patient.registration.answers import (
     Registered,
 )
 from p2pmed.medical.patient.registration.answers import Patients as Found
+from p2pmed.medical.patient.registration.following import Followed, Follower
 from p2pmed.medical.patient.registration.typed_person import Typed, correction, demographics
 from p2pmed.medical.patient.search import PersonFound, alike
 from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -83,6 +84,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
     from p2pmed.medical.record.typed import Clinical
 
+
+T = TypeVar("T")
 
 AT_ONCE: Final = 128
 """Names of a list that one transaction announces."""
@@ -412,6 +415,16 @@ class Registration:
         linked pseudonyms too, as ``node.timelines.of`` can add.
         """
         return await self._node.timelines.of(patient, as_of_ms=as_of_ms)
+
+    def follow(
+        self, kind: type[T], *, cursor: bytes | None = None
+    ) -> AsyncGenerator[Followed[T], None]:
+        """Iterate over the records of one type, such as ``Encounter``, until the node closes.
+
+        It begins after ``cursor``, or with the oldest record. An amendment comes as a new record,
+        and a retracted one comes again, marked. Raises ``Locked`` while nobody is signed in.
+        """
+        return Follower(self._node, kind, cursor).records()
 
     async def opened(
         self, entry: Entry | None, *, purpose: Purpose = Purpose.TREATMENT

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, LocalProtocolError
-from p2pmed.functions.desk import Desk
+from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says
 from p2pmed.medical.record.attachments import attached_in
 from p2pmed.medical.record.case_keys import Attachment
@@ -25,11 +25,6 @@ if TYPE_CHECKING:
 FHIR_TYPE: Final = "application/fhir+json"
 SHORT_BYTES_MAX: Final = 256 * 1024
 UNKNOWN: Final = "application/octet-stream"
-
-
-def local_path(desk: Desk, text: str) -> Path:
-    """For ``Says.find``: a file on this machine."""
-    return Path(text)
 
 
 Files: TypeAlias = Annotated[

@@ -14,10 +14,10 @@ import p2pmed
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
 from p2pmed.functions.answers import Written
+from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.medical.record.attachments import Link, read_link
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.mesh.programs import (

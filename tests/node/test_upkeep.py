@@ -6,7 +6,7 @@ import asyncio
 from types import SimpleNamespace
 from typing import Any, cast
 
-from p2pmed.medical.record.access.upkeep import Upkeep
+from p2pmed.functions.upkeep import Upkeep
 
 
 class Told:

@@ -1,0 +1,66 @@
+"""``p2pmed invite``: begin a network, print its invitation, or close it."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+from typing import Any
+
+from p2pmed.cli.session import (
+    add_flag,
+    add_json,
+    add_passphrase,
+    ask_node,
+    command,
+    passphrase_of,
+    show,
+    show_written,
+)
+from p2pmed.identity.roles import Role
+from p2pmed.storage.files import open_passphrase
+
+
+def add(commands: Any) -> None:
+    """Declare the command."""
+    example = "mu --role clinic --place shan"
+    parser = command(commands, "invite", _invite, example, add_passphrase, add_json)
+    parser.add_argument("home", type=Path, metavar="folder", help="the network's first home")
+    parser.add_argument(
+        "--role",
+        default=Role.DEVICE.value,
+        choices=[role.value for role in Role if role not in (Role.AUTHORITY, Role.COUNTY)],
+        help="of those who join; a device runs without medicine",
+    )
+    parser.add_argument("--place", default="", help="catchment, such as county/village")
+    add_flag(parser, "--close", "let nobody else join; members stay")
+
+
+def _invite(parsed: argparse.Namespace) -> int:
+    """Print the secret with which programs join a network; a new folder begins one."""
+    from p2pmed.node.joining.invitations import invite, is_vacant
+
+    if parsed.close:
+        return _close(parsed)
+    is_new = is_vacant(parsed.home)
+    if is_new:
+        has_none = parsed.role == Role.DEVICE and not parsed.passphrase_file
+    else:
+        has_none = bool(open_passphrase(parsed.home))
+    passphrase = None if has_none else passphrase_of(parsed, confirm=is_new)
+    text = invite(parsed.home, role=parsed.role, place=parsed.place, passphrase=passphrase)
+    return show(parsed, {"invitation": text}, lines=lambda answer: [text])
+
+
+def _close(parsed: argparse.Namespace) -> int:
+    from p2pmed.node.joining.invitations import closed, closing
+
+    body = closing(parsed.home)
+    fields = {
+        "subject": f"hex:{body.subject.hex()}",
+        "serial": f"hex:{body.serial.hex()}",
+        "reason": body.reason.value,
+        "text": body.text,
+    }
+    answer = ask_node(parsed, "general.submit", {"kind": "credential.revoke", "fields": fields})
+    closed(parsed.home)
+    return show_written(parsed, answer)

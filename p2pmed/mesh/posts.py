@@ -1,0 +1,32 @@
+"""``topic.post``: a message of a topic. It writes no state: the author logs are the queue."""
+
+from __future__ import annotations
+
+from typing import Annotated, Final
+
+import msgspec
+
+from p2pmed.kinds.registry import Kind
+from p2pmed.wire.codec import Wire
+
+NAME_CHARS_MAX: Final = 128
+MESSAGE_BYTES_MAX: Final = 64 * 1024
+
+
+class Post(Wire):
+    """``topic.post``: bytes for everybody who subscribes to a topic."""
+
+    topic: Annotated[str, msgspec.Meta(min_length=1, max_length=NAME_CHARS_MAX)]
+    data: Annotated[bytes, msgspec.Meta(max_length=MESSAGE_BYTES_MAX)]
+
+
+POST: Final = Kind(
+    name="topic.post",
+    body=Post,
+    check=lambda act, view: None,
+    apply=lambda act, view: None,
+    ordered=False,
+    prunable=True,
+    rules="Any member may post. It changes no row.",
+)
+"""Not among the medical types, whose rules would get another hash."""

@@ -1,0 +1,1 @@
+"""Thin layers over one node: invitations, ``join``, topics and state machines."""

@@ -1,0 +1,244 @@
+"""Invitations, topics and state machines on real nodes, which dial each other on loopback."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import p2pmed
+from p2pmed.cli import main
+from p2pmed.medical import Demographics, Encounter, PatientName
+from p2pmed.node.joining import invitations, joining
+from p2pmed.testing import PASSPHRASE, local_network, until
+
+
+class Counter(p2pmed.Machine[int]):
+    rows_max = 2
+
+    @p2pmed.command
+    def add(self, amount: int, *, key: str = "n") -> int:
+        self.rows[key] = self.rows.get(key, 0) + amount
+        if amount < 0:
+            raise p2pmed.CommandFailed("only upwards")
+        return self.rows[key] * amount // amount
+
+
+def joined(folder: Path, text: str, *machines: Any, near: Any = (), **options: Any) -> Any:
+    peers = tuple(f"127.0.0.1:{node.port}" for node in near)
+    config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False, peers=peers)
+    return p2pmed.join(folder, text, *machines, config=config, **options)
+
+
+async def seated(count: int, *nodes: p2pmed.Node) -> None:
+    def have() -> bool:
+        return all(len(node.inner.replica.home.epoch.validators) == count for node in nodes)
+
+    await until(have, f"{count} seats", seconds=90)
+
+
+@pytest.mark.parametrize("engine", ["raft", "bft"])
+async def test_a_machine_gives_results_and_its_members_change(tmp_path: Path, engine: str) -> None:
+    """Concurrent commands each get their own result, a follower reads the newest state, and it
+    takes the seat of a member that was removed.
+    """
+    text, options = p2pmed.invite(tmp_path / "a"), {"engine": engine, "seats": 2}
+    async with (
+        joined(tmp_path / "a", text, Counter, **options) as a,
+        joined(tmp_path / "b", text, Counter, near=[a], **options) as b,
+    ):
+        await seated(2, a, b)
+        async with joined(tmp_path / "c", text, Counter, near=[a, b], **options) as c:
+            calls = [node.machine(Counter).add(1) for node in (a, b, c) for _ in range(4)]
+            assert sorted(await asyncio.gather(*calls)) == list(range(1, 13))
+            assert await a.machine(Counter).add(1) == 13
+            assert await c.machine(Counter).read() == await b.machine(Counter).read() == {"n": 13}
+            await a.mesh.remove((b.key,))
+            await until(lambda: c.status()["seat"] is not None, "c's seat", seconds=90)
+            assert await b.machine(Counter).add(1) == 14
+
+
+async def test_a_command_that_raises_changes_nothing(tmp_path: Path) -> None:
+    """The caller is told why, also for a limit; wrong arguments are not even written."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Counter) as node:
+        counter = node.machine(Counter)
+        await counter.add(1), await counter.add(1, key="m")
+        for arguments, why in (
+            ({"amount": -1}, "only upwards"),
+            ({"amount": 0}, "add raised ZeroDivisionError, and changed nothing"),
+            ({"amount": 1, "key": "third"}, "more than 2 rows"),
+            ({"amount": 1, "key": "k" * 129}, "a key of more than 128 bytes"),
+        ):
+            with pytest.raises(p2pmed.CommandFailed, match=why):
+                await counter.add(**arguments)
+        written = node.status()["own_next"]
+        for arguments in ({"amount": "1"}, {"amount": 1, "key": "k" * 20_000}):
+            with pytest.raises(p2pmed.InvalidTransaction):
+                await counter.add(**arguments)
+        assert node.status()["own_next"] == written
+        assert await counter.read() == {"m": 1, "n": 1}
+
+
+async def test_a_machine_can_be_added_but_not_left_out(tmp_path: Path) -> None:
+    """A network that began without it takes it in; after that a program without it is refused."""
+    home = tmp_path / "a"
+    text = p2pmed.invite(home)
+    async with joined(home, text) as node:
+        await (await node.topic("t").publish(b"")).final()
+        with pytest.raises(p2pmed.ConfigError, match="not a registered"):
+            node.machine(Counter)
+    async with joined(home, text, Counter) as node:
+        assert await node.machine(Counter).add(2) == 2
+    for machines, engine, why in (
+        ([], None, "other state machines"),
+        ([Counter], "raft", "is bft"),
+    ):
+        with pytest.raises(p2pmed.ConfigError, match=why):
+            async with joined(home, text, *machines, engine=engine):
+                pass
+
+
+async def test_a_reader_resumes_after_a_restart(tmp_path: Path) -> None:
+    """It gets again only the message that it had not finished, and nothing of other topics."""
+    text = p2pmed.invite(tmp_path / "a")
+    async with joined(tmp_path / "a", text) as a:
+        for topic, data in (("news", b"1"), ("other", b"x"), ("news", b"2"), ("news", b"3")):
+            await a.topic(topic).publish(data)
+        with pytest.raises(p2pmed.InvalidTransaction):
+            await a.topic("news").publish(bytes(65_537))
+        for expected in ([b"1", b"2"], [b"2", b"3"]):
+            async with joined(tmp_path / "b", text, near=[a]) as b:
+                messages = b.topic("news").subscribe("screen")
+                got = [await anext(messages) for _ in expected]
+                await messages.aclose()
+            assert [(each.sender, each.data) for each in got] == [("a", data) for data in expected]
+        live = a.topic("news").subscribe()
+        await a.topic("news").publish(bytes(65_536))
+        assert (await anext(live)).data == bytes(65_536)
+        await live.aclose()
+
+
+async def test_a_bad_invitation_is_named_and_changes_nothing(tmp_path: Path) -> None:
+    """No text, a damaged one, one of another network, and one whose members are away."""
+    text, other = p2pmed.invite(tmp_path / "a"), p2pmed.invite(tmp_path / "other")
+    assert p2pmed.invite(tmp_path / "a") == text
+    before = sorted(tmp_path.rglob("*"))
+    flipped = text[:20] + "AB"[text[20] == "A"] + text[21:]
+    for folder, given, why in (
+        ("b", "hello", "not an invitation"),
+        ("b", text[:-9], "damaged"),
+        ("b", flipped, "damaged"),
+        ("a", other, "another network"),
+        ("b", f" {text[:70]}\n{text[70:]}\n", "no member"),
+    ):
+        with pytest.raises(p2pmed.ConfigError, match=why):
+            async with joined(tmp_path / folder, given, patience_s=0):
+                pass
+        assert sorted(tmp_path.rglob("*")) == before
+
+
+async def test_a_closed_invitation_keeps_members_and_refuses_newcomers(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The newcomer is told so and leaves no folder; a new invitation lets it in."""
+    monkeypatch.setattr(joining, "REFUSED_S", 0)
+    text = p2pmed.invite(tmp_path / "a")
+    async with joined(tmp_path / "a", text) as a:
+        async with joined(tmp_path / "b", text, near=[a]) as b:
+            await (await b.topic("t").publish(b"")).final()
+        assert await asyncio.to_thread(main, ["invite", str(tmp_path / "a"), "--close"]) == 0
+        with pytest.raises(p2pmed.CredentialError, match="closed"):
+            async with joined(tmp_path / "c", text, near=[a]):
+                pass
+        assert not (tmp_path / "c").exists()
+        for name, given in (("b", text), ("c", p2pmed.invite(tmp_path / "a"))):
+            async with joined(tmp_path / name, given, near=[a]) as node:
+                assert (await (await node.topic("t").publish(b"")).final()).verdict.applied
+        assert (await (await a.close_invitation()).final()).verdict.applied
+
+
+async def test_a_power_cut_in_a_first_join_spoils_nothing(tmp_path: Path) -> None:
+    """Neither half a home beside the folder nor a home that nobody admitted is in the way."""
+    text = p2pmed.invite(tmp_path / "a")
+    invitations.newcomer_home(tmp_path / "b", invitations.read_invitation(text), "", None)
+    (tmp_path / "b" / "node.db").write_bytes(b"torn")
+    (tmp_path / ".b.p2pmed-new" / "home").mkdir(parents=True)
+    async with joined(tmp_path / "a", text) as a, joined(tmp_path / "b", text, near=[a]) as b:
+        assert (await b.neighbours.first()).name == "a"
+    assert sorted(each.name for each in tmp_path.iterdir()) == ["a", "b"]
+
+
+WITHOUT_MEDICINE = """
+import asyncio, sys, p2pmed
+from p2pmed.cli import main
+
+async def run(home):
+    config = p2pmed.Config(host="127.0.0.1", port=0, discovery=False)
+    async with p2pmed.join(home, p2pmed.invite(home), config=config) as node:
+        await (await node.topic("news").publish(b"1")).final()
+        for words in (["status"], ["mesh", "status"], ["backup", "--same-disk", "copy"]):
+            assert await asyncio.to_thread(main, [*words, "--home", home, "--json"]) == 0
+asyncio.run(run("a"))
+assert main(["verify", "--home", "a"]) == 0
+print([name for name in sys.modules if name.startswith("p2pmed.medical")])
+"""
+
+
+def test_a_node_without_medicine_loads_none_and_answers_commands(tmp_path: Path) -> None:
+    """Commands reach it inside its program, and its backup is restored without medicine too."""
+    done = subprocess.run(
+        [sys.executable, "-c", WITHOUT_MEDICINE], cwd=tmp_path, capture_output=True, text=True
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    lines = done.stdout.splitlines()
+    assert json.loads(lines[0])["running"] is True
+    assert lines[-1] == "[]"
+    assert main(["restore", str(tmp_path / "copy"), str(tmp_path / "b")]) == 0
+    assert {"no-medicine", "no-passphrase"} <= {each.name for each in (tmp_path / "b").iterdir()}
+
+
+async def test_a_home_keeps_its_choice_of_medicine() -> None:
+    """A medical home would erase no records without it."""
+    async with local_network() as network:
+        for first in (True, False):
+            home, options = network.home("device"), {"passphrase": PASSPHRASE, "network": False}
+            for medicine in (first, None):
+                async with p2pmed.open_node(home, medicine=medicine, **options) as node:
+                    assert node.has_medicine is first
+            with pytest.raises(p2pmed.ConfigError, match="first run"):
+                async with p2pmed.open_node(home, medicine=not first, **options):
+                    pass
+
+
+async def test_typed_records_are_followed_from_a_cursor() -> None:
+    """A visit that is closed at first comes once it is granted, also to a reader that resumed."""
+    async with local_network("clinic") as network:
+        (ours,) = network.nodes
+        theirs = await network.open(network.home("clinic", place="county/other"))
+        await network.in_sight()
+        reader = (await theirs.neighbours.first()).box_key
+        patients = []
+        for readers in ([], [reader]):
+            who = Demographics(
+                patient=theirs.patients.new_pseudonym(), names=(PatientName(text="Wang"),)
+            )
+            patients.append((await theirs.patients.register(who, readers=readers))[0])
+            await theirs.submit(
+                Encounter(patient=patients[-1], period_start="2026-03-01T09:30:00Z")
+            )
+        visits = ours.patients.follow(Encounter)
+        first = await anext(visits)
+        await visits.aclose()
+        assert (first.typed.patient, first.closed) == (patients[1], 2)
+        visits = ours.patients.follow(Encounter, cursor=first.cursor)
+        second = asyncio.ensure_future(anext(visits))
+        await theirs.consent.grant(patients[0], reader)
+        assert (await second).typed.patient == patients[0]
+        await visits.aclose()
+        with pytest.raises(p2pmed.ConfigError, match="no clinical fact"):
+            ours.patients.follow(int)
