@@ -125,7 +125,8 @@ class Person:
         self.typed_a_secret |= kind == "password"
         match kind:
             case "radio" | "checkbox":
-                await self.browser.click(f"label:has(> {css.rpartition(' ')[2]}[value='{text}'])")
+                own = css.removeprefix("[data-filling] ")  # a field's name may hold spaces
+                await self.browser.click(f"label:has(> {own}[value='{text}'])")
             case "date" | "select-one":
                 await self.browser.run(f"{field}.value = {text!r}")
             case "file":
