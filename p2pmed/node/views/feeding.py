@@ -166,7 +166,7 @@ class Batch:
     async def _is_ours(self, patient: bytes, registration: Entry | None) -> bool:
         known = self._store.one("SELECT ours FROM registration WHERE patient = ?", patient)
         if known is not None or (registration and is_ours(self._node, registration)):
-            return known != 0
+            return bool(known != 0)
         for entry in self._follower.logs.about(patient):
             if entry.kind in RECORDS and is_ours(self._node, entry):
                 return True

@@ -19,10 +19,11 @@ from p2pmed.sentences import say
 from p2pmed.values import Value
 
 try:
-    from sqlcipher3 import dbapi2 as sqlcipher
+    from sqlcipher3 import dbapi2
 except ImportError:  # the extra ``index`` is not installed
-    sqlcipher = None
+    dbapi2 = None
 
+sqlcipher: Final[Any] = dbapi2
 ERRORS: Final = (sqlite3.Error, *([sqlcipher.Error] if sqlcipher else []))
 LAYOUT: Final = 3
 """Of the frame's own tables. A file with another one is built again."""

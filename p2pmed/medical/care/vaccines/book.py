@@ -118,7 +118,7 @@ class VaccineBook:
             return None
         rows, held = (who, doses, day), self._known.get(person)
         if held is None or held[0] != rows:
-            child = self._child(*who[0], tuple(_DOSE.decode(raw) for _, raw in doses))
+            child = self._child(who[0][0], who[0][1], tuple(_DOSE.decode(raw) for _, raw in doses))
             deaths = (describe_person(raw)["died"] for _, raw in who)  # under any registration
             held = self._known[person] = rows, replace(child, died=next(filter(None, deaths), ""))
         return held[1]

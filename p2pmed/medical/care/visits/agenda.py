@@ -33,7 +33,7 @@ PATIENCE_S: Final = 2.0
 _FACT: Final = msgspec.msgpack.Decoder(Fact)
 
 
-def _facts(record: OpenedRecord) -> Iterator[tuple[str, bytes]]:
+def _facts(record: OpenedRecord) -> Iterator[tuple[str, bytes | str]]:
     if has_facts(record.type):
         for fact in facts_of(
             record.raw, record=record.id, told=record.written_ms, mine=record.ours
