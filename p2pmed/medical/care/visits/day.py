@@ -83,7 +83,7 @@ class DayLists:
         people = await self.people(who for several in shown.values() for who, _ in several)
         told = {name: _listed(several, people) for name, several in shown.items()}
         if not self._node.desk.reads_records():
-            for name in told.keys() - {"came", "sent"}:
+            for name in [each for each in told if each not in ("came", "sent")]:
                 told[name] = tuple(replace(each, text=IN_THE_RECORD) for each in told[name])
         return ClinicDay(
             day=day_text(today),

@@ -78,9 +78,9 @@ def _packs(
     desk: Desk, sql: str, shelf: Collection[bytes], *values: Any
 ) -> list[tuple[Pack, UnitRow]]:
     """The packs whose keys ``sql`` selects for any device of a shelf (``?1``), in key order."""
-    keys = {key for device in shelf for (key,) in desk.views.query(PACKS, sql, (device, *values))}
+    found = {key for device in shelf for (key,) in desk.views.query(PACKS, sql, (device, *values))}
     state = desk.state()
-    return [(_pack(key), row) for key in sorted(keys) if (row := UNITS.get(state, key))]
+    return [(_pack(key), row) for key in sorted(found) if (row := UNITS.get(state, key))]
 
 
 def packs_since(desk: Desk, shelf: Collection[bytes], since_ms: int) -> list[tuple[Pack, UnitRow]]:
