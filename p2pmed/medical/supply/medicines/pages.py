@@ -158,6 +158,6 @@ async def _giving(
         given=given,
         fault=fault,
         unanswered=isinstance(fault, Against),
-        staff=staff_of(site),
+        signers=staff_of(site),
         offered=site.node.medicines.find(language=site.language(request)).medicines,
     )
