@@ -52,7 +52,7 @@ from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
 from p2pmed.medical.care.vaccines.vial_service import VialDesk
-from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
+from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.telling import Use, names_for
@@ -464,7 +464,6 @@ class Vaccines:
         of_lot = self.lot_doubts(item, used, (day - EPOCH).days) if used else ()
         of_timing = (
             *against(self.schedule, product, child, day),
-            *(doubts_of_today(self._node) if day == today(self._node) else ()),
             *_worn(source),
         )
         own = [Finding(level=Level.ASK, text=text) for text in of_timing]

@@ -22,7 +22,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.medical.clinic_time import local_time, today
+from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.record.access.medicine_names import with_card
@@ -58,7 +58,7 @@ from p2pmed.medical.supply.medicines.rules import (
     rows_of,
 )
 from p2pmed.medical.supply.medicines.starter import StarterPart
-from p2pmed.medical.supply.medicines.tables import Substance, substances
+from p2pmed.medical.supply.medicines.tables import Level, Substance, substances
 from p2pmed.medical.supply.medicines.wishes import Wish, amounts_of, counts_in, read_line
 from p2pmed.medical.supply.stockbook import End, find_goods, own_place
 from p2pmed.medical.supply.stockbook.keeping import unfit
@@ -382,7 +382,7 @@ class Medicines:
         for wish in wishes:
             one, order = self._planned(wish)
             lots, of_lots, gaps = self.lots_for(one, day, source)
-            whole, shared = self._checked(order, known, of_lots, gaps)
+            whole, shared = self._checked(order, known, of_lots + self._of_clock(day), gaps)
             found.append(replace(one, asked=wish, whole=whole, shared=shared, lots=lots))
             taken = Taken(words=order.words, days=None)
             whole_known, open_known = (replace(e, taken=(*e.taken, taken)) for e in known)
@@ -407,8 +407,9 @@ class Medicines:
             order = self._planned(Wish(medicine=order))[1]
         row = None if order.is_vaccine else self.row_of(order.medicine)
         order = replace(order, ingredients=(*order.ingredients, *(row.ingredients if row else ())))
-        known = await self._known(patient, day or today(self._node), extra)
-        whole, shared = self._checked(order, known, list(found), ())
+        day = day or today(self._node)
+        known = await self._known(patient, day, extra)
+        whole, shared = self._checked(order, known, [*found, *self._of_clock(day)], ())
         wish = Wish(medicine=order.medicine)
         return Judged(wish=wish, text=order.medicine, whole=whole, shared=shared, row=row)
 
@@ -462,6 +463,11 @@ class Medicines:
             days=amounts.days,
         )
         return lots, found, () if amounts.quantity else (NO_COUNT,)
+
+    def _of_clock(self, day: date) -> list[Finding]:
+        """Ages, weeks and expiry rest on the day, so a doubt of today's date is a question."""
+        doubts = doubts_of_today(self._node) if day == today(self._node) else ()
+        return [Finding(level=Level.ASK, text=text) for text in doubts]
 
     def _checked(
         self, order: Order, known: tuple[Known, Known], more: list[Finding], gaps: Sequence[str]
