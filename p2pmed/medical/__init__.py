@@ -94,6 +94,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.supply.drugs.rows import Pack
     from p2pmed.medical.supply.equipment.bodies import Udi
     from p2pmed.medical.supply.medicines.quantities import Unit as MedicineUnit
+    from p2pmed.medical.supply.medicines.starter import StarterPart
     from p2pmed.medical.supply.medicines.wishes import Wish
     from p2pmed.medical.supply.stockbook.reasons import Why as StockReason
     from p2pmed.medical.supply.supplies.bodies import Fact as GiftFact
@@ -198,6 +199,7 @@ __all__ = [
     "Ship",
     "ShredReason",
     "Signer",
+    "StarterPart",
     "StockReason",
     "Table",
     "TeamRole",

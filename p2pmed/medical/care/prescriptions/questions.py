@@ -175,6 +175,17 @@ def _too_much(allowed: str, before: str, who: str, *, abroad: bool) -> ConfigErr
     )
 
 
+def _refuse_controlled(who: str, *, abroad: bool) -> None:
+    """A controlled medicine is never given while cut off; ``who`` is the pharmacy it names."""
+    if abroad:
+        raise ConfigError(
+            "This was written in another village's mesh, and cannot be given here.", hint=GO_THERE
+        )
+    if who:
+        raise ConfigError(say("Only {0} may give this while there is no connection.", who))
+    raise ConfigError("This is given only with a connection.", hint=NAME_IT)
+
+
 def refuse_alone(
     desk: Desk, found: Found, other: Substitute, quantity: int, pack: int, *, box_empty: bool
 ) -> None:
@@ -184,14 +195,8 @@ def refuse_alone(
     """
     terms, who = found.terms, found.terms.pharmacy
     abroad = desk.is_judged_elsewhere(found.by)
-    if terms.controlled and abroad:
-        raise ConfigError(
-            "This was written in another village's mesh, and cannot be given here.", hint=GO_THERE
-        )
-    if terms.controlled and who:
-        raise ConfigError(say("Only {0} may give this while there is no connection.", who))
     if terms.controlled:
-        raise ConfigError("This is given only with a connection.", hint=NAME_IT)
+        _refuse_controlled(who, abroad=abroad)
     most = -(-terms.quantity * ALONE_DAYS // terms.days) if terms.days else 0
     most = max(min(most, terms.quantity), int(pack * other.worth))
     if not most and abroad:

@@ -10,7 +10,7 @@ from datetime import date, timedelta
 from typing import Final
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.vaccines.doses import TD_FROM_MONTHS, Child, given_in
+from p2pmed.medical.care.vaccines.doses import TD, TD_FROM_MONTHS, Child, given_in
 from p2pmed.medical.care.vaccines.engine import (
     LIVE_DAYS,
     Judged,
@@ -20,7 +20,7 @@ from p2pmed.medical.care.vaccines.engine import (
     accepts,
     standings,
 )
-from p2pmed.medical.care.vaccines.products import TD, Product
+from p2pmed.medical.care.vaccines.products import Product
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.patient.chart import age_of
 from p2pmed.sentences import error_text, joined, say

@@ -84,10 +84,10 @@ def medicines_at(state: Readable, place: str) -> dict[str, Medicine]:
     for code, item in stocked.items():
         if code in found or (row := _of_item(item, tables)) is None:
             continue
-        if same := unstocked.pop((_bare_name(row.name), row.unit), None):
+        if alike := unstocked.pop((_bare_name(row.name), row.unit), None):
             # The book has it under a code of its own: that is where its stock is.
-            gtins = (*found.pop(same.code).gtins, *row.gtins)
-            row = msgspec.structs.replace(same, code=code, gtins=gtins)
+            gtins = (*found.pop(alike.code).gtins, *row.gtins)
+            row = msgspec.structs.replace(alike, code=code, gtins=gtins)
         found[code] = row
     coded = {gtin for each in found.values() for gtin in each.gtins}
     by_name: dict[str, list[Medicine]] = {}

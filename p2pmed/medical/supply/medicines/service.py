@@ -268,7 +268,10 @@ class Medicines:
         wish = Wish(
             medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
         )
-        return _told((await self.judge(patient, [wish]))[0])
+        if not medicine.strip():
+            raise ConfigError("medicine: which one?", hint="see `p2pmed medicines list`")
+        opened = await self._node.charts.open(patient)  # as the chart: nothing is written beside it
+        return _told((await self.judge(patient, [wish], opened=opened))[0])
 
     @act(example='3f2a "Zinc 20 mg" 1 --times 1 --days 10', words=words.given)
     async def give(
@@ -497,8 +500,10 @@ class Medicines:
         used |= {item.record for item in chart.medicines.past if item.ended is Ended.ALLERGY}
         used |= {*chart.pregnancy.records, *chart.weight.records, *whole.filtration_from}
 
+        said = opened.said
+
         def is_secret(record: bytes) -> bool:
-            words, members = opened.said[record]
+            words, members = said[record]
             category = node.patients.category_of(node.find(record))
             return category in SENSITIVE or is_delicate(words.what, members)
 
