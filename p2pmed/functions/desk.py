@@ -224,6 +224,9 @@ class Desk(Protocol):
     def meaning(self, verdict: str) -> str:
         """What a refusal means, as a sentence."""
 
+    async def by_size(self, size: int, work: Callable[..., T], *arguments: Any) -> T:
+        """Do pure ``work`` on ``size`` bytes: at once if they are few, else in a thread."""
+
     def reads_records(self) -> bool:
         """Whether the person who asks has a role that is shown illnesses and results."""
 

@@ -11,6 +11,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from p2pmed.aio.threads import by_size
 from p2pmed.engine import Entropy
 from p2pmed.errors import ConfigError, LocalProtocolError
 from p2pmed.functions.desk import Device
@@ -317,6 +318,8 @@ class NodeDesk:
     def meaning(self, verdict: str) -> str:
         """By the types that are registered here."""
         return self._node.meaning(verdict)
+
+    by_size = staticmethod(by_size)
 
     def reads_records(self) -> bool:
         """By ``staff_roles.py``."""

@@ -10,7 +10,6 @@ from enum import Enum
 from functools import partial
 from typing import Annotated, Any, TypeAlias
 
-from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import ReasonCode, When, reason_code
 from p2pmed.functions.desk import Desk
@@ -156,7 +155,7 @@ class ColdChain:
     ) -> ReadOut:
         """Read a temperature logger's file."""
         read = partial(read_logger, dates=dates, column=column, unit=unit)
-        log = await by_size(len(file), read, file, self._desk.days.clock_ms)
+        log = await self._desk.by_size(len(file), read, file, self._desk.days.clock_ms)
         readings = log.readings
         if readings[-1].at_ms > self._desk.now_ms() + 3_600_000:
             raise ConfigError(

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from itertools import islice
 from typing import Annotated, Any, Final
 
-from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
 from p2pmed.functions.columns import columns, verdict_lines
@@ -115,7 +114,7 @@ class Products:
         if me is not None and OVERSEERS.isdisjoint(me.roles) and not makes:
             raise ConfigError("only an authority or the manufacturer says what a GTIN stands for")
         maker = me.place if me is not None and makes else ""
-        found = await by_size(len(table), read_products, table, maker)
+        found = await self._desk.by_size(len(table), read_products, table, maker)
         if not 0 < len(found) <= PRODUCTS_MAX:
             raise ConfigError(say("table: 1 to {0} products at a time", PRODUCTS_MAX))
         if me is not None and makes:
