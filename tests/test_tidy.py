@@ -292,7 +292,6 @@ INNER = {
     ("episodes", "certificates"): "a birth is recorded as its certificate states it",
     ("episodes", "prescriptions"): "stopping a medicine ends its prescription",
     ("episodes", "visits"): "its numbers and resources are those of a visit",
-    ("referrals", "visits"): "a letter names the danger signs of the visit",
     ("registration", "disputes"): "a correction may answer a dispute",
     ("epcis", "drugs"): "events move the ledger's packs, and tell what moved them",
     ("importing", "summaries"): "a summary that comes back names records of this ledger",
