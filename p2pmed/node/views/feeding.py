@@ -44,6 +44,8 @@ PATIENTS_MAX: Final = 192
 RECORDS_MAX: Final = 1_024
 """In one batch, except that a patient is never divided."""
 OPENED_AT_ONCE: Final = 32
+COMMITTED_AT_ONCE: Final = 32
+"""Patients: in a large index each changes a dozen pages, which a commit encrypts on the loop."""
 SLICE_S: Final = 0.01
 
 
@@ -110,8 +112,10 @@ class Batch:
                         break
                 readable = [(plan.ring, plan.readable) for plan in plans if plan.ring is not None]
                 async with node.reads.indexed(readable, self._pause):
-                    for plan in plans:
+                    for number, plan in enumerate(plans, 1):
                         await self._feed(plan)
+                        if number % COMMITTED_AT_ONCE == 0:
+                            self._follower.commit()
             return size
         finally:
             self._follower.watching[:] = [

@@ -59,6 +59,8 @@ if TYPE_CHECKING:
 
 AT_ONCE: Final = 256
 """Announcements in one submission: one flush."""
+RINGS_AT_ONCE: Final = 16
+"""Patients whose keys are unwrapped before other tasks get their turn."""
 LOOKED_AT_ONCE: Final = 128
 """Entries looked through before other tasks get their turn: some milliseconds."""
 
@@ -174,6 +176,13 @@ class Audit:
         member which patients have in common what was asked for (``audit.search``). What the
         node opens by itself, such as for an index, is told of as upkeep: nobody sees it.
         """
+        entries = list(entries)
+        patients = dict.fromkeys(entry.envelope.subject for entry in entries)
+        for number, patient in enumerate(patients if len(patients) > RINGS_AT_ONCE else (), 1):
+            with contextlib.suppress(Denied):
+                self._node.opener.ring(patient)  # unwrapped here, a few at a time
+            if number % RINGS_AT_ONCE == 0:
+                await asyncio.sleep(0)
         with self._batch(entries) as batch:
             # A reader by an emergency or a referral is always named with the patient.
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, Unpack
@@ -562,11 +561,6 @@ class Registration:
         node.sessions.must_be_open()  # a locked device reads nobody, and says why
         known = self._known_after(after or b"")
         while some := list(islice(known, min(AT_ONCE, limit - len(rows)) if limit else AT_ONCE)):
-            for at in range(0, len(some), SLICE):  # their keys, so that the audit need not wait
-                for patient in some[at : at + SLICE]:
-                    with suppress(Denied):
-                        self.ring(patient)
-                await asyncio.sleep(0)
             lives = node.people.lives(some)
             async with node.reads.searched(entries_in(lives)):
                 for at in range(0, len(some), SLICE):
