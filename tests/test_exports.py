@@ -89,6 +89,7 @@ def test_every_choice_that_a_call_asks_for_is_exported() -> None:
                 and issubclass(asked, Enum | msgspec.Struct)
                 and asked.__module__.startswith("p2pmed.")
                 and asked not in exported
+                and not asked.__name__.startswith("_")  # what the act itself reads from a file
             }
     assert {each.partition(": ")[2] for each in missing} == {str(Hand)}, "cards.present gives it"
 

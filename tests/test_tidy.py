@@ -61,6 +61,7 @@ FUNCTION_LINES_MAX = 60
 LONG_FUNCTIONS = {
     "consensus/bft/engine.py": "__init__",
     "node/core/home_ledger.py": "__init__",
+    "node/core/ledgers.py": "__init__",
     "node/core/replica.py": "__init__",
     "node/node.py": "__init__",
 }

@@ -27,7 +27,7 @@ def _of_lines(lines: Lines) -> dict[str, Any]:
     mark, rates = decimal_mark(amounts), dict[str, tuple[int, int | None]]()
     currency = next((row["currency"].upper() for _, row in lines if "currency" in row), "")
     for where, row in lines:
-        for name in {"ceiling", "most_per_unit"} & set(row):
+        for name in filter(row.__contains__, ("ceiling", "most_per_unit")):
             row[name] = minor_units(row[name], currency, where, mark)
         add_once(terms, moved(row, _OF_PRODUCT), where)
         percent = whole_number(row.get("percent", "").removesuffix("%"), where)
