@@ -304,6 +304,11 @@ INNER = {
     ("qualifications", "drugs"): "staff without a qualification are told of by what they did",
     ("qualifications", "supplies"): "so are those who moved supplies",
     ("qualifications", "surgery"): "and those who signed a checklist",
+    ("reports", "drugs"): "a month's stock is ordered by the shelf's rule",
+    ("reports", "referrals"): "referrals are counted from their view",
+    ("reports", "stockbook"): "a month's stock is read from the book",
+    ("reports", "vaccines"): "doses are numbered as the card numbers them",
+    ("reports", "visits"): "what a visit wrote is read by the visit's own readers",
     ("timelines", "summaries"): "an imported document heads the records that came with it",
     ("vaccines", "certificates"): "a vaccination card is a signed paper",
 }

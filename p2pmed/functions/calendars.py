@@ -154,6 +154,18 @@ def _written(day: date, calendar: Calendar) -> tuple[int, int, int]:
     return day.year, day.month, day.day
 
 
+def month_of(day: date, calendar: Calendar) -> tuple[int, int]:
+    """The year and month in which a day is reported; Ethiopia's 13th goes with the 12th."""
+    year, month, _ = _written(day, calendar)
+    return year, min(month, 12)
+
+
+def month_days(year: int, month: int, calendar: Calendar) -> tuple[date, date]:
+    """The first and last day of such a month. Raises ``ValueError`` if the calendar lacks it."""
+    following = _day(calendar, (year + month // 12, month % 12 + 1, 1))
+    return _day(calendar, (year, month, 1)), following - timedelta(days=1)
+
+
 def _fits(found: str, start: date, end: date) -> bool:
     """Whether some day of ``found`` lies in ``start`` to ``end``."""
     size = len(found)

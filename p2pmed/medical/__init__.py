@@ -15,6 +15,7 @@ from p2pmed import _moved  # noqa: F401
 from p2pmed.exports import on_demand
 
 if TYPE_CHECKING:
+    from p2pmed.functions.calendars import Calendar
     from p2pmed.identity.persons import Signer
     from p2pmed.identity.revocation import RevocationReason
     from p2pmed.kinds.reasons import RefusalReason, Rejection
@@ -117,6 +118,7 @@ __all__ = [
     "AfterResult",
     "AllergyIntolerance",
     "Audience",
+    "Calendar",
     "CallOutcome",
     "CallResult",
     "CarePlan",

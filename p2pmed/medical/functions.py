@@ -46,6 +46,7 @@ FOLDERS: Final = (
     "supply.equipment",
     "supply.waste",
     "oversight.discrepancies",
+    "oversight.reports",
     "insurance.claims",
     "care.terminology",
     "care.forms",

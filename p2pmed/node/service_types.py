@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.oversight.cases.service import Cases
     from p2pmed.medical.oversight.discrepancies.service import Discrepancies
     from p2pmed.medical.oversight.qualifications.service import Qualifications
+    from p2pmed.medical.oversight.reports.service import Reports
     from p2pmed.medical.patient.attachments.service import Attachments
     from p2pmed.medical.patient.audit.service import Audit
     from p2pmed.medical.patient.cards.service import Cards
@@ -86,6 +87,7 @@ class MedicalServices:
     reads: Audit
     referrals: Referrals
     registration: Registration
+    reports: Reports
     search: Search
     stock: Stockbook
     stockbook: Stockbook

@@ -67,6 +67,8 @@ TABLE: Final[_Table] = (
     (STORE, "drugs.* stock.* cold.* supplies.* equipment.* epcis.*"),
     (STORE, "price.* medicines.*"),
     (CARE, "patient.* visits.* vaccines.* phone.* certificate.* emergency.* attach.* refer.*"),
+    ((*CARE, *ADMINISTRATOR), "reports.save"),
+    (CARE, "reports.sign"),
     (CARE, "episodes.* consult.* surgery.* forms.* pathways.* import.card"),
 )
 """Who may do which acts; the first row that fits holds. The rest is the administrator's."""
@@ -76,7 +78,8 @@ READING: Final[_Table] = (
     (COUNTER, "prescription.show prescription.sheet prescription.list medicines.check"),
     (CARE, "patient.timeline patient.disputes find.record card.emergency proofs.* phone.waiting"),
     (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations"),
-    (CARE, "vaccines.due vaccines.day"),
+    (CARE, "vaccines.due vaccines.day reports.show reports.register"),
+    ((*CARE, *ADMINISTRATOR), "reports.totals"),
     (STORE, "vaccines.events"),
 )
 """Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""

@@ -55,6 +55,7 @@ CLINICAL: Final = (
     "/theatre",
     "/vaccines",
     "/phones",
+    "/reports",
     "/smart/",
 )
 """How the addresses begin that show a record."""
@@ -78,6 +79,6 @@ def readers_of(path: str) -> tuple[StaffRole, ...]:
         return allowed(ACTS[path])
     if path == "/dispense":
         return COUNTER
-    if path == "/emergencies":
+    if path in ("/emergencies", "/totals"):
         return (*CARE, StaffRole.ADMINISTRATOR)
     return CARE if path.startswith(CLINICAL) else ANYBODY

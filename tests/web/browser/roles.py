@@ -537,8 +537,22 @@ async def doctor_with_a_referred_patient(day: Day) -> None:
     me.url = day.village.clinic.url
 
 
+async def nurse_at_the_month_s_end(day: Day) -> None:
+    """Signs the last month, which the county then has."""
+    me = day.person
+    me.url = day.village.clinic.url
+    await me.go("/reports", "the month's report")
+    await me.press("[value=sign]", "the report is signed")
+    await me.press("[href^='/reports/register']", "the register")
+    await day.village.in_step()
+    me.url = day.village.county.url
+    await me.go("/totals", "the county's totals")
+    assert "shan/mu" in await me.browser.text("#totals")
+    me.url = day.village.clinic.url
+
+
 ROLES = (
     *(before, nurse_at_the_door, nurse_with_a_patient, vaccinator, storekeeper, pharmacist),
-    *(storekeeper_with_a_shipment, doctor_with_a_referred_patient),
+    *(storekeeper_with_a_shipment, doctor_with_a_referred_patient, nurse_at_the_month_s_end),
     *(doctor, insurer, county_officer, patient, health_worker, receptionist, volunteer),
 )

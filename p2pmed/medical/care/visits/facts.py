@@ -137,7 +137,7 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool) -> list[Fact]:
     read = _READERS.get(plain(members.get("resourceType")))
     if read is None or members.get("status") in ("entered-in-error", "cancelled"):
         return []
-    day, ours = _day(occurred_day(members)), mine and _is_ours(members)
+    day, ours = _day(occurred_day(members)), mine and is_ours(members)
     return [
         Fact(what=what, record=record, told=told, mine=ours, **{"day": day, **more})
         for what, more in read(members)
@@ -145,7 +145,7 @@ def facts_of(raw: bytes, *, record: bytes, told: int, mine: bool) -> list[Fact]:
     ]
 
 
-def _is_ours(members: Members) -> bool:
+def is_ours(members: Members) -> bool:
     """Whether a record calls the patient as this program does: who waits at a hospital, and is
     planned there, waits in its export too.
     """

@@ -48,3 +48,8 @@ def test_and_result(text: str) -> tuple[str, str]:
 def is_suspected(text: str) -> bool:
     """Whether a diagnosis is a question: "?malaria"."""
     return _SUSPECTED.search(text) is not None
+
+
+def without_doubt(text: str) -> str:
+    """The illness that is suspected: "malaria" of "?malaria"."""
+    return " ".join(_SUSPECTED.sub(" ", text).split())

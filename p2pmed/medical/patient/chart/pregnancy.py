@@ -150,9 +150,15 @@ def could_bear(gender: str, age: Age) -> bool:
 
 def pregnancy_of(records: Iterable[Source], gender: str, age: Age, today: date) -> Pregnancy:
     """By all that ``records`` say up to ``today``."""
+    clues = (clue for record, members in records for clue in clues_in(record, members))
+    return pregnancy_by(clues, gender, age, today)
+
+
+def pregnancy_by(told: Iterable[Clue], gender: str, age: Age, today: date) -> Pregnancy:
+    """The same, from clues that were read before."""
     if not could_bear(gender, age):
         return Pregnancy(state=State.NONE)
-    clues = sorted(clue for record, members in records for clue in clues_in(record, members))
+    clues = sorted(told)
     day, course = today.toordinal(), _Course()
     for clue in clues:
         if 0 < clue.day <= day:

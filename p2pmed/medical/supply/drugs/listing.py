@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
@@ -106,6 +106,34 @@ def _line(desk: Desk, gtin: str, packs: Sequence[_Pack], coming: int) -> OrderLi
         packs=-(-order // size),
         now=at_once,
     )
+
+
+class PackStay(Value, kw_only=True):
+    """A pack's time on this shelf."""
+
+    gtin: str
+    name: str
+    size: int
+    expiry: int
+    is_barred: bool
+    """It is there, and may not be given now."""
+    stay: Stay
+
+
+def pack_stays(desk: Desk, since: int) -> Iterator[PackStay]:
+    """Of the packs that this shelf has or had since a day, and one older one of each product."""
+    state = desk.state()
+    for pack, row in packs_since(desk, shelf_of(state, desk.key), (since - 1) * DAY_MS):
+        size, product = _size(state, pack.gtin), product_of(state, pack.gtin)
+        status = unit_status(state, pack.gtin, pack.serial, desk.now_ms())
+        yield PackStay(
+            gtin=pack.gtin,
+            name=f"{product.name} ({product.unit})" if product else pack.gtin,
+            size=size,
+            expiry=row.expiry,
+            is_barred=row.state is UnitState.HELD and status is not UnitStatus.HELD,
+            stay=_stay(desk, _Pack(pack=pack, row=row), size),
+        )
 
 
 def _stay(desk: Desk, each: _Pack, size: int) -> Stay:

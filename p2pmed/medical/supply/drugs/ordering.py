@@ -74,9 +74,11 @@ def monthly_use(used: int, days: int, empty: int) -> Fraction | None:
     return Fraction(used * MONTH_DAYS, days - empty) if days > empty else None
 
 
-def to_order(use: Fraction, stock: int, coming: int) -> tuple[int, bool]:
+def to_order(
+    use: Fraction, stock: int, coming: int, cover: Fraction = COVER_MONTHS
+) -> tuple[int, bool]:
     """How much to order, and whether to do it today."""
-    return max(0, ceil(use * COVER_MONTHS) - stock - coming), stock < use * LEAST_MONTHS
+    return max(0, ceil(use * cover) - stock - coming), stock < use * LEAST_MONTHS
 
 
 def pick(lots: Iterable[Lot], quantity: int, today: int, days: int) -> list[tuple[str, int]]:

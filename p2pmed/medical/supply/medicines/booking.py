@@ -93,6 +93,13 @@ class LooseGoods:
                     found[row.source, row.item, part.lot] += part.quantity
         return found
 
+    def pending(self) -> Iterator[tuple[int, str, str, int]]:
+        """The same by day, item, lot and quantity."""
+        for _, row in self._rows():
+            for part in row.parts:
+                if part.counted == self._last_count(row.source, row.item, part.lot):
+                    yield row.day, row.item, part.lot, part.quantity
+
     def lying(self, source: End) -> dict[str, dict[str, tuple[int, int]]]:
         """By item and lot: how much lies at ``source``, and its last day."""
         found, gone = dict[str, dict[str, tuple[int, int]]](), self.waiting()

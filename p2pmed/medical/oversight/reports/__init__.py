@@ -1,0 +1,30 @@
+"""Registers and reports: what a clinic counts each week and month, and what its county adds up.
+
+``facts.py`` is the view, ``events.py`` the counting rules, ``definitions.py`` what a report asks
+for, ``tally.py`` and ``stock.py`` its numbers. ``rules.py`` and ``sealing.py`` carry the sums to
+the county; ``dhis2.py`` takes them on to a ministry. ``service.py`` is ``node.reports``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import CLINICS, Function
+from p2pmed.functions.hooks import Link
+from p2pmed.identity.roles import Role
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="reports",
+    help="the register; weekly and monthly reports; the county's totals; DHIS2",
+    service="p2pmed.medical.oversight.reports.service:Reports",
+    attribute="reports",
+    places=(*CLINICS, Role.COUNTY),
+    context="records",
+    needs=("medicines", "phones", "vaccines"),
+    kinds=("p2pmed.medical.oversight.reports.rules",),
+    views=("p2pmed.medical.oversight.reports.facts:FACTS",),
+    pages=("p2pmed.medical.oversight.reports.pages:add_reports",),
+    menu=(Link("/reports", "Reports", act="reports.sign"),),
+)

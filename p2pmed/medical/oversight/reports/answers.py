@@ -1,0 +1,193 @@
+"""What acts about reports answer."""
+
+from __future__ import annotations
+
+from p2pmed.functions.answers import Written
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.values import Discreet, Moment, Value
+
+__all__ = [
+    "Changed",
+    "Defined",
+    "Delivered",
+    "Delivery",
+    "NotCounted",
+    "PlaceReport",
+    "Register",
+    "RegisterLine",
+    "Report",
+    "ReportRow",
+    "SavedFiles",
+    "Signature",
+    "Signed",
+    "StockRow",
+    "Totals",
+]
+
+
+class ReportRow(Discreet, kw_only=True):
+    """One row of a report; ``None`` is a number that nobody knows."""
+
+    row: str
+    label: str
+    total: int | None
+    parts: dict[str, int | None]
+    """By age and sex, as ``0-<5y:f``; ``?`` is unknown."""
+    of: int | None
+    """The total of the row of which it is a share."""
+    percent: int | None
+
+
+class StockRow(Value, kw_only=True):
+    """One item in a period, in its smallest unit."""
+
+    row: str
+    name: str
+    opening: int | None
+    received: int | None
+    used: int | None
+    discarded: int | None
+    adjusted: int | None
+    closing: int | None
+    days_out: int | None
+    monthly: int | None
+    """What 30 days with stock need."""
+    order: int | None
+
+
+class NotCounted(Value, kw_only=True):
+    """What a report may lack."""
+
+    closed: int = 0
+    """Records of this facility, written since the period began, that do not open on this device."""
+    undated: int = 0
+    """Such records that say no day."""
+    unread: int = 0
+    """Patients whose records are still being read."""
+    phones: int = 0
+    """Lists on phones that have not come back, and their visits that are in no record yet."""
+
+
+class Signature(Value, kw_only=True):
+    """Who signed a report."""
+
+    revision: int
+    by: str
+    at: Moment
+
+
+class Changed(Discreet, kw_only=True):
+    """A cell that differs from the signed report."""
+
+    cell: str
+    label: str
+    signed: int | None
+    now: int | None
+
+
+class Report(Discreet, kw_only=True):
+    """A facility's week or month, as the records stand now."""
+
+    period: str
+    first: str
+    last: str
+    is_over: bool
+    is_starter: bool
+    """No county has published a definition for it."""
+    rows: tuple[ReportRow, ...]
+    stock: tuple[StockRow, ...]
+    not_counted: NotCounted
+    signed: Signature | None
+    changed: tuple[Changed, ...]
+    needs_revision: bool
+
+
+class RegisterLine(Discreet, kw_only=True):
+    """One visit."""
+
+    number: int
+    day: str
+    patient: bytes
+    name: str
+    village: str
+    months: int | None
+    """The age on that day."""
+    sex: str
+    attendance: str
+    """``new`` or ``repeat``; empty for what was no visit."""
+    tests: str
+    diagnoses: str
+    treatment: str
+    referred: bool
+
+
+class Register(Discreet, kw_only=True):
+    """The visits of a period, or those behind one number."""
+
+    period: str
+    cell: str
+    lines: tuple[RegisterLine, ...]
+    not_counted: NotCounted
+
+
+class Signed(Written, kw_only=True):
+    """A report was signed."""
+
+    period: str
+    revision: int
+    not_counted: NotCounted
+
+
+class Defined(Written, kw_only=True):
+    """A definition was published."""
+
+    since: str
+    left_out: LeftOut
+
+
+class PlaceReport(Discreet, kw_only=True):
+    """What a county has of one place."""
+
+    place: str
+    state: str
+    """``signed``; or, in no total: ``missing``, ``closed`` to this device, ``other_definition``."""
+    signed: Signature | None = None
+    not_counted: NotCounted | None = None
+    cells: dict[str, int | None] | None = None
+
+
+class Totals(Discreet, kw_only=True):
+    """A county's week or month."""
+
+    period: str
+    first: str
+    last: str
+    rows: tuple[ReportRow, ...]
+    stock: tuple[StockRow, ...]
+    places: tuple[PlaceReport, ...]
+
+
+class SavedFiles(Value, kw_only=True):
+    """Files that were written."""
+
+    files: tuple[str, ...]
+    notes: tuple[str, ...] = ()
+
+
+class Delivery(Discreet, kw_only=True):
+    """What came of one place's report at a DHIS2 server."""
+
+    place: str
+    state: str
+    """``complete``; ``ready`` after a dry run; ``refused`` by the dry run, with nothing stored;
+    ``differs`` after sending; ``stored``, and not marked complete; or ``not_sent``."""
+    notes: tuple[str, ...] = ()
+    """The server's conflicts, values that it holds otherwise, and numbers without an id."""
+
+
+class Delivered(Discreet, kw_only=True):
+    """What a DHIS2 server took."""
+
+    period: str
+    places: tuple[Delivery, ...]
+    good: bool

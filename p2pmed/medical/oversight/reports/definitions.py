@@ -1,0 +1,197 @@
+"""What a report counts: the words of its spreadsheet, their reader, and the starter set. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from importlib.resources import files
+from typing import Final
+
+import msgspec
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.calendars import Calendar
+from p2pmed.functions.sheet_tables import Sheet
+from p2pmed.functions.table_files import LeftOut
+from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.medical.oversight.reports.rules import LINES_MAX, Line, ReportDefine
+from p2pmed.sentences import say
+
+COUNTS: Final[Mapping[str, tuple[str, ...]]] = {
+    "visits": ("new", "repeat"),
+    "people": (),
+    "cases": ("confirmed", "suspected"),
+    "tests": ("positive", "negative", "unclear"),
+    "referrals": (),
+    "deaths": (),
+    "contacts": ("first", "early", "undated"),
+    "doses": ("pregnant", *(f"dose{number}" for number in range(7))),
+    "given": ("pregnant",),
+    "cohort": ("controlled", "uncontrolled", "unmeasured", "absent"),
+    "stock": tuple(f"months{number}" for number in range(1, 7)),
+}
+"""The words of ``count``, each with those that ``only`` may have beside it."""
+BY_ILLNESS: Final = ("visits", "people", "cases", "cohort")
+NEED_CODES: Final = ("tests", "doses", "given", "cohort")
+NO_CODES: Final = ("referrals", "deaths", "contacts")
+OTHER: Final = "other"
+"""The row of the cases that fit no other."""
+UNKNOWN: Final = "?"
+SEXES: Final = ("f", "m", UNKNOWN)
+_ROW: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,23}")
+_ILLNESS: Final = re.compile(
+    r"([A-Z][0-9]{2})-([A-Z][0-9]{2})|[A-Z][0-9]{2}(?:\.[0-9]{1,2})?|[0-9]{6,18}"
+)
+_BAND: Final = re.compile(r"([0-9]{1,3})(?:-<([0-9]{1,3})([my])|([my])\+)")
+
+
+def starter_text(name: str) -> str:
+    """The spreadsheet ``month`` or ``week`` of the starter set."""
+    return files(__package__).joinpath(f"{name}.csv").read_text("utf-8")
+
+
+SHEET: Final = Sheet(
+    columns=("row", "label", "count", "codes", "only", "ages", "sex", "days", "of"),
+    needed=("row", "count"),
+    example=starter_text("month"),
+    check=lambda desk, text: read_lines(text),
+)
+
+
+@cache
+def starter(*, weekly: bool) -> ReportDefine:
+    """What is counted where no county has published a definition."""
+    lines, _ = read_lines(starter_text("week" if weekly else "month"))
+    return ReportDefine(weekly=weekly, calendar=Calendar.GREGORIAN.value, since=0, lines=lines)
+
+
+def read_lines(
+    text: str, known: Mapping[str, Collection[str]] | None = None
+) -> tuple[tuple[Line, ...], LeftOut]:
+    """The rows of a spreadsheet. ``known`` has the codes that a word of ``count`` may take.
+
+    Raises ``ConfigError`` that names the line.
+    """
+    table = SHEET.find(text)
+    if not 0 < len(table.rows) <= LINES_MAX:
+        raise ConfigError(say("a report has 1 to {0} rows", LINES_MAX))
+    lines: dict[str, Line] = {}
+    for where, cells in table.rows:
+        line = _line(cells, where)
+        _must_fit(line, where, lines, (known or {}).get(line.count))
+        lines[line.row] = line
+    return tuple(lines.values()), table.left_out
+
+
+def must_be_understood(definition: ReportDefine) -> None:
+    """Raises ``ConfigError`` for a definition that another program, or a later one, published."""
+    if definition.calendar not in tuple(Calendar):
+        raise _unknown("report.define", "calendar", definition.calendar)
+    earlier: dict[str, Line] = {}
+    for line in definition.lines:
+        _must_fit(line, "report.define", earlier, None)
+        earlier[line.row] = line
+
+
+def _unknown(where: str, column: str, word: str, allowed: Iterable[str] = ()) -> ConfigError:
+    hint = say("it may have {0}", ", ".join(allowed)) if allowed else ""
+    return ConfigError(say("{0}: {1} cannot be {2}", where, column, repr(word)), hint=hint)
+
+
+def _line(cells: Mapping[str, str], where: str) -> Line:
+    count, days = cells["count"].lower(), whole_number(cells["days"] or "0", where)
+    codes = cells["codes"].upper() if count in BY_ILLNESS else cells["codes"]
+    codes = codes.casefold() if count in ("tests", "given") else codes
+    between = r"\s*[,;]\s*" if count in ("tests", "given") else r"[\s,;]+"
+    if days is None:
+        raise _unknown(where, "days", cells["days"])
+    if cells["sex"].lower() not in ("", "f m"):
+        raise _unknown(where, "sex", cells["sex"], ("f m",))
+    line = {
+        "row": cells["row"],
+        "label": cells["label"] or cells["row"],
+        "count": count,
+        "codes": tuple(filter(None, re.split(between, codes))),
+        "only": tuple(cells["only"].lower().split()),
+        "ages": tuple(cells["ages"].lower().split()),
+        "by_sex": bool(cells["sex"]),
+        "days": days,
+        "of": cells["of"],
+    }
+    try:
+        return msgspec.convert([line[name] for name in Line.__struct_fields__], Line)
+    except msgspec.ValidationError as error:
+        raise ConfigError(say("{0}: {1}", where, str(error))) from None
+
+
+def _must_fit(
+    line: Line, where: str, earlier: Mapping[str, Line], known: Collection[str] | None
+) -> None:
+    if not _ROW.fullmatch(line.row) or line.row == OTHER or line.row in earlier:
+        raise _unknown(where, "row", line.row)
+    if line.count not in COUNTS:
+        raise _unknown(where, "count", line.count, COUNTS)
+    for word in line.only:
+        if word not in COUNTS[line.count]:
+            raise _unknown(where, "only", word, COUNTS[line.count])
+    if line.count in (NO_CODES if line.codes else NEED_CODES):
+        raise _unknown(where, "codes", " ".join(line.codes))
+    for code in line.codes:
+        match = _ILLNESS.fullmatch(code)
+        is_illness = match is not None and (match[1] or "") <= (match[2] or "")
+        if (line.count in BY_ILLNESS and not is_illness) or (
+            known is not None and code not in known
+        ):
+            raise _unknown(where, "codes", code)
+    if line.of and (line.of not in earlier or "stock" in (line.count, earlier[line.of].count)):
+        raise _unknown(where, "of", line.of)
+    if line.days and line.count != "cases":
+        raise _unknown(where, "days", str(line.days))
+    if line.count == "stock" and (line.ages or line.by_sex):
+        raise _unknown(where, "ages", " ".join(line.ages))
+    bands = [months_of(each) for each in line.ages]
+    starts = [0, *(band[1] for band in bands if band)]
+    if bands and (None in bands or [*(band[0] for band in bands if band), None] != starts):
+        raise ConfigError(
+            say("{0}: the bands of age overlap or leave a gap", where), hint="0-<5y 5-<20y 20y+"
+        )
+
+
+@cache
+def months_of(band: str) -> tuple[int, int | None] | None:
+    """From which age a band holds and under which, in months; ``None`` if it is no band."""
+    match = _BAND.fullmatch(band)
+    if match is None or (match[2] and int(match[2]) <= int(match[1])):
+        return None
+    unit = 12 if (match[3] or match[4]) == "y" else 1
+    return int(match[1]) * unit, int(match[2]) * unit if match[2] else None
+
+
+def has_illness(wanted: Sequence[str], codes: Iterable[str]) -> bool:
+    """Whether a code is among those of a row; a row without codes takes every one."""
+    return not wanted or any(_covers(each, code) for code in codes for each in wanted)
+
+
+def _covers(wanted: str, code: str) -> bool:
+    first, _, last = wanted.partition("-")
+    if last:
+        return first <= code[:3] <= last
+    return code == first if first[0].isdigit() else code.startswith(first.replace(".", ""))
+
+
+def rows_of(definition: ReportDefine) -> Iterator[Line]:
+    """Its lines; behind the last that counts cases, the row of all other cases."""
+    cases = [line for line in definition.lines if line.count == "cases"]
+    for line in definition.lines:
+        yield line
+        if cases and line is cases[-1]:
+            ages, by_sex = cases[0].ages, cases[0].by_sex
+            yield Line(row=OTHER, label="Other illnesses", count="cases", ages=ages, by_sex=by_sex)
+
+
+def columns_of(line: Line) -> list[str]:
+    """Its parts, such as ``0-<5y:f``; none if it has only a total."""
+    ages = (*line.ages, UNKNOWN) if line.ages else ("",)
+    sexes = SEXES if line.by_sex else ("",)
+    return [part for age in ages for sex in sexes if (part := f"{age}:{sex}".strip(":"))]

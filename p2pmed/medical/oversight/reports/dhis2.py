@@ -1,0 +1,216 @@
+"""Signed reports as data value sets of DHIS2, and their way to its server.
+
+After the DHIS2 developer guide (Web API: Data, Data validation, System info). No real server has
+been tried.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from urllib.parse import urlsplit
+
+import msgspec
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.calendars import Calendar
+from p2pmed.functions.sheet_tables import Sheet
+from p2pmed.medical.oversight.reports.answers import Delivery
+from p2pmed.medical.oversight.reports.periods import Period
+from p2pmed.medical.oversight.reports.tally import Cells
+from p2pmed.sentences import say
+from p2pmed.values import Value
+
+if TYPE_CHECKING:
+    from aiohttp import ClientSession
+
+Json: TypeAlias = dict[str, Any]
+WAIT_S: Final = 120
+ANSWER_BYTES_MAX: Final = 8 * 2**20
+CALENDARS: Final = {
+    "iso8601": Calendar.GREGORIAN,
+    "gregorian": Calendar.GREGORIAN,
+    "thai": Calendar.BUDDHIST,
+    "ethiopian": Calendar.ETHIOPIAN,
+    "nepali": Calendar.NEPALI,
+    "persian": Calendar.PERSIAN,
+}
+_UID: Final = re.compile(r"[A-Za-z][A-Za-z0-9]{10}")
+_VALUES: Final = "dataValueSets"
+
+IDS: Final = Sheet(
+    columns=("name", "id", "combo"),
+    needed=("name", "id"),
+    example="name,id,combo\ndata set,pBOMPrpg1QX,\nplace:shan/mu,DiszpKrYNg8,\n"
+    "measles,f7n9E0hX8qk,\nmalaria:0-<5y:f,Ix2HsbDMLea,Prlt0C1RF0s\n",
+    check=lambda desk, text: read_ids(text),
+)
+
+
+class Ids(Value, kw_only=True):
+    """A ministry's ids."""
+
+    data_set: str
+    attribute: str
+    """The data set's attribute option combo, if it has one."""
+    places: Mapping[str, str]
+    cells: Mapping[str, tuple[str, str]]
+    """Data element and category option combo. Cells that share both are added."""
+
+
+def read_ids(text: str) -> Ids:
+    """Raises ``ConfigError`` that names the line."""
+    found: dict[str, tuple[str, str]] = {}
+    for where, row in IDS.find(text).rows:
+        if row["name"] in found:
+            raise ConfigError(say("{0}: {1} cannot be {2}", where, "name", repr(row["name"])))
+        for column in ("id", "combo") if row["combo"] else ("id",):
+            if not _UID.fullmatch(row[column]):
+                raise ConfigError(say("{0}: {1} cannot be {2}", where, column, repr(row[column])))
+        found[row["name"]] = row["id"], row["combo"]
+    if "data set" not in found:
+        raise ConfigError(say("ids: a line must be named {0}", "'data set'"))
+    data_set, attribute = found.pop("data set")
+    places = {e[6:]: found.pop(e)[0] for e in tuple(found) if e.startswith("place:")}
+    if len(set(places.values())) < len(places):
+        raise ConfigError(say("ids: two places have one id, and would overwrite each other"))
+    return Ids(data_set=data_set, attribute=attribute, places=places, cells=found)
+
+
+def value_set(ids: Ids, period: str, place: str, cells: Cells) -> tuple[Json, list[str]]:
+    """What is sent for a place, and sentences about numbers that are not in it."""
+    values: dict[tuple[str, str], int] = {}
+    unknown = [name for name in ids.cells if cells.get(name) is None]
+    for name, key in ids.cells.items():
+        if all(ids.cells[each] != key for each in unknown):
+            values[key] = values.get(key, 0) + (cells[name] or 0)
+    split = {name.partition(":")[0] for name in cells if ":" in name}
+    left = [
+        name
+        for name, value in cells.items()
+        if value and name not in split and ids.cells.keys().isdisjoint((name, name.split(":")[0]))
+    ]
+    whole = {"dataSet": ids.data_set, "period": period, "orgUnit": ids.places[place]}
+    whole |= {"attributeOptionCombo": ids.attribute} if ids.attribute else {}
+    listed = [
+        {"dataElement": element, **({"categoryOptionCombo": combo} if combo else {})}
+        | {"value": str(value)}
+        for (element, combo), value in values.items()
+    ]
+    notes = [say("not sent, for want of an id: {0}", ", ".join(left))] if left else []
+    notes += [say("not sent, for want of a number: {0}", ", ".join(unknown))] if unknown else []
+    return {**whole, "dataValues": listed}, notes
+
+
+@asynccontextmanager
+async def server_at(address: str, token: str) -> AsyncIterator[Server]:
+    """Raises ``ConfigError`` unless the token would travel by HTTPS, or stay on this machine."""
+    from aiohttp import ClientSession, ClientTimeout
+
+    try:
+        url = urlsplit(address)
+    except ValueError:
+        url = urlsplit("")
+    is_local = url.scheme == "http" and url.hostname in ("127.0.0.1", "::1", "localhost")
+    if not (is_local or url.scheme == "https") or url.username or url.query or url.fragment:
+        raise ConfigError(say("server: write its address as https://dhis.example.org"))
+    if not re.fullmatch(r"[!-~]+", token):
+        raise _refused()
+    headers = {"Authorization": f"ApiToken {token}", "Accept": "application/json"}
+    async with ClientSession(headers=headers, timeout=ClientTimeout(total=WAIT_S)) as session:
+        yield Server(session, address.rstrip("/").removesuffix("/api"))
+
+
+def _refused() -> Denied:
+    return Denied(say("DHIS2 does not take this token: it may have expired"))
+
+
+class Server:
+    """One DHIS2 instance."""
+
+    def __init__(self, session: ClientSession, address: str) -> None:
+        self._session, self._address = session, address
+
+    async def _ask(self, path: str, body: Json | None = None, **query: str) -> Json:
+        from aiohttp import ClientError
+
+        method, url, raw = "POST" if body else "GET", f"{self._address}/api/{path}", bytearray()
+        try:
+            async with self._session.request(
+                method, url, json=body, params=query, allow_redirects=False
+            ) as answer:
+                async for chunk in answer.content.iter_any():
+                    if len(raw := raw + chunk) > ANSWER_BYTES_MAX:
+                        break
+            if answer.status in (401, 403):
+                raise _refused()
+            if answer.status in ((200, 409) if body else (200,)):
+                return msgspec.json.decode(raw, type=Json)
+            fault = f"HTTP {answer.status}"
+        except (ClientError, TimeoutError, msgspec.DecodeError) as error:
+            fault = type(error).__name__
+        raise ConfigError(
+            say("DHIS2 gave no usable answer: {0}", fault),
+            hint="check the address and send again: nothing is counted twice",
+        )
+
+    async def must_count_as(self, period: Period) -> None:
+        """Raises ``ConfigError`` if the period's name means other days to the server."""
+        theirs = str((await self._ask("system/info")).get("calendar"))
+        ours = Calendar.GREGORIAN if period.is_week else period.calendar
+        if CALENDARS.get(theirs) is not ours:
+            raise ConfigError(
+                say("DHIS2 counts by the calendar {0}, and this report by {1}", theirs, ours.value),
+                hint="publish the definition with `--calendar`",
+            )
+
+    async def _import(self, path: str, body: Json, **query: str) -> list[str]:
+        """Its conflicts. *Ignored* counts unchanged values too, so it says nothing."""
+        answer = await self._ask(path, body, **query)
+        summary = inner if isinstance(inner := answer.get("response"), dict) else answer
+        conflicts = [f"{e.get('object')}: {e.get('value')}" for e in _objects(summary, "conflicts")]
+        if not conflicts and summary.get("status") not in ("SUCCESS", "OK"):
+            conflicts = [str(answer.get("message") or summary.get("description") or "ERROR")]
+        return [" ".join(each.split())[:300] for each in conflicts]
+
+    async def _differing(self, values: Json) -> list[tuple[Json, str]]:
+        """The values that the server holds otherwise, and what it holds. It may keep no zeros."""
+        asked = {name: value for name, value in values.items() if name != "dataValues"}
+        held = _objects(await self._ask(_VALUES, **asked), "dataValues")
+        found = []
+        for value in values["dataValues"]:
+            keys = [name for name in value if name != "value"]
+            same = [e for e in held if all(e.get(name) == value[name] for name in keys)]
+            theirs = ", ".join(str(each.get("value")) for each in same) or "0"
+            if theirs != value["value"]:
+                found.append((value, theirs))
+        return found
+
+    async def deliver(self, place: str, values: Json, *, dry_run: bool, whole: bool) -> Delivery:
+        """A dry run; then the values, read back; last, if all agree and are ``whole``, the mark."""
+        notes = await self._import(_VALUES, values, dryRun="true")
+        if notes or dry_run:
+            return Delivery(place=place, state="refused" if notes else "ready", notes=tuple(notes))
+        notes = await self._import(_VALUES, values)
+        differing = await self._differing(values)
+        if stale := [value | {"value": held} for value, held in differing if value["value"] == "0"]:
+            gone = values | {"dataValues": stale}
+            notes += await self._import(_VALUES, gone, importStrategy="DELETE")
+            differing = await self._differing(values)
+        for value, held in differing:
+            name = ".".join(each for key, each in value.items() if key != "value")
+            notes.append(say("{0}: sent {1}, and DHIS2 holds {2}", name, value["value"], held))
+        if notes or not whole:
+            return Delivery(place=place, state="differs" if notes else "stored", notes=tuple(notes))
+        mark = {e: values[e] for e in ("dataSet", "period", "attributeOptionCombo") if e in values}
+        mark |= {"organisationUnit": values["orgUnit"], "completed": True}
+        path = "completeDataSetRegistrations"
+        notes = await self._import(path, {path: [mark]})
+        return Delivery(place=place, state="stored" if notes else "complete", notes=tuple(notes))
+
+
+def _objects(whole: Json, name: str) -> list[Json]:
+    found = whole.get(name)
+    return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []

@@ -1,0 +1,229 @@
+"""The counting rules: from one person's facts to what happened here in a period. Pure.
+
+Age, pregnancy and whether an illness goes on are the chart's, as of the day of care.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
+from typing import Any, Final
+
+import msgspec
+
+from p2pmed.medical.care.vaccines.doses import TD
+from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standings
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.care.visits.typed_words import without_doubt
+from p2pmed.medical.oversight.reports.definitions import has_illness
+from p2pmed.medical.oversight.reports.facts import Fact, Person, ordinal
+from p2pmed.medical.oversight.reports.periods import Period
+from p2pmed.medical.oversight.reports.rules import Line
+from p2pmed.medical.patient.chart import Pregnancy, age_of, days_of
+from p2pmed.medical.patient.chart.pregnancy import pregnancy_by
+from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says
+from p2pmed.medical.patient.chart.problems import problems_of
+from p2pmed.values import Discreet
+
+BACK_DAYS: Final = 28
+"""A visit without a diagnosis so soon after another is a repeat."""
+EARLY_WEEKS: Final = 12
+CONTROLLED: Final = (140, 90)
+"""Both numbers of a pressure are under these."""
+
+
+class Event(Discreet, kw_only=True):
+    """Something that a row may count."""
+
+    count: str
+    """The word of ``count`` that takes it."""
+    day: int
+    fact: Fact | None = None
+    marks: tuple[str, ...] = ()
+    """The words of ``only`` that are true of it."""
+    codes: tuple[str, ...] = ()
+
+
+class History:
+    """One person's facts under all registrations, each once, the oldest first."""
+
+    def __init__(self, person: Person, facts: Iterable[Fact], lines: Sequence[Line]) -> None:
+        self.person, self._lines = person, lines
+        every = sorted(facts, key=lambda each: (each.written_ms, each.record))
+        newest = {each.first: each.record for each in every}  # of amendments that were made apart
+        self.facts = [each for each in every if newest[each.first] == each.record]
+        self.facts.sort(key=lambda each: (each.day, each.at))
+
+    def of(self, *whats: str) -> list[Fact]:
+        """Its facts of some kinds."""
+        return [each for each in self.facts if each.what in whats]
+
+    def months(self, day: int) -> int | None:
+        """The age on a day; the middle of an uncertain one."""
+        return age_of(self.person.birth, date.fromordinal(day)).middle
+
+    def events(self, period: Period, vaccines: Sequence[Vaccine]) -> Iterator[Event]:
+        """All but those of the cohort, which depend on their row."""
+        done = [each for each in self.facts if each.here and period.has(each.day)]
+        yield from self.visits(period)
+        yield from self.cases(period)
+        yield from self._contacts(done)
+        yield from self._doses(done, vaccines)
+        for fact in done:
+            if fact.what == "test":
+                yield Event(count="tests", day=fact.day, fact=fact, marks=(fact.mark,))
+            elif fact.what == "given":
+                yield Event(count="given", day=fact.day, fact=fact, marks=self._pregnant(fact.day))
+            elif fact.what == "referral":
+                yield Event(count="referrals", day=fact.day, fact=fact)
+        if period.has(died := ordinal(self.person.died)):
+            yield Event(count="deaths", day=died)
+
+    def visits(self, period: Period) -> Iterator[Event]:
+        """With the codes of their reasons and diagnoses."""
+        for visit in (each for each in self.of("visit") if each.here and period.has(each.day)):
+            told = [each for each in self.beside(visit) if each.what in ("illness", "reason")]
+            codes = tuple(code for each in (visit, *told) for code in each.codes)
+            marks = (self.attendance(visit),)
+            yield Event(count="visits", day=visit.day, fact=visit, marks=marks, codes=codes)
+
+    def attendance(self, visit: Fact) -> str:
+        """A visit is ``new`` if an illness is new at it, and else a ``repeat``."""
+        if ill := [each for each in self.beside(visit) if each.what == "illness"]:
+            return "new" if any(self._is_new(each, self._days(each)) for each in ill) else "repeat"
+        visits = [each for each in self.of("visit") if each.here]
+        earlier = visits[: visits.index(visit)]
+        return "repeat" if earlier and visit.day - earlier[-1].day <= BACK_DAYS else "new"
+
+    def _days(self, illness: Fact) -> int:
+        rows = (each for each in self._lines if each.count == "cases" and each.days)
+        return next((each.days for each in rows if has_illness(each.codes, illness.codes)), 0)
+
+    def beside(self, visit: Fact) -> list[Fact]:
+        """What was done at a visit; what names no visit of its day belongs to the first."""
+        day = [each for each in self.facts if each.day == visit.day and each.here]
+        visits = [each for each in day if each.what == "visit"]
+        named = {each.visit: each for each in visits if each.visit}
+        said = (each for each in day if each.what != "visit")
+        return [each for each in said if named.get(each.visit, visits[0]) is visit]
+
+    def cases(self, period: Period) -> Iterator[Event]:
+        """New episodes. One that is confirmed after it was suspected is not ``new`` again."""
+        for fact in self.of("illness"):
+            if not fact.here or not period.has(fact.day):
+                continue
+            days = self._days(fact)
+            marks = ["new"] if self._is_new(fact, days) else []
+            if fact.mark == "confirmed" and self._is_new(fact, days, of_confirmed=True):
+                marks.append("confirmed")
+            elif marks and not self._is_confirmed(fact, period, days):
+                marks.append("suspected")
+            if marks:
+                told = tuple(marks)
+                yield Event(count="cases", day=fact.day, fact=fact, marks=told, codes=fact.codes)
+
+    def _is_confirmed(self, suspected: Fact, period: Period, days: int) -> bool:
+        """Whether this episode is confirmed here before the period ends."""
+        same = self._same(suspected)
+        for each in same[same.index(suspected) + 1 :]:
+            if each.what == "cure" or not period.has(each.day) or self._is_new(each, days):
+                break
+            if each.mark == "confirmed" and each.here:
+                return True
+        return False
+
+    def _same(self, fact: Fact) -> list[Fact]:
+        key = illness_of(fact)
+        return [each for each in self.of("illness", "cure") if illness_of(each) == key]
+
+    def _is_new(self, fact: Fact, days: int = 0, *, of_confirmed: bool = False) -> bool:
+        same = self._same(fact)
+        earlier = same[: same.index(fact)]
+        if of_confirmed:
+            earlier = [each for each in earlier if each.mark == "confirmed" or each.what == "cure"]
+        if not earlier or (days and fact.day - earlier[-1].day > days):
+            return True
+        code: dict[str, Any] = {"text": _name(fact)}
+        if icd := [{"code": each} for each in fact.codes if each[0].isalpha()]:
+            code["coding"] = icd
+        shared = {"resourceType": "Condition", "code": code}
+        told = [(each.record, shared | msgspec.json.decode(each.dates)) for each in earlier]
+        return not problems_of(told, date.fromordinal(fact.day), closed=False).items
+
+    def _pregnancy(self, day: int) -> Pregnancy:
+        clues = [
+            Clue(each.day, Says(int(says)), int(moment), int(begun), each.record)
+            for each in self.of("clue")
+            for says, moment, begun in (each.numbers,)
+        ]
+        on = date.fromordinal(day)
+        return pregnancy_by(clues, self.person.gender, age_of(self.person.birth, on), on)
+
+    def _pregnant(self, day: int) -> tuple[str, ...]:
+        is_so = any(self.of("clue")) and self._pregnancy(day).state in ("known", "conflict")
+        return ("pregnant",) if is_so else ()
+
+    def _contacts(self, done: Sequence[Fact]) -> Iterator[Event]:
+        """One a day; the first is that of the pregnancy, wherever the earlier ones were."""
+        for day, fact in {each.day: each for each in done if each.mark == "contact"}.items():
+            pregnancy = self._pregnancy(day)
+            if not pregnancy.is_likely:
+                continue
+            earlier = [e for e in self.of("clue") if e.mark == "contact" and e.day < day]
+            marks = [] if any(each.record in pregnancy.records for each in earlier) else ["first"]
+            if pregnancy.weeks is None or pregnancy.weeks < EARLY_WEEKS:
+                marks.append("undated" if pregnancy.weeks is None else "early")
+            yield Event(count="contacts", day=day, fact=fact, marks=tuple(marks))
+
+    def _doses(self, done: Sequence[Fact], vaccines: Sequence[Vaccine]) -> Iterator[Event]:
+        """Numbered as the vaccination card numbers them."""
+        given = [each for each in done if each.what == "dose"]
+        if not given:
+            return
+        shots = [
+            Shot(day=date.fromordinal(each.day), products=frozenset(each.codes), record=each.record)
+            for each in self.of("dose")
+            if each.day and each.mark != "weak"
+        ]
+        born = days_of(self.person.birth)
+        numbers: dict[tuple[str, bytes], str] = {}
+        if born:
+            birth, day = born[0] + (born[1] - born[0]) // 2, date.fromordinal(given[-1].day)
+            for standing in standings(vaccines, birth, shots, day):
+                for each in standing.judged:
+                    number = 0 if each.verdict is Verdict.ZERO else each.dose
+                    if each.verdict in (Verdict.VALID, Verdict.ZERO):
+                        numbers[standing.vaccine.code, each.shot.record] = f"dose{number}"
+        for fact in given:
+            products = frozenset(fact.codes)
+            lines = [each.code for each in vaccines if accepts(each, products)]
+            for code in lines if TD.isdisjoint(products) else ["td"]:
+                marks = (*self._pregnant(fact.day), numbers.get((code, fact.record), ""))
+                yield Event(count="doses", day=fact.day, fact=fact, marks=marks, codes=(code,))
+
+    def cohort(self, period: Period, codes: Sequence[str]) -> Iterator[Event]:
+        """Who was registered here with an illness in the period before, by the last pressure."""
+        ill = (each for each in self.of("illness") if each.here and each.mark == "confirmed")
+        first = next((each for each in ill if has_illness(codes, each.codes)), None)
+        if first is None or not period.before.has(first.day):
+            return
+        done = [each for each in self.facts if each.here and period.has(each.day)]
+        last = {each.what: each for each in done}
+        upper, lower = last.get("upper"), last.get("lower")
+        mark = "unmeasured" if last.keys() & {"visit", "upper", "lower"} else "absent"
+        if upper and lower and upper.day == lower.day:
+            is_under = upper.numbers[0] < CONTROLLED[0] and lower.numbers[0] < CONTROLLED[1]
+            mark = "controlled" if is_under else "uncontrolled"
+        fact = upper or last.get("visit") or first
+        yield Event(count="cohort", day=fact.day, fact=fact, marks=(mark,), codes=first.codes)
+
+
+def _name(fact: Fact) -> str:
+    """An illness's name, whether or not it was only suspected."""
+    return without_doubt(fact.text).casefold()
+
+
+def illness_of(fact: Fact) -> str:
+    """What two records of one illness share: the category of ICD-10, and all malaria is one."""
+    icd = next((code[:3] for code in fact.codes if code[0].isalpha()), "")
+    return "B54" if "B50" <= icd <= "B54" else icd or next(iter(fact.codes), _name(fact))

@@ -1,0 +1,107 @@
+"""A facility's report and register, and the county's totals: ``/reports`` and ``/totals``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+from aiohttp import web
+
+from p2pmed.errors import ConfigError
+from p2pmed.functions.answers import plain
+from p2pmed.medical.oversight.reports import sheets, tally, words
+from p2pmed.medical.oversight.reports.answers import Register, Report, Totals
+from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
+
+CHART_PERIODS: Final = 12
+LINES_AT_ONCE: Final = 100
+
+
+def add_reports(site: Site) -> None:
+    """The pages, and their spreadsheets. An address names a row by its number, not its illness."""
+
+    def choices() -> dict[str, Any]:
+        months, weeks = (site.node.reports.periods(weekly=each) for each in (False, True))
+        return {"periods": [*months, *weeks[:3]], "oversees": site.node.reports.oversees}
+
+    async def report(request: web.Request) -> dict[str, Any]:
+        if not site.node.reports.treats:
+            raise web.HTTPSeeOther("/totals")
+        found = await site.node.reports.show(request.query.get("period", ""))
+        notes = words.cautions(plain(found))
+        return {"report": found, "notes": notes, "seen": tally.mark(found), **choices()}
+
+    async def register(request: web.Request) -> web.StreamResponse:
+        reports, query = site.node.reports, request.query
+        span, definition = reports.period(query.get("period", ""))
+        rows = list(tally.report_rows(definition, {}))
+        row = rows[_number(query["row"], len(rows))] if "row" in query else None
+        part = query.get("part", "")
+        cell = f"{row.row}:{part}".rstrip(":") if row else ""
+        found = await reports.register(span.name, cell=cell)
+        if "as" in query:
+            return _file(found, "register", query["as"])
+        count = None if "all" in query else LINES_AT_ONCE
+        lines = [(each, site.handles.handle(each.patient)) for each in found.lines[:count]]
+        notes = words.lacks(plain(found.not_counted))
+        shown = {"register": found, "lines": lines, "row": row, "part": part, "notes": notes}
+        return site.show(request, "report-register.html", query=request.query_string, **shown)
+
+    async def saved(request: web.Request) -> web.StreamResponse:
+        found = await site.node.reports.show(request.query.get("period", ""))
+        return _file(found, "report", request.query.get("as", ""))
+
+    async def totals(request: web.Request) -> web.StreamResponse:
+        found = site.node.reports.totals(request.query.get("period", ""))
+        if "as" in request.query:
+            return _file(found, "totals", request.query["as"])
+        number = _number(request.query.get("row", "0"), len(found.rows)) if found.rows else 0
+        chart = _chart(_course(site, found, found.rows[number].row)) if found.rows else []
+        shown = {"totals": found, "notes": words.absent(plain(found)), "chart": chart}
+        return site.show(request, "report-totals.html", number=number, **shown, **choices())
+
+    add_room(site, "/reports", "report.html", {"sign": _sign}, report, "period")
+    site.add("/reports/register", register, of="reports")
+    site.add("/reports/file", saved, of="reports")
+    site.add("/totals", totals, of="reports")
+
+
+async def _sign(site: Site, typed: Form) -> Told:
+    return told_of(await site.node.reports.sign(typed["period"], seen=typed["seen"]))
+
+
+def _number(text: str, count: int) -> int:
+    if text not in map(str, range(count)):
+        raise web.HTTPNotFound
+    return int(text)
+
+
+def _file(answer: Report | Register | Totals, name: str, ending: str) -> web.Response:
+    body = sheets.file_of(sheets.table_of(answer), ending)
+    headers = {"Content-Disposition": f'attachment; filename="{name}-{answer.period}.{ending}"'}
+    return web.Response(body=body, content_type=sheets.TYPES[ending], headers=headers)
+
+
+def _course(site: Site, last: Totals, row: str) -> list[tuple[str, int | None, int]]:
+    """Period by period, the oldest first: a row's total, and how many places are in it."""
+    reports, found = site.node.reports, []
+    period, _ = reports.period(last.period)
+    for _ in range(CHART_PERIODS):
+        with suppress(ConfigError):  # before the county counted by this calendar
+            totals = reports.totals(period.name)
+            total = next((each.total for each in totals.rows if each.row == row), None)
+            found.append((period.name, total, sum(e.state == "signed" for e in totals.places)))
+        period = period.before
+    return found[::-1]
+
+
+def _chart(course: Sequence[tuple[str, int | None, int]]) -> list[dict[str, Any]]:
+    """A bar for each period; none where nobody has reported."""
+    most = max((total or 0 for _, total, _ in course), default=0) or 1
+    return [
+        {"period": name, "total": total, "places": places, "x": 22 + 25 * number}
+        | {"y": 100 - round(84 * (total or 0) / most)}
+        for number, (name, total, places) in enumerate(course)
+    ]

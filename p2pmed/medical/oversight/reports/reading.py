@@ -1,0 +1,136 @@
+"""Reads the view for one period: each person's history, and what could not be read."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator, Sequence
+from datetime import date
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.medical.care.referrals.views import SENT
+from p2pmed.medical.oversight.reports.answers import NotCounted, RegisterLine
+from p2pmed.medical.oversight.reports.events import Event, History
+from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person
+from p2pmed.medical.oversight.reports.periods import Period
+from p2pmed.medical.oversight.reports.rules import Line
+from p2pmed.medical.supply.stockbook import own_place
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+AT_ONCE: Final = 16
+"""People who are counted before other tasks get their turn."""
+PATIENCE_S: Final = 5.0
+HIDDEN: Final = "***"
+"""Stands in a register for a closed entry: a register is printed, and lies about."""
+_FACT: Final = msgspec.msgpack.Decoder(Fact)
+_PERSON: Final = msgspec.msgpack.Decoder(Person)
+_OF_PERSON: Final = "FROM registration CROSS JOIN {} USING (patient) WHERE person = ?"
+
+
+async def not_counted(node: Records, period: Period) -> NotCounted:
+    """Bring the view up to date, and say what it lacks."""
+    await node.catch_up()
+    unread = await node.views.refresh(FACTS, patience_s=PATIENCE_S)
+    since, until = _begins_ms(node, period, 0), _begins_ms(node, period, 1)
+    sql = """SELECT count(DISTINCT record) FROM report_fact
+        WHERE here = 1 AND day = 0 AND written_ms >= ?"""
+    [(undated,)] = node.views.query(FACTS, sql, (since,))
+    lists = (each for each in node.phones.lists().lists if each.state in ("taken", "over"))
+    out = sum(each.made < until and each.until >= since for each in lists)
+    waiting = sum(since <= each.at < until for each in (await node.phones.waiting()).waiting)
+    closed = node.views.closed(FACTS, since_ms=since, ours=True)
+    return NotCounted(closed=closed, undated=undated, unread=unread, phones=out + waiting)
+
+
+def _begins_ms(node: Records, period: Period, after: int) -> int:
+    return node.desk.days.begins_ms(((period.last if after else period.first) - EPOCH).days + after)
+
+
+async def histories(node: Records, period: Period, lines: Sequence[Line]) -> AsyncIterator[History]:
+    """Of all for whom something was done here in the period; or, for a cohort, before it."""
+    query, last = node.views.query, period.last.toordinal()
+    cohort = any(line.count == "cohort" for line in lines)
+    first = (period.before if cohort else period).first.toordinal()
+    sql = """SELECT person FROM report_fact CROSS JOIN registration USING (patient)
+        WHERE here = 1 AND day BETWEEN ?1 AND ?2 UNION
+        SELECT person FROM report_person CROSS JOIN registration USING (patient)
+        WHERE died BETWEEN ?1 AND ?2"""
+    people: dict[bytes, list[Fact]] = {person: [] for (person,) in query(FACTS, sql, (first, last))}
+    for patient, fact in _referrals(node, period):
+        found = query(FACTS, "SELECT person FROM registration WHERE patient = ?", (patient,))
+        people.setdefault(found[0][0] if found else patient, []).append(fact)
+    for number, (person, facts) in enumerate(people.items(), 1):
+        sql = f"SELECT who {_OF_PERSON.format('report_person')} ORDER BY patient, record"
+        known = [_PERSON.decode(raw) for (raw,) in query(FACTS, sql, (person,))]
+        sql = f"SELECT fact {_OF_PERSON.format('report_fact')}"
+        facts += [_FACT.decode(raw) for (raw,) in query(FACTS, sql, (person,))]
+        yield History(_one(known, person), facts, lines)
+        if number % AT_ONCE == 0:
+            await asyncio.sleep(0)
+
+
+def _one(known: list[Person], patient: bytes) -> Person:
+    """Joined registrations: the most exact birth date, and a death under any of them."""
+    if not known:
+        return Person(patient=patient)
+    birth, died = (max((getattr(e, name) for e in known), key=len) for name in ("birth", "died"))
+    sexes = {each.gender for each in known if each.gender in ("female", "male")}
+    return replace(known[0], birth=birth, died=died, gender=sexes.pop() if len(sexes) == 1 else "")
+
+
+def _referrals(node: Records, period: Period) -> Iterator[tuple[bytes, Fact]]:
+    desk, since, until = node.desk, _begins_ms(node, period, 0), _begins_ms(node, period, 1)
+    sql = "SELECT id FROM referral WHERE sender = ?"
+    for (sent,) in node.views.query(SENT, sql, (own_place(desk),)):
+        entry = desk.find(sent)
+        if entry is not None and since <= (wall := entry.envelope.wall) < until:
+            near = wall // DAY_MS
+            day = max(e for e in (near - 1, near, near + 1) if desk.days.begins_ms(e) <= wall)
+            day += EPOCH.toordinal()
+            fact = Fact(
+                what="referral", day=day, record=sent, first=sent, written_ms=wall, here=True
+            )
+            yield entry.envelope.subject, fact
+
+
+def register_line(history: History, event: Event) -> tuple[RegisterLine, list[Fact]]:
+    """The visit at which something happened, and the facts that the line shows."""
+    fact, who = event.fact, history.person
+    visits = [each for each in history.of("visit") if each.here and each.day == event.day]
+    visit = next((e for e in visits if fact is e or fact in history.beside(e)), None)
+    said = history.beside(visit) if visit else [fact] if fact else []
+
+    def words(*whats: str) -> str:
+        texts = (_shown(each) for each in said if each.what in whats)
+        return ", ".join(dict.fromkeys(texts))
+
+    line = RegisterLine(
+        number=0,
+        day=date.fromordinal(event.day).isoformat(),
+        patient=who.patient,
+        name=who.name,
+        village=who.village,
+        months=history.months(event.day),
+        sex=who.gender,
+        attendance=history.attendance(visit) if visit else "",
+        tests=words("test"),
+        diagnoses=words("illness"),
+        treatment=words("given", "dose"),
+        referred=any(each.what == "referral" for each in said),
+    )
+    shown = [each for each in said if each.what != "referral" and not each.is_closed]
+    return line, [*filter(None, [visit]), *shown]
+
+
+def _shown(fact: Fact) -> str:
+    if fact.is_closed:
+        return HIDDEN
+    if fact.mark == "suspected" and "?" not in fact.text:
+        return f"{fact.text}?"
+    return f"{fact.text}: {fact.result}" if fact.result else fact.text

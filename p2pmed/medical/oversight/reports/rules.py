@@ -1,0 +1,148 @@
+"""Transactions of reports: a county's definition, and a facility's sealed sums.
+
+Rule: of each, the newest counts, so every order gives the same state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated, Any, Final
+
+import msgspec
+
+from p2pmed.identity.credentials import covers
+from p2pmed.kinds.fields import Code, Day
+from p2pmed.kinds.reasons import Rejection
+from p2pmed.kinds.registry import Act, Checked, Kind
+from p2pmed.kinds.roles import CARERS, SUPERVISORS
+from p2pmed.kinds.tables import Newest, Table, put_newest
+from p2pmed.ledger.state import Readable, View
+from p2pmed.wire.codec import Bytes16, Bytes32, Wire
+
+LINES_MAX: Final = 150
+READERS_MAX: Final = 64
+SEALED_BYTES_MAX: Final = 64 * 1024
+
+Word = Annotated[str, msgspec.Meta(min_length=1, max_length=40)]
+Words = Annotated[tuple[Word, ...], msgspec.Meta(max_length=24)]
+
+
+class Line(Wire, kw_only=True):
+    """One row of a report; ``definitions.py`` says what its words mean."""
+
+    row: Code
+    label: Annotated[str, msgspec.Meta(max_length=80)]
+    count: Word
+    codes: Words = ()
+    only: Words = ()
+    ages: Words = ()
+    by_sex: bool = False
+    days: Annotated[int, msgspec.Meta(ge=0, le=3_660)] = 0
+    """After so many days without a record, an illness is a new case; 0: as the chart says."""
+    of: Annotated[str, msgspec.Meta(max_length=64)] = ""
+    """The row of which this one is a share."""
+
+
+class ReportDefine(Wire, kw_only=True):
+    """``report.define``: the places under the author's count these rows from a day on."""
+
+    weekly: bool
+    calendar: Word
+    since: Day
+    lines: Annotated[tuple[Line, ...], msgspec.Meta(min_length=1, max_length=LINES_MAX)]
+
+
+class Wrap(Wire):
+    """The key of the sums, for one reader."""
+
+    reader: Bytes16
+    key: Annotated[bytes, msgspec.Meta(max_length=128)]
+
+
+class ReportSign(Wire, kw_only=True):
+    """``report.sign``: the sums of the author's place for a period; they replace earlier ones."""
+
+    period: Code
+    revision: Annotated[int, msgspec.Meta(ge=1, le=10_000)]
+    wraps: Annotated[tuple[Wrap, ...], msgspec.Meta(min_length=1, max_length=READERS_MAX)]
+    sealed: Annotated[bytes, msgspec.Meta(max_length=SEALED_BYTES_MAX)]
+
+
+class _DefinedRow(Newest):
+    definition: ReportDefine
+
+
+class SignedRow(Newest):
+    """A place's newest report of a period."""
+
+    author: Bytes32
+    report: ReportSign
+
+
+_DEFINED: Final = Table("report_definition", _DefinedRow, b"Rd")
+"""Key: place 00 weekly (1) + first day (4)."""
+_SIGNED: Final = Table("report", SignedRow, b"Rs")
+"""Key: period 00 place."""
+
+
+def definitions_for(state: Readable, place: str) -> list[ReportDefine]:
+    """Those that were published for a place: the nearest office's first, of these the latest."""
+    found = [(key[:-6].decode(), row.definition) for key, row in _DEFINED.scan(state)]
+    found.sort(key=lambda each: (len(each[0]), each[1].since), reverse=True)
+    return [definition for office, definition in found if covers(office, place)]
+
+
+def signed(state: Readable, period: str, place: str) -> SignedRow | None:
+    """A place's report."""
+    return _SIGNED.get(state, f"{period}\0{place}".encode())
+
+
+def signed_under(state: Readable, period: str, office: str) -> Iterator[tuple[str, SignedRow]]:
+    """The reports of all places that an office oversees."""
+    rows = ((key.decode(), row) for key, row in _SIGNED.scan(state, f"{period}\0".encode()))
+    return ((place, row) for place, row in rows if covers(office, place))
+
+
+def _check(act: Act[Any], view: View) -> Checked:
+    return Rejection.MALFORMED if act.entry.envelope.subject else None
+
+
+def _apply_define(act: Act[ReportDefine], view: View) -> None:
+    body = act.body
+    row = _DefinedRow(hlc=act.entry.envelope.hlc, id=act.entry.id, definition=body)
+    place = f"{act.member.place}\0".encode()
+    put_newest(_DEFINED, view, row, place, bytes([body.weekly]), body.since.to_bytes(4, "big"))
+
+
+def _apply_sign(act: Act[ReportSign], view: View) -> None:
+    entry, body = act.entry, act.body
+    held = signed(view, body.period, act.member.place)
+    rank = body.revision, entry.envelope.hlc, entry.id
+    if held is None or (held.report.revision, held.hlc, held.id) < rank:
+        row = SignedRow(hlc=entry.envelope.hlc, id=entry.id, author=entry.author, report=body)
+        _SIGNED.put(view, row, f"{body.period}\0{act.member.place}".encode())
+
+
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    Kind(
+        name="report.define",
+        body=ReportDefine,
+        check=_check,
+        apply=_apply_define,
+        ordered=False,
+        roles=SUPERVISORS,
+        since=6,
+        rules="It names no patient, and holds at the places under its author's.",
+    ),
+    Kind(
+        name="report.sign",
+        body=ReportSign,
+        check=_check,
+        apply=_apply_sign,
+        ordered=False,
+        roles=CARERS,
+        since=6,
+        rules="It names no patient, and speaks of its author's place. Of a period, the highest "
+        "revision counts, and of equal ones the newest.",
+    ),
+)

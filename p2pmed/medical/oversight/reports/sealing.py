@@ -1,0 +1,87 @@
+"""The sums of a signed report, sealed to the county and to the facility that signs. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Annotated, Final
+
+import msgspec
+
+from p2pmed.engine import Entropy
+from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.identity import sealing
+from p2pmed.medical.oversight.reports.rules import (
+    READERS_MAX,
+    SEALED_BYTES_MAX,
+    ReportDefine,
+    ReportSign,
+    Wrap,
+)
+from p2pmed.sentences import say
+from p2pmed.wire import codec
+from p2pmed.wire.codec import Bytes32, Count, TimeMs, Wire
+
+DOMAIN: Final = "report"
+PAD_BYTES: Final = 4_096
+"""So that a length says little about how many cells are not zero."""
+_NONCE: Final = bytes(sealing.NONCE_BYTES)  # each report has a key of its own
+
+Text = Annotated[str, msgspec.Meta(max_length=256)]
+
+
+class Cell(Wire):
+    """One number."""
+
+    name: Text
+    value: Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
+    is_known: bool
+
+
+class Sums(Wire, kw_only=True):
+    """All that a signature freezes."""
+
+    definition: ReportDefine
+    cells: Annotated[tuple[Cell, ...], msgspec.Meta(max_length=10_000)]
+    """Those of stock, and the others that are not zero."""
+    names: Annotated[tuple[tuple[Text, Text], ...], msgspec.Meta(max_length=1_000)]
+    """Of items."""
+    not_counted: tuple[Count, Count, Count]
+    """Closed, undated, on phones."""
+    by: Text
+    at: TimeMs
+    read: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=READERS_MAX)]
+    """How many transactions of each of the facility's devices had come."""
+
+
+def seal_sums(
+    sums: Sums, readers: Iterable[bytes], of: tuple[bytes, str, str, int], entropy: Entropy
+) -> ReportSign:
+    """``of`` is the network, place, period and revision. Raises ``ConfigError`` if too large."""
+    key, context = entropy.token(32), _context(*of)
+    sealed = sealing.seal(key, _NONCE, sealing.pad(codec.encode(sums), PAD_BYTES), b"")
+    if len(sealed) > SEALED_BYTES_MAX:
+        raise ConfigError(say("the report has too many numbers: define fewer rows or items"))
+    wraps = tuple(
+        Wrap(sealing.box_id(each), sealing.wrap(each, key, domain=DOMAIN, context=context))
+        for each in readers
+    )
+    return ReportSign(period=of[2], revision=of[3], wraps=wraps, sealed=sealed)
+
+
+def open_sums(
+    report: ReportSign, secrets: Mapping[bytes, sealing.BoxSecret], network: bytes, place: str
+) -> Sums | None:
+    """``None`` if it is not for this device, or is not what it says."""
+    context = _context(network, place, report.period, report.revision)
+    for wrap in (each for each in report.wraps if each.reader in secrets):
+        try:
+            key = sealing.unwrap(secrets[wrap.reader], wrap.key, domain=DOMAIN, context=context)
+            raw = sealing.unpad(sealing.open_sealed(key, _NONCE, report.sealed, b""))
+            return codec.decode(raw, Sums, limit=SEALED_BYTES_MAX)
+        except (Denied, DecodeError):
+            continue
+    return None
+
+
+def _context(network: bytes, place: str, period: str, revision: int) -> tuple[bytes | str, ...]:
+    return network, place, period, str(revision)

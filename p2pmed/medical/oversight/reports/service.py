@@ -1,0 +1,422 @@
+"""``node.reports``: count, sign and add up."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping
+from datetime import timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+
+import msgspec
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.answers import plain
+from p2pmed.functions.asked import Day
+from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.function import Says, act
+from p2pmed.identity.credentials import covers
+from p2pmed.identity.roles import Role
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.oversight.reports import dhis2, reading, rules, sheets, tally, words
+from p2pmed.medical.oversight.reports.answers import (
+    Changed,
+    Defined,
+    Delivered,
+    Delivery,
+    NotCounted,
+    PlaceReport,
+    Register,
+    Report,
+    SavedFiles,
+    Signature,
+    Signed,
+    Totals,
+)
+from p2pmed.medical.oversight.reports.definitions import (
+    SHEET,
+    must_be_understood,
+    read_lines,
+    rows_of,
+    starter,
+)
+from p2pmed.medical.oversight.reports.periods import Period, period_named, period_on
+from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
+from p2pmed.medical.oversight.reports.sealing import Cell, Sums, open_sums, seal_sums
+from p2pmed.medical.oversight.reports.stock import stock_cells
+from p2pmed.medical.record.access.files import local_path
+from p2pmed.medical.supply.stockbook import items, own_place
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.sentences import say
+from p2pmed.storage.files import make_folder, replace_file
+from p2pmed.values import Moment, replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.care.vaccines.schedule import Vaccine
+    from p2pmed.medical.ports import Records
+
+TREATING: Final = frozenset({Role.CLINIC.value, Role.HOSPITAL.value})
+
+When: TypeAlias = Annotated[
+    str, Says(help="a month as 2027-03, a week as 2027W9; else the last month", limit=10)
+]
+File: TypeAlias = Annotated[Path, Says(help="ends in .csv or .xlsx", form="new", find=local_path)]
+IdTable: TypeAlias = Annotated[
+    str, Says(help="the ministry's ids", form="table", sheet=dhis2.IDS, limit=500_000)
+]
+
+
+class Reports:
+    """Registers and reports of a facility, and the totals of a county."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._signing = asyncio.Lock()
+
+    # --- what is counted, and when ------------------------------------------------------------
+
+    def period(self, text: str = "") -> tuple[Period, ReportDefine]:
+        """A period with the definition that holds for it. Raises ``ConfigError`` if it is ahead."""
+        text = text or self.periods(weekly=False)[1].name
+        day, weekly = today(self._node), "W" in text.upper()
+        for definition in self._definitions(weekly):
+            must_be_understood(definition)
+            try:
+                period = period_named(text, Calendar(definition.calendar))
+            except ConfigError:
+                if definition is starter(weekly=weekly):
+                    raise
+                continue
+            if definition.since <= (period.last - EPOCH).days and period.first <= day:
+                return period, definition
+        raise ConfigError(say("period: {0} has not begun", text))
+
+    def periods(self, *, weekly: bool, count: int = 6) -> list[Period]:
+        """The one that is running, and those before it."""
+        day = today(self._node)
+        now = next(e for e in self._definitions(weekly) if e.since <= (day - EPOCH).days)
+        must_be_understood(now)
+        found = [period_on(day, Calendar(now.calendar), weekly=weekly)]
+        while len(found) < count:
+            found.append(found[-1].before)
+        return found
+
+    def _definitions(self, weekly: bool) -> list[ReportDefine]:
+        published = rules.definitions_for(self._node.state(), own_place(self._node.desk))
+        return [*(each for each in published if each.weekly == weekly), starter(weekly=weekly)]
+
+    @property
+    def _vaccines(self) -> tuple[Vaccine, ...]:
+        return self._node.vaccines.schedule or self._node.vaccines.shipped
+
+    @act(example="month.csv --since 2027-01-01", words=words.defined)
+    async def publish(
+        self,
+        table: Annotated[
+            str, Says(help="a row for each number", form="table", sheet=SHEET, limit=200_000)
+        ],
+        *,
+        weekly: Annotated[bool, Says(help="it is for weeks; else for months")] = False,
+        since: Annotated[Day | None, Says(help="a day of its first period; else today")] = None,
+        calendar: Annotated[Calendar, Says(help="whose months are counted")] = Calendar.GREGORIAN,
+    ) -> Defined:
+        """Publish what the places of a county count."""
+        desk = self._node.desk
+        goods = [*self._node.medicines.rows(), *(each.code for each in items(desk.state()))]
+        known = {"doses": ["td", *(each.code for each in self._vaccines)], "stock": goods}
+        lines, left_out = read_lines(table, known)
+        day = desk.days.this_day() if since is None else since
+        body = ReportDefine(weekly=weekly, calendar=calendar.value, since=day, lines=lines)
+        desk.must_know([body])
+        first = period_on(EPOCH + timedelta(day), calendar, weekly=weekly)
+        body = msgspec.structs.replace(body, since=max(0, (first.first - EPOCH).days))
+        return Defined(receipt=await desk.submit(body), since=first.name, left_out=left_out)
+
+    # --- at a facility ------------------------------------------------------------------------
+
+    @property
+    def treats(self) -> bool:
+        """Whether this device is a clinic's or a hospital's."""
+        me = member(self._node.state(), self._node.key)
+        return me is not None and not TREATING.isdisjoint(me.roles)
+
+    def _must_read_records(self) -> None:
+        if not self._node.desk.reads_records():
+            raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
+
+    async def _count(self, period: Period, definition: ReportDefine) -> tuple[Report, Sums]:
+        self._must_read_records()
+        node, vaccines = self._node, self._vaccines
+        gaps, cells = await reading.not_counted(node, period), tally.zeros(definition)
+        async for history in reading.histories(node, period, definition.lines):
+            for cell, _ in tally.counted(definition, period, history, vaccines):
+                cells[cell] = (cells[cell] or 0) + 1
+        stock, names = stock_cells(node.desk, definition, period, node.medicines.loose.pending())
+        row = rules.signed(node.state(), period.name, own_place(node.desk))
+        before = self._open(row, own_place(node.desk)) if row else None
+        earlier = _cells_of(before) if before else {}
+        stock |= {e: earlier[e] for e in stock if e.endswith(":order") and e in earlier}
+        kept = {name: value for name, value in cells.items() if value} | stock
+        sums = Sums(
+            definition=definition,
+            cells=tuple(Cell(name, value or 0, value is not None) for name, value in kept.items()),
+            names=tuple(names.items()),
+            not_counted=(gaps.closed, gaps.undated, gaps.phones),
+            by=node.desk.staff().get(node.sessions.person, ""),
+            at=node.desk.now_ms(),
+            read=tuple(self._logs())[:READERS_MAX],
+        )
+        changed = tuple(_changes(before, sums)) if before and not gaps.unread else ()
+        told = {each.reader for each in row.report.wraps} if row else set()
+        is_stale = before is None or before.definition.lines != definition.lines
+        is_stale |= not told.issuperset(map(box_id, self._county()))
+        report = Report(
+            period=period.name,
+            first=period.first.isoformat(),
+            last=period.last.isoformat(),
+            is_over=period.last < today(node),
+            is_starter=definition is starter(weekly=period.is_week),
+            rows=tuple(tally.report_rows(definition, cells)),
+            stock=tuple(tally.stock_rows(stock, names)),
+            not_counted=gaps,
+            signed=_signature(row, before) if row else None,
+            changed=changed,
+            needs_revision=row is not None and (bool(changed) or is_stale),
+        )
+        return report, sums
+
+    def _logs(self) -> Iterator[tuple[bytes, int]]:
+        desk = self._node.desk
+        for lane, count in desk.logs.frontier():
+            if desk.describe(lane.author).place == own_place(desk):
+                yield lane.author, count
+
+    def _county(self) -> list[bytes]:
+        """The encryption keys of the county's devices."""
+        place, members = own_place(self._node.desk), MEMBERS.scan(self._node.state())
+        offices = (row for _, row in members if Role.COUNTY.value in row.roles and not row.revoked)
+        return [row.box_key for row in offices if covers(row.place, place)]
+
+    def _open(self, row: rules.SignedRow, place: str) -> Sums | None:
+        return open_sums(row.report, self._node.desk.secrets(), self._node.network, place)
+
+    @act(example="2027-03", words=words.report)
+    async def show(self, period: When = "") -> Report:
+        """This facility's report, and what has changed since it was signed."""
+        return (await self._count(*self.period(period)))[0]
+
+    @act(example="2027-03 --cell malaria", words=words.register)
+    async def register(
+        self,
+        period: When = "",
+        *,
+        cell: Annotated[str, Says(help="only the visits behind this number", limit=80)] = "",
+    ) -> Register:
+        """The outpatient register: a line for each visit."""
+        self._must_read_records()
+        node, vaccines, (span, definition) = self._node, self._vaccines, self.period(period)
+        if cell and cell not in tally.zeros(definition):
+            raise ConfigError(say("{0}: {1} cannot be {2}", span.name, "cell", repr(cell)))
+        gaps, found = await reading.not_counted(node, span), []
+        async for history in reading.histories(node, span, definition.lines):
+            counted = tally.counted(definition, span, history, vaccines)
+            for event in (
+                (e for name, e in counted if name == cell) if cell else history.visits(span)
+            ):
+                order = event.day, event.fact.at if event.fact else 0
+                found.append((order, *reading.register_line(history, event)))
+        found.sort(key=lambda each: each[0])
+        records = dict.fromkeys(fact.record for _, _, facts in found for fact in facts)
+        async with node.reads.searched(list(filter(None, map(node.find, records)))):
+            lines = (replace(each[1], number=number) for number, each in enumerate(found, 1))
+            return Register(period=span.name, cell=cell, lines=tuple(lines), not_counted=gaps)
+
+    @act(example="2027-03", words=words.signed, does="Sign")
+    async def sign(
+        self, period: When = "", *, seen: Annotated[str, Says(hidden=True)] = ""
+    ) -> Signed:
+        """Sign a report, or its next revision, for the county.
+
+        Given ``seen``, the ``tally.mark`` of a report that was shown, no other is signed.
+        """
+        async with self._signing:
+            desk, (span, definition) = self._node.desk, self.period(period)
+            report, sums = await self._count(span, definition)
+            _must_be_ready(report, seen)
+            if not (county := self._county()):
+                raise ConfigError(
+                    say("no county is known here: print the report, or save it as a file"),
+                    hint="its log must have been here once, by link, van or stick",
+                )
+            me, place = member(desk.state(), desk.key), own_place(desk)
+            readers = [*county, *([me.box_key] if me else []), *desk.readers_at(place)]
+            revision = report.signed.revision + 1 if report.signed else 1
+            of = desk.network, place, span.name, revision
+            body = seal_sums(sums, list(dict.fromkeys(readers))[:READERS_MAX], of, desk.entropy)
+            desk.must_know([body])
+            receipt, gaps = await desk.submit(body), report.not_counted
+            return Signed(receipt=receipt, period=span.name, revision=revision, not_counted=gaps)
+
+    @act(example="march.xlsx 2027-03", words=words.saved, does="Save")
+    async def save(
+        self,
+        file: File,
+        period: When = "",
+        *,
+        register: Annotated[bool, Says(help="the register, with names")] = False,
+        totals: Annotated[bool, Says(help="the county's totals")] = False,
+    ) -> SavedFiles:
+        """Save a report as a spreadsheet."""
+        shown = self.register if register else self.show
+        answer = self.totals(period) if totals else await shown(period)
+        content = sheets.file_of(sheets.table_of(answer), file.suffix[1:].lower())
+        await asyncio.to_thread(_write_new, {file: content})
+        return SavedFiles(files=(str(file),))
+
+    # --- at the county ------------------------------------------------------------------------
+
+    @property
+    def oversees(self) -> bool:
+        """Whether this device is a county's."""
+        me = member(self._node.state(), self._node.key)
+        return me is not None and Role.COUNTY.value in me.roles
+
+    @act(example="2027-03", words=words.totals)
+    def totals(self, period: When = "") -> Totals:
+        """The sums of a county's places, and who is missing."""
+        if not self.oversees:
+            raise Denied(say("this needs one of these roles: {0}", Role.COUNTY.value))
+        state, office = self._node.state(), own_place(self._node.desk)
+        span, definition = self.period(period)
+        rows = dict(rules.signed_under(state, span.name, office))
+        members = (row for _, row in MEMBERS.scan(state) if covers(office, row.place))
+        expected = {e.place for e in members if not e.revoked and not TREATING.isdisjoint(e.roles)}
+        places, names = list[PlaceReport](), dict[str, str]()
+        for place in sorted({*expected, *rows}):
+            sums = self._open(rows[place], place) if place in rows else None
+            if sums is None:
+                standing = "closed" if place in rows else "missing"
+                places.append(PlaceReport(place=place, state=standing))
+                continue
+            is_same = sums.definition.lines == definition.lines
+            is_same &= span.is_week or sums.definition.calendar == definition.calendar
+            names |= sums.names
+            closed, undated, phones = sums.not_counted
+            found = PlaceReport(
+                place=place,
+                state="signed" if is_same else "other_definition",
+                signed=_signature(rows[place], sums),
+                not_counted=NotCounted(closed=closed, undated=undated, phones=phones),
+                cells=_cells_of(sums) if is_same else None,
+            )
+            places.append(found)
+        cells = tally.added(each.cells for each in places if each.cells)
+        return Totals(
+            period=span.name,
+            first=span.first.isoformat(),
+            last=span.last.isoformat(),
+            rows=tuple(tally.report_rows(definition, cells)),
+            stock=tuple(tally.stock_rows(cells, names)),
+            places=tuple(places),
+        )
+
+    def _value_sets(
+        self, table: str, period: str
+    ) -> Iterator[tuple[PlaceReport, dhis2.Json | None, list[str]]]:
+        ids, totals = dhis2.read_ids(table), self.totals(period)
+        for each in totals.places:
+            notes = words.absent({"places": [plain(each)]})
+            if each.cells is None:
+                yield each, None, notes
+            elif each.place not in ids.places:
+                yield each, None, [say("not sent, for want of an id: {0}", f"place:{each.place}")]
+            else:
+                values, more = dhis2.value_set(ids, totals.period, each.place, each.cells)
+                yield each, values if values["dataValues"] else None, notes + more
+
+    @act(example="ids.csv out 2027-03", words=words.saved, does="Save")
+    async def files(
+        self,
+        ids: IdTable,
+        folder: Annotated[Path, Says(form="new", find=local_path)],
+        period: When = "",
+    ) -> SavedFiles:
+        """Save the places' reports as data value sets, for DHIS2's import."""
+        found = list(self._value_sets(ids, period))
+        sets = [values for _, values, _ in found if values]
+        files = {
+            folder / f"{e['period']}-{e['orgUnit']}.json": msgspec.json.encode(e) for e in sets
+        }
+        await asyncio.to_thread(make_folder, folder)
+        await asyncio.to_thread(_write_new, files)
+        notes = tuple(note for _, _, some in found for note in some)
+        return SavedFiles(files=tuple(map(str, files)), notes=notes)
+
+    @act(
+        example="ids.csv https://dhis.example.org 2027-03 --dry-run",
+        words=words.delivered,
+        good="good",
+        does="Send",
+    )
+    async def send(
+        self,
+        ids: IdTable,
+        server: Annotated[str, Says(help="the address of DHIS2", limit=300)],
+        period: When = "",
+        *,
+        token: Annotated[str, Says(form="secret", help="a personal access token of DHIS2")],
+        dry_run: Annotated[bool, Says(help="only ask what the server would refuse")] = False,
+    ) -> Delivered:
+        """Send the places' reports to DHIS2, and read them back."""
+        (span, _), places = self.period(period), list[Delivery]()
+        found = list(self._value_sets(ids, span.name))
+        async with dhis2.server_at(server, token) as there:
+            await there.must_count_as(span)
+            for each, values, notes in found:
+                done = Delivery(place=each.place, state="not_sent")
+                if values:
+                    whole = each.not_counted == NotCounted()
+                    done = await there.deliver(each.place, values, dry_run=dry_run, whole=whole)
+                places.append(replace(done, notes=(*done.notes, *notes)))
+        good = all(each.state in ("complete", "ready") for each in places)
+        return Delivered(period=span.name, places=tuple(places), good=good)
+
+
+def _must_be_ready(report: Report, seen: str) -> None:
+    if not report.is_over:
+        raise ConfigError(say("This period is not over."))
+    if report.not_counted.unread:
+        raise ConfigError(words.lacks(plain(report.not_counted))[0])
+    if report.signed and not report.needs_revision:
+        raise ConfigError(say("this report is signed, and nothing has changed"))
+    if seen and seen != tally.mark(report):
+        raise ConfigError(say("the numbers have changed meanwhile: look at them again"))
+
+
+def _cells_of(sums: Sums) -> dict[str, int | None]:
+    told = {each.name: each.value if each.is_known else None for each in sums.cells}
+    return tally.zeros(sums.definition) | told
+
+
+def _signature(row: rules.SignedRow, sums: Sums | None) -> Signature:
+    at = Moment(sums.at if sums else row.hlc >> 16)
+    return Signature(revision=row.report.revision, by=sums.by if sums else "", at=at)
+
+
+def _changes(before: Sums, now: Sums) -> Iterator[Changed]:
+    earlier, cells, names = _cells_of(before), _cells_of(now), dict(now.names)
+    labels = {line.row: line.label for line in rows_of(now.definition)}
+    for cell in earlier | cells:
+        if earlier.get(cell) != cells.get(cell):
+            row, *parts = cell.split(":")
+            label = " ".join([labels.get(row, row), *(names.get(each, each) for each in parts)])
+            yield Changed(cell=cell, label=label, signed=earlier.get(cell), now=cells.get(cell))
+
+
+def _write_new(files: Mapping[Path, bytes]) -> None:
+    for path in files:
+        if path.exists():
+            raise ConfigError(say("{0} exists already", path))
+    for path, content in files.items():
+        replace_file(path, content)

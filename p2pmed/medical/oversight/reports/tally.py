@@ -1,0 +1,134 @@
+"""From events to the cells of a report, and from cells to its rows. Pure.
+
+A cell is named ``row`` (the total), ``row:0-<5y:f`` (a part), or ``row:item:measure`` (stock).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final, TypeAlias
+
+import msgspec
+
+from p2pmed.medical.care.vaccines.schedule import Vaccine
+from p2pmed.medical.oversight.reports.answers import Report, ReportRow, StockRow
+from p2pmed.medical.oversight.reports.definitions import (
+    OTHER,
+    UNKNOWN,
+    columns_of,
+    has_illness,
+    months_of,
+    rows_of,
+)
+from p2pmed.medical.oversight.reports.events import Event, History, illness_of
+from p2pmed.medical.oversight.reports.periods import Period
+from p2pmed.medical.oversight.reports.rules import Line, ReportDefine
+from p2pmed.wire.hashing import digest
+
+Cells: TypeAlias = Mapping[str, int | None]
+"""``None``: nobody can say."""
+MEASURES: Final = (
+    *("opening", "received", "used", "discarded", "adjusted", "closing"),
+    *("days_out", "monthly", "order"),
+)
+_SEX: Final = {"female": "f", "male": "m"}
+
+
+def counted(
+    definition: ReportDefine, period: Period, history: History, vaccines: Sequence[Vaccine]
+) -> Iterator[tuple[str, Event]]:
+    """Each cell to which a person adds one, with the reason."""
+    events: dict[str, list[Event]] = {}
+    for event in history.events(period, vaccines):
+        events.setdefault(event.count, []).append(event)
+    cases, placed = events.get("cases", []), list[Event]()
+    for line in rows_of(definition):
+        if line.count == "cases":
+            found = [each for each in cases if _fits(line, each, line.only or ("new",))]
+            if line.row == OTHER:
+                found = [each for each in found if not _is_placed(each, placed)]
+            placed += found
+        elif line.count == "cohort":
+            found = [e for e in history.cohort(period, line.codes) if _fits(line, e, line.only)]
+        else:
+            some = events.get("visits" if line.count == "people" else line.count, ())
+            found = [each for each in some if _fits(line, each, line.only)]
+            if line.count in ("tests", "given", "doses"):  # typed twice, or by two devices
+                found = list({(each.day, each.codes): each for each in found}.values())
+        for event in found[:1] if line.count == "people" else found:
+            yield line.row, event
+            if part := _part(line, history, event.day):
+                yield f"{line.row}:{part}", event
+
+
+def _is_placed(case: Event, placed: Sequence[Event]) -> bool:
+    """Whether a row has a case, or has the later record that confirmed it."""
+    if case.marks != ("new",) or case.fact is None:
+        return case in placed
+    return any(each.fact and illness_of(each.fact) == illness_of(case.fact) for each in placed)
+
+
+def _fits(line: Line, event: Event, wanted: Sequence[str]) -> bool:
+    if not all(word in event.marks for word in wanted):
+        return False
+    if line.count in ("tests", "given") and event.fact:
+        text, codes = event.fact.text.casefold(), [each.casefold() for each in event.fact.codes]
+        return any(each in codes or f" {each}" in f" {text}" for each in line.codes)
+    if line.count == "doses":
+        return event.codes[0] in line.codes
+    return has_illness(line.codes, event.codes)
+
+
+def _part(line: Line, history: History, day: int) -> str:
+    band = UNKNOWN if line.ages else ""
+    if line.ages and (months := history.months(day)) is not None:
+        band = [each for each in line.ages if (months_of(each) or (0,))[0] <= months][-1]
+    sex = _SEX.get(history.person.gender, UNKNOWN) if line.by_sex else ""
+    return f"{band}:{sex}".strip(":")
+
+
+def zeros(definition: ReportDefine) -> dict[str, int | None]:
+    """Every cell that counts people or their visits."""
+    lines = (line for line in rows_of(definition) if line.count != "stock")
+    parts = ((line.row, part) for line in lines for part in ("", *columns_of(line)))
+    return {f"{row}:{part}".rstrip(":"): 0 for row, part in parts}
+
+
+def added(several: Iterable[Cells]) -> dict[str, int | None]:
+    """Cell by cell; a sum with an unknown part is unknown."""
+    total: dict[str, int | None] = {}
+    for cells in several:
+        for name, value in cells.items():
+            held = total.get(name, 0)
+            total[name] = None if value is None or held is None else held + value
+    return total
+
+
+def report_rows(definition: ReportDefine, cells: Cells) -> Iterator[ReportRow]:
+    """The rows that are not stock."""
+    for line in (each for each in rows_of(definition) if each.count != "stock"):
+        total, whole = cells.get(line.row), cells.get(line.of)
+        yield ReportRow(
+            row=line.row,
+            label=line.label,
+            total=total,
+            parts={part: cells.get(f"{line.row}:{part}") for part in columns_of(line)},
+            of=whole,
+            percent=(200 * total + whole) // (2 * whole) if whole and total is not None else None,
+        )
+
+
+def stock_rows(cells: Cells, names: Mapping[str, str]) -> Iterator[StockRow]:
+    """A row for each item."""
+    for cell in sorted(
+        each.removesuffix(":opening") for each in cells if each.endswith(":opening")
+    ):
+        name = names.get(item := cell.partition(":")[2], item)
+        yield StockRow(
+            row=cell, name=name, **{each: cells.get(f"{cell}:{each}") for each in MEASURES}
+        )
+
+
+def mark(report: Report) -> str:
+    """Stands for the numbers that a page has shown."""
+    return digest("shown", msgspec.json.encode((report.rows, report.stock))).hex()[:16]

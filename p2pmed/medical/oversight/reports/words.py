@@ -1,0 +1,118 @@
+"""The answers of ``node.reports`` as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeAlias
+
+from p2pmed.functions.columns import columns, verdict_lines
+from p2pmed.functions.table_files import left_out_lines
+from p2pmed.sentences import say
+
+Told: TypeAlias = Mapping[str, Any]
+
+
+def lacks(gaps: Told) -> list[str]:
+    """What was not counted."""
+    sentences = {
+        "unread": say("CAREFUL: not complete, patients still to be read: {0}", gaps["unread"]),
+        "closed": say("CAREFUL: not counted, records that do not open here: {0}", gaps["closed"]),
+        "undated": say("CAREFUL: not counted, records without a day: {0}", gaps["undated"]),
+        "phones": say("CAREFUL: not counted, lists and visits on phones: {0}", gaps["phones"]),
+    }
+    return [sentence for name, sentence in sentences.items() if gaps[name]]
+
+
+def cautions(answer: Told) -> list[str]:
+    """What to know before a report is believed or signed."""
+    lines = lacks(answer["not_counted"])
+    if not answer["is_over"]:
+        lines.append(say("This period is not over."))
+    if answer["needs_revision"]:
+        lines.append(say("CAREFUL: this report has changed since it was signed: sign it again"))
+    for each in answer["changed"]:
+        lines.append(
+            say("{0}: {1}, now {2}", each["label"], *map(_n, (each["signed"], each["now"])))
+        )
+    return lines
+
+
+def absent(answer: Told) -> list[str]:
+    """The places that are in no total, and what the others did not count."""
+    lines = []
+    for each in answer["places"]:
+        place = each["place"]
+        lines += {
+            "missing": [say("CAREFUL: no report from {0}", place)],
+            "closed": [say("CAREFUL: the report of {0} does not open on this device", place)],
+            "other_definition": [say("CAREFUL: {0} counted by another definition", place)],
+        }.get(each["state"], [])
+        if each["not_counted"] and (count := sum(each["not_counted"].values())):
+            lines.append(say("CAREFUL: {0} could not count everything: {1}", place, count))
+    return lines
+
+
+def _n(value: int | None) -> str:
+    return "?" if value is None else str(value)
+
+
+def _numbers(answer: Told) -> list[str]:
+    rows = [
+        (
+            row["label"],
+            _n(row["total"]),
+            "" if row["percent"] is None else f"/ {row['of']} = {row['percent']} %",
+            "  ".join(f"{part} {value}" for part, value in row["parts"].items() if value),
+        )
+        for row in answer["rows"]
+    ]
+    stock = [
+        (row["name"], *(f"{name} {_n(row[name])}" for name in row if name not in ("row", "name")))
+        for row in answer["stock"]
+    ]
+    title = f"{answer['period']}: {answer['first']} - {answer['last']}"
+    return [title, *columns(rows, empty=""), *(columns(stock, empty="") if stock else ())]
+
+
+def report(answer: Told) -> list[str]:
+    """The numbers, then who signed and what to know."""
+    by = answer["signed"]
+    signed = [say("revision {0}, signed by {1}", by["revision"], by["by"])] if by else []
+    return [*_numbers(answer), *signed, *cautions(answer)]
+
+
+def totals(answer: Told) -> list[str]:
+    """The numbers, and who is missing."""
+    return [*_numbers(answer), *absent(answer)]
+
+
+def register(answer: Told) -> list[str]:
+    """A line for each visit."""
+    names = "day", "name", "sex", "attendance", "tests", "diagnoses", "treatment"
+    rows = [(str(line["number"]), *(line[name] for name in names)) for line in answer["lines"]]
+    return [*columns(rows, empty=say("No visits.")), *lacks(answer["not_counted"])]
+
+
+def signed(answer: Told) -> list[str]:
+    """Which revision, and what it lacks."""
+    title = say("{0}: revision {1}", answer["period"], answer["revision"])
+    return [title, *lacks(answer["not_counted"]), *verdict_lines(answer)]
+
+
+def defined(answer: Told) -> list[str]:
+    """What was read."""
+    return [*left_out_lines(answer), *verdict_lines(answer)]
+
+
+def saved(answer: Told) -> list[str]:
+    """The files, and what is not in them."""
+    return [*answer["files"], *answer["notes"]]
+
+
+def delivered(answer: Told) -> list[str]:
+    """Place by place."""
+    return [
+        line
+        for each in answer["places"]
+        for line in (f"{each['place']}: {each['state']}", *each["notes"])
+    ]

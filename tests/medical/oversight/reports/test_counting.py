@@ -1,0 +1,232 @@
+"""Each counting rule, from visits that a real node recorded."""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+import zipfile
+from datetime import date
+from fractions import Fraction
+
+import pytest
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.medical import Demographics, Immunization, PatientName
+from p2pmed.medical.oversight.reports import sheets
+from p2pmed.medical.oversight.reports.definitions import read_lines
+from p2pmed.medical.oversight.reports.periods import period_named, period_on
+from p2pmed.medical.oversight.reports.stock import Change, measures
+
+MONTH = "2025-03"
+
+
+async def person(node, born="1990-01-01", gender="female", name="Wang"):
+    names, known = (PatientName(text=name),), {"birth_date": born, "gender": gender}
+    told = {key: value for key, value in known.items() if value}
+    who = Demographics(patient=node.patients.new_pseudonym(), names=names, **told)
+    return (await node.patients.register(who))[0]
+
+
+def days(day):
+    return (date.fromisoformat(day) - EPOCH).days
+
+
+async def visit(node, patient, day, *diagnoses, minute=600, **more):
+    at = node.desk.days.clock_ms(days(day), minute)
+    return await node.visits.record(patient, diagnoses=diagnoses, at=at, **more)
+
+
+async def rows(node, period=MONTH):
+    return {row.row: row for row in (await node.reports.show(period)).rows}
+
+
+async def totals(node, *names, period=MONTH):
+    found = await rows(node, period)
+    return tuple(found[name].total for name in names)
+
+
+@pytest.fixture
+async def node(opened_at):
+    return await opened_at("Mu")
+
+
+async def test_visits_cases_and_people_differ(node):
+    """Two illnesses and a return are two visits, two cases and one person; a lasting illness is
+    new once, and an acute one again when it has passed."""
+    mei = await person(node)
+    await visit(node, mei, "2025-03-03", "Malaria", "Anaemia")
+    await visit(node, mei, "2025-03-06", "Malaria")
+    names = "new", "repeat", "malaria", "anaemia", "other", "people"
+    assert await totals(node, *names) == (1, 1, 1, 1, 0, 1)
+    await visit(node, mei, "2025-04-10", "High blood pressure", "Wound", "Gastritis")
+    await visit(node, mei, "2025-06-10", "High blood pressure", "Malaria", "Wound")
+    names = "pressure", "malaria", "injury", "other"
+    assert await totals(node, *names, period="2025-04") == (1, 0, 1, 1)
+    assert await totals(node, *names, period="2025-06") == (0, 1, 1, 0)
+    behind = await node.reports.register(MONTH, cell="repeat:20y+:f")
+    assert [(e.day, e.name, e.diagnoses) for e in behind.lines] == [
+        ("2025-03-06", "Wang", "Malaria")
+    ]
+
+
+async def test_age_is_that_at_the_visit(node):
+    """An uncertain age counts by its middle, and unknown ages and sexes have columns."""
+    for born, gender in (("2020-03-20", "female"), ("2019", "male"), ("", "")):
+        await visit(node, await person(node, born, gender), "2025-03-10", "Malaria")
+    malaria = (await rows(node))["malaria"]
+    assert {k: v for k, v in malaria.parts.items() if v} == {"0-<5y:f": 1, "5-<20y:m": 1, "?:?": 1}
+    assert malaria.total == 3
+
+
+async def test_the_day_of_care_counts(node):
+    """A visit that is typed later stays in its month, also in its last hour; weeks are ISO's."""
+    await visit(node, await person(node), "2025-03-31", "Malaria", minute=23 * 60 + 30)
+    assert await totals(node, "malaria") == await totals(node, "malaria", period="2025W14") == (1,)
+    assert await totals(node, "malaria", period="2025-04") == (0,)
+    assert period_on(date(2027, 1, 1), Calendar.GREGORIAN, weekly=True).name == "2026W53"
+    last = period_named("201712", Calendar.ETHIOPIAN)
+    assert (last.first, last.last) == (date(2025, 8, 7), date(2025, 9, 10))
+
+
+async def test_zero_is_not_empty(node, opened_at, meet):
+    """No measles is 0; records of this facility that do not open are said to be not counted."""
+    await visit(node, await person(node), "2025-03-10", "Malaria")
+    report = await node.reports.show(MONTH)
+    assert (await totals(node, "measles"), report.not_counted.closed) == ((0,), 0)
+    other = await opened_at("Mu's second laptop")
+    await meet(node, other)
+    report = await other.reports.show(MONTH)
+    assert report.not_counted.closed >= 2
+    assert "not counted" in str(sheets.table_of(report)[-1])
+
+
+async def test_only_what_stands_counts_once_and_if_done_here(node):
+    """A corrected diagnosis and joined registrations count once; a dose from a card counts 0, and
+    makes the next one the second; an imported visit is not ours."""
+    mei, twin = await person(node), await person(node)
+    await visit(node, mei, "2025-03-03", "Pneumonia")
+    [wrong] = [each for each in await node.timelines.of(mei) if each.kind == "Condition"]
+    malaria = {"coding": [{"system": "http://hl7.org/fhir/sid/icd-10", "code": "B54"}]}
+    right = json.loads(wrong.resource) | {"code": malaria}
+    await node.patients.amend(wrong.id, json.dumps(right).encode(), reason="mistake")
+    await visit(node, twin, "2025-03-05", "Malaria")
+    await node.linking.link(mei, twin, reason="same-card")
+    theirs = right | {"subject": {"reference": "Patient/7"}, "code": {"text": "Measles"}}
+    await node.patients.add(json.dumps(theirs).encode(), patient=mei)
+    assert await totals(node, "pneumonia", "malaria", "people", "measles") == (0, 1, 1, 0)
+    baby = await person(node, "2024-12-15")
+    for day, source in (("2025-03-01", "card"), ("2025-03-30", "")):
+        dose = {"vaccine": "penta", "occurred": day, "source": source}
+        await node.patients.add(Immunization(patient=baby, **dose))
+    assert await totals(node, "penta", "penta1", "penta2") == (1, 0, 1)
+
+
+async def test_suspected_is_not_confirmed(node):
+    """Of 10 fevers 8 are tested and 3 positive; a case that is confirmed later is one case."""
+    for number in range(10):
+        tests = (f"Malaria test: {'positive' if number < 3 else 'negative'}",) * (number < 8)
+        ill = ("Malaria",) if number < 3 else ("?malaria",) * (number >= 8)
+        patient = await person(node)
+        await visit(node, patient, "2025-03-10", *ill, reasons=("Fever",), tests=tests)
+    found = await rows(node)
+    assert (found["fever"].total, found["positive"].total, found["positive"].of) == (10, 3, 8)
+    assert await totals(node, "malaria", "malaria_s", "other") == (3, 2, 0)
+    await visit(node, patient, "2025-03-12", "Malaria")
+    assert await totals(node, "malaria", "malaria_s", "other", "repeat") == (4, 1, 0, 1)
+
+
+async def test_a_first_contact_is_one_of_each_pregnancy(node):
+    """A form and a visit on one day are one contact."""
+    mei = await person(node)
+    await visit(node, mei, "2023-03-10", reasons=("Antenatal",), last_period=days("2023-01-01"))
+    await visit(node, mei, "2025-03-03", reasons=("Antenatal",), last_period=days("2025-01-10"))
+    form = {"questionnaire": "urn:p2pmed:form:antenatal", "authored": "2025-03-03"}
+    form |= {"resourceType": "QuestionnaireResponse", "status": "completed"}
+    await node.patients.add(json.dumps(form).encode(), patient=mei)
+    await visit(node, mei, "2025-03-28", reasons=("Antenatal",))
+    await visit(node, mei, "2025-03-29", "Wound")
+    await node.patients.add(Immunization(patient=mei, vaccine="td", occurred="2025-03-28"))
+    assert await totals(node, "anc1", "anc1_early", "anc", "anc_td", "penta") == (1, 1, 2, 1, 0)
+
+
+async def test_days_out_of_stock_raise_the_monthly_use(node):
+    """200 used with 10 empty days of 30 are 300 a month; expired goods are no stock and no use."""
+    moves = [(0, 200, "received", 0), (18, -200, "used", 0), (29, 150, "received", 0)]
+    moves += [(-9, 70, "received", 4), (20, -70, "discarded", 4)]
+    changes = [
+        Change(day=100 + d, quantity=q, measure=m, expiry=e and 100 + e) for d, q, m, e in moves
+    ]
+    assert measures(changes, 100, 129, Fraction(2)) == {
+        "opening": 70,
+        "received": 350,
+        "used": 200,
+        "discarded": 0,
+        "adjusted": -70,
+        "closing": 150,
+        "days_out": 10,
+        "monthly": 300,
+        "order": 450,
+    }
+    await node.stock.item("net", "Bed net")
+    await node.stock.receive("net", "200", day=days("2025-04-01"))
+    await node.stock.move("net", "200", patient=await person(node), day=days("2025-04-19"))
+    await node.stock.receive("net", "150", day=days("2025-04-30"))
+    [net] = (await node.reports.show("2025-04")).stock
+    assert (net.used, net.days_out, net.monthly, net.closing, net.order) == (200, 10, 300, 150, 600)
+
+
+async def test_the_absent_stay_in_the_cohort(node):
+    """20 registered, 12 back and 9 controlled at their last visit are 45 %."""
+    for number in range(20):
+        patient = await person(node)
+        await visit(node, patient, "2025-02-10", "High blood pressure")
+        if number in (0, 11):
+            await visit(node, patient, "2025-03-02", upper="130" if number else "160", lower="85")
+        if number < 12:
+            await visit(
+                node, patient, "2025-03-10", upper="139", lower="89" if number < 9 else "90"
+            )
+    assert await totals(node, "cohort", "controlled", "uncontrolled", "absent") == (20, 9, 3, 8)
+    assert (await rows(node))["controlled"].percent == 45
+
+
+async def test_a_register_hides_closed_entries_and_makes_no_formula(node, monkeypatch):
+    """Its reading is audited, and a role that is not shown illnesses gets no register."""
+    patient = await person(node, name="=1+1;@SUM(A1)")
+    await visit(node, patient, "2025-03-10", "HIV", "Malaria", tests=("Malaria test: positive",))
+    await node.reports.show(MONTH)
+    told, searched = [], node.reads.searched
+    monkeypatch.setattr(node.reads, "searched", lambda some: told.extend(some) or searched(some))
+    register = await node.reports.register(MONTH)
+    assert [each.envelope.subject for each in told] == [patient] * 3
+    [line] = register.lines
+    assert (set(line.diagnoses.split(", ")), line.tests) == (
+        {"***", "Malaria"},
+        "Malaria test: positive",
+    )
+    table = sheets.table_of(register)
+    text = sheets.file_of(table, "csv").decode("utf-8-sig")
+    assert list(csv.reader(io.StringIO(text)))[1][2] == "'=1+1;'@SUM(A1)"
+    book = zipfile.ZipFile(io.BytesIO(sheets.file_of(table, "xlsx")))
+    assert b"<f>" not in book.read("xl/worksheets/sheet1.xml")
+    assert b"=1+1" in book.read("xl/sharedStrings.xml")
+    monkeypatch.setattr(type(node.desk), "reads_records", lambda desk: False)
+    for asked in (node.reports.register, node.reports.show):
+        with pytest.raises(Denied):
+            await asked(MONTH)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("b,guests,,,", "b,cases,B5,,", "b,cases,B54-B50,,", "b,cases,,positive,", "a,cases,,,"),
+        *("b,cases,,,0-<5y 6y+", "b,cases,,,0-<5y 4y+", "b,cases,,,0-<5y", "b,doses,,,"),
+        "b,doses,smallpox,,",
+    ],
+)
+def test_a_wrong_definition_is_refused_with_its_line(line):
+    """Unknown words and codes, a row that stands twice, bands that overlap or leave a gap."""
+    with pytest.raises(ConfigError, match="line 3"):
+        read_lines(f"row,count,codes,only,ages\na,visits,,,\n{line}\n", {"doses": ["bcg"]})

@@ -1,0 +1,244 @@
+"""Signed reports at the county, and their way to a stand-in for DHIS2.
+
+The stand-in follows the DHIS2 developer guide (Web API: Data, Data validation, System info); the
+members that it takes are those of version 2.42's API description. No real server was tried.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import asynccontextmanager
+
+import pytest
+from aiohttp import web
+
+from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.calendars import Calendar
+from p2pmed.medical.oversight.reports import rules
+from p2pmed.medical.oversight.reports.sealing import open_sums
+
+from .test_counting import MONTH, days, person, visit
+
+FORM = """row,label,count,codes,only,ages,sex,of
+malaria,Malaria,cases,B50-B54,,0-<5y 5y+,f m,
+measles,Measles,cases,B05,,,,
+tested,Tested,tests,malaria,,,,
+positive,Positive,tests,malaria,positive,,,tested
+"""
+IDS = """name,id,combo
+data set,pBOMPrpg1QX,
+place:shan/mu,DiszpKrYNg8,
+malaria:5y+:f,Ix2HsbDMLea,Prlt0C1RF0s
+measles,f7n9E0hX8qk,
+"""
+TOKEN, DEFAULT = "d2pat_of_a_test", "bRowv6yZOF2"
+
+
+@pytest.fixture
+async def places(opened_at, meet):
+    county = await opened_at("Office", "county", "shan")
+    mu, north = await opened_at("Mu"), await opened_at("North", "clinic", "shan/north")
+    await county.reports.publish(FORM, since=days("2025-01-15"))
+    await meet(county, mu, north)
+    return county, mu, north
+
+
+async def test_the_county_adds_counts_and_not_rates(places, meet):
+    """1 of 2 and 1 of 6 are 2 of 8; who has not reported is missing, and no zero."""
+    county, mu, north = places
+    assert {row.total for row in county.reports.totals(MONTH).rows} == {None}
+    for node, count in ((mu, 2), (north, 6)):
+        assert ("shan/north", "missing") in [
+            (e.place, e.state) for e in county.reports.totals(MONTH).places
+        ]
+        for number in range(count):
+            result = "negative" if number else "positive"
+            await visit(node, await person(node), "2025-03-10", tests=(f"Malaria test: {result}",))
+        await node.reports.sign(MONTH)
+        await meet(node, county)
+    totals = county.reports.totals(MONTH)
+    assert [(row.total, row.of, row.percent) for row in totals.rows][-1] == (2, 8, 25)
+    assert [each.cells["tested"] for each in totals.places] == [2, 6]
+
+
+async def test_only_the_county_and_the_signer_open_the_sums(places, meet):
+    """A neighbour carries them and reads nothing; nor can it pass them off as its own."""
+    county, mu, north = places
+    await mu.reports.sign(MONTH)
+    await meet(mu, north)
+    await meet(north, county)
+    report = rules.signed(north.state(), "202503", "shan/mu").report
+    assert b"malaria" not in report.sealed
+    opened = [open_sums(report, e.desk.secrets(), e.network, "shan/mu") for e in places]
+    assert [each is not None for each in opened] == [True, True, False]
+    await north.submit(report)
+    await meet(north, county)
+    assert [each.state for each in county.reports.totals(MONTH).places] == ["signed", "closed"]
+    with pytest.raises(Denied):
+        north.reports.totals(MONTH)
+    assert not (await north.reports.publish(FORM)).receipt.verdict.applied
+
+
+async def test_a_late_record_asks_for_a_revision(places, meet):
+    """It shows what changed; the county keeps the signed numbers until the revision comes."""
+    county, mu, _ = places
+    await visit(mu, await person(mu), "2025-03-10", "Malaria")
+    await mu.reports.sign(MONTH)
+    with pytest.raises(ConfigError, match="nothing has changed"):
+        await mu.reports.sign(MONTH)
+    with pytest.raises(ConfigError, match="not over"):
+        await mu.reports.sign(mu.reports.periods(weekly=False)[0].name)
+    await visit(mu, await person(mu), "2025-03-31", "Malaria")
+    report = await mu.reports.show(MONTH)
+    assert report.needs_revision
+    assert [(e.label, e.signed, e.now) for e in report.changed][0] == ("Malaria", 1, 2)
+    with pytest.raises(ConfigError, match="changed meanwhile"):
+        await mu.reports.sign(MONTH, seen="0" * 16)
+    await meet(mu, county)
+    assert county.reports.totals(MONTH).rows[0].total == 1
+    assert (await mu.reports.sign(MONTH)).revision == 2
+    await meet(mu, county)
+    assert county.reports.totals(MONTH).rows[0].total == 2
+    await county.reports.publish(FORM.replace("B05", "B06"), since=days("2025-03-01"))
+    assert county.reports.totals(MONTH).places[0].state == "other_definition"
+    await meet(mu, county)
+    assert (await mu.reports.show(MONTH)).needs_revision
+    assert (await mu.reports.show("2024-12")).is_starter
+
+
+async def test_an_order_that_was_sent_stays(opened_at, meet):
+    """A late delivery changes the stock of a revision, and not its order."""
+    county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    with pytest.raises(ConfigError, match="no county"):
+        await mu.reports.sign("2025-04")
+    await meet(county, mu)
+    await mu.stock.item("net", "Bed net")
+    await mu.stock.receive("net", "30", day=days("2025-04-01"))
+    await mu.stock.move("net", "20", patient=await person(mu), day=days("2025-04-19"))
+    await mu.reports.sign("2025-04")
+    await mu.stock.receive("net", "100", day=days("2025-04-20"))
+    await mu.reports.sign("2025-04")
+    await meet(county, mu)
+    [net] = county.reports.totals("2025-04").stock
+    assert (net.closing, net.order) == (110, 40)
+
+
+class StandIn:
+    """It stores no zeros, ignores what is unchanged, and answers conflicts with 409."""
+
+    def __init__(self):
+        self.values, self.complete, self.calls = {}, [], []
+        self.calendar, self.token, self.locked, self.loses = "iso8601", TOKEN, False, False
+
+    async def answer(self, request):
+        if request.headers.get("Authorization") != f"ApiToken {self.token}":
+            return web.json_response({"httpStatusCode": 401, "status": "ERROR"}, status=401)
+        name = request.match_info["name"]
+        if name == "system/info":
+            return web.json_response({"calendar": self.calendar})
+        if request.method == "GET":
+            assert {"dataSet", "period", "orgUnit"} <= set(request.query)
+            names = "period", "orgUnit", "dataElement", "categoryOptionCombo", "value"
+            held = [dict(zip(names, (*k, v), strict=True)) for k, v in self.values.items()]
+            return web.json_response({"dataValues": held} if held else {})
+        body, conflicts = await request.json(), []
+        self.calls.append((name, dict(request.query)))
+        if name == "completeDataSetRegistrations":
+            self.complete += body[name]
+        else:
+            conflicts = list(self._store(body, request.query))
+        summary = {"responseType": "ImportSummary", "conflicts": conflicts}
+        summary |= {"status": "WARNING" if conflicts else "SUCCESS", "importCount": {"ignored": 1}}
+        whole = {"status": "WARNING" if conflicts else "OK", "response": summary}
+        return web.json_response(whole, status=409 if conflicts else 200)
+
+    def _store(self, body, query):
+        assert set(body) == {"dataSet", "period", "orgUnit", "dataValues"}
+        for each in body["dataValues"]:
+            assert set(each) <= {"dataElement", "categoryOptionCombo", "value"}
+            assert isinstance(each["value"], str)
+            combo = each.get("categoryOptionCombo", DEFAULT)
+            key = body["period"], body["orgUnit"], each["dataElement"], combo
+            if self.locked:
+                yield {"object": body["period"], "value": "Data is already approved"}
+            elif query.get("dryRun") == "true" or self.loses:
+                continue
+            elif query.get("importStrategy") == "DELETE":
+                del self.values[key]
+            elif each["value"] != "0":
+                self.values[key] = each["value"]
+
+
+@asynccontextmanager
+async def dhis2():
+    server, app = StandIn(), web.Application()
+    app.router.add_route("*", "/api/{name:.+}", server.answer)
+    runner = web.AppRunner(app)
+    await runner.setup()
+    try:
+        await web.TCPSite(runner, "127.0.0.1", 0).start()
+        yield server, f"http://127.0.0.1:{runner.addresses[0][1]}"
+    finally:
+        await runner.cleanup()
+
+
+async def test_dhis2_gets_what_was_signed(places, meet, tmp_path):
+    """A dry run first and the mark last; a number that became 0 is deleted; and a conflict, a lost
+    value, an expired token or another calendar is told."""
+    county, mu, _ = places
+    mei = await person(mu)
+    await visit(mu, mei, "2025-03-10", "Malaria", "Measles", "Gastritis")
+    await mu.reports.sign(MONTH)
+    await meet(mu, county)
+    saved = await county.reports.files(IDS, tmp_path / "out", MONTH)
+    malaria = {"dataElement": "Ix2HsbDMLea", "categoryOptionCombo": "Prlt0C1RF0s", "value": "1"}
+    assert json.loads((tmp_path / "out" / "202503-DiszpKrYNg8.json").read_text()) == {
+        "dataSet": "pBOMPrpg1QX",
+        "period": "202503",
+        "orgUnit": "DiszpKrYNg8",
+        "dataValues": [malaria, {"dataElement": "f7n9E0hX8qk", "value": "1"}],
+    }
+    assert "other:5y+:f" in saved.notes[0]
+    async with dhis2() as (server, address):
+
+        async def sent(**more):
+            answer = await county.reports.send(IDS, address, MONTH, token=TOKEN, **more)
+            assert answer.places[1].state == "not_sent"
+            return answer.places[0]
+
+        assert ((await sent(dry_run=True)).state, server.values) == ("ready", {})
+        server.locked = True
+        refused = await sent()
+        assert (refused.state, refused.notes[0]) == ("refused", "202503: Data is already approved")
+        server.locked, server.loses = False, True
+        assert ((await sent()).state, server.complete) == ("differs", [])
+        server.loses, server.calls = False, []
+        assert ((await sent()).state, list(server.values.values())) == ("complete", ["1", "1"])
+        assert [query for _, query in server.calls] == [{"dryRun": "true"}, {}, {}]
+        assert server.complete[0]["organisationUnit"] == "DiszpKrYNg8"
+        [measles] = [e for e in await mu.timelines.of(mei) if b"Measles" in (e.resource or b"")]
+        await mu.patients.retract(measles.id, reason="mistake")
+        await mu.reports.sign(MONTH)
+        await meet(mu, county)
+        assert ((await sent()).state, list(server.values.values())) == ("complete", ["1"])
+        server.calendar = "ethiopian"
+        with pytest.raises(ConfigError, match="calendar ethiopian"):
+            await sent()
+        server.token = "renewed"
+        with pytest.raises(Denied, match="expired"):
+            await sent()
+        with pytest.raises(ConfigError, match="https"):
+            await county.reports.send(IDS, address.replace("http", "ftp"), MONTH, token=TOKEN)
+
+
+async def test_months_are_those_of_the_published_calendar(places, meet):
+    """Ethiopia's Megabit 2017 begins on 10 March 2025: its days are counted, not relabelled."""
+    county, mu, _ = places
+    await county.reports.publish(FORM, since=days("2025-02-20"), calendar=Calendar.ETHIOPIAN)
+    await meet(mu, county)
+    for day in ("2025-03-09", "2025-03-10", "2025-04-08"):
+        await visit(mu, await person(mu), day, "Malaria")
+    await mu.reports.sign("2017-07")
+    await meet(mu, county)
+    totals = county.reports.totals("2017-07")
+    assert (totals.first, totals.last, totals.rows[0].total) == ("2025-03-10", "2025-04-08", 2)
