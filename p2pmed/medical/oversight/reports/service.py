@@ -12,7 +12,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.answers import plain
-from p2pmed.functions.asked import Day
+from p2pmed.functions.asked import Day, local_path
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
@@ -45,7 +45,6 @@ from p2pmed.medical.oversight.reports.periods import Period, period_named, perio
 from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
 from p2pmed.medical.oversight.reports.sealing import Cell, Sums, open_sums, seal_sums
 from p2pmed.medical.oversight.reports.stock import stock_cells
-from p2pmed.medical.record.access.files import local_path
 from p2pmed.medical.supply.stockbook import items, own_place
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say

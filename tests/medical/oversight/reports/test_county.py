@@ -91,7 +91,7 @@ async def test_a_late_record_asks_for_a_revision(places, meet):
     await visit(mu, await person(mu), "2025-03-31", "Malaria")
     report = await mu.reports.show(MONTH)
     assert report.needs_revision
-    assert [(e.label, e.signed, e.now) for e in report.changed][0] == ("Malaria", 1, 2)
+    assert next((e.label, e.signed, e.now) for e in report.changed) == ("Malaria", 1, 2)
     with pytest.raises(ConfigError, match="changed meanwhile"):
         await mu.reports.sign(MONTH, seen="0" * 16)
     await meet(mu, county)
