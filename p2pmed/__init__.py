@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from p2pmed.node.node import Happening, Node, open_node
     from p2pmed.node.staff_roles import StaffRole
     from p2pmed.sync.founding import MeshPolicy
+    from p2pmed.web.server import mount
     from p2pmed.wire.codec import Wire
 
 try:  # written when the package is built or installed
@@ -98,6 +99,7 @@ __all__ = [
     "init_home",
     "invite",
     "join",
+    "mount",
     "open_node",
 ]
 
@@ -131,6 +133,7 @@ _WHERE = {
     "init_home": "p2pmed.node.home.setup",
     "invite": "p2pmed.node.joining.invitations",
     "join": "p2pmed.node.joining.joining",
+    "mount": "p2pmed.web.server",
     "open_node": "p2pmed.node.node",
 }
 """Where a public name lives; it is imported when it is first used."""

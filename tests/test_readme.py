@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[1]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 
@@ -17,13 +19,14 @@ def blocks(language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
 
 
-def test_the_commands_and_the_program_run_as_they_stand(tmp_path: Path) -> None:
-    """Five commands make an enrolled home, and the ten-line program records a visit in it."""
+@pytest.mark.parametrize("number", [0, 1])
+def test_the_commands_and_the_programs_run_as_they_stand(tmp_path: Path, number: int) -> None:
+    """Two nodes agree; five commands make a home in which a visit is recorded. Each runs twice."""
     (shell,) = blocks("sh")
-    (program,) = blocks("python")
+    program = blocks("python")[number]
+    shell = shell if number else ""
     (tmp_path / "program.py").write_text(program, encoding="utf-8")
-    words = re.search(r"It prints `([^`]+)`", README)
-    assert words is not None
+    words = re.findall(r"It prints `([^`]+)`", README)[number]
     environment = {
         **os.environ,
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
@@ -40,13 +43,13 @@ def test_the_commands_and_the_program_run_as_they_stand(tmp_path: Path) -> None:
     )
     assert done.returncode == 0, done.stderr
     assert done.stderr == ""
-    assert done.stdout.splitlines()[-2:] == [words.group(1)] * 2
+    assert done.stdout.splitlines()[-2:] == [words] * 2
 
 
 def test_the_program_is_short() -> None:
     """Embedding takes a dozen lines, or the README promises too much."""
-    (program,) = blocks("python")
-    assert len([line for line in program.splitlines() if line.strip()]) <= 12
+    for program in blocks("python"):
+        assert len([line for line in program.splitlines() if line.strip()]) <= 12
 
 
 def test_the_two_commands_are_targets_of_the_makefile() -> None:

@@ -16,6 +16,7 @@ from p2pmed.bench.records import records_bench
 from p2pmed.bench.results import Conditions, Result, load_average
 from p2pmed.bench.single import bundle_bench, catch_up_bench, import_bench, open_bench, submit_bench
 from p2pmed.bench.size import FULL, QUICK, Size
+from p2pmed.bench.starting import start_bench
 from p2pmed.bench.supply import supply_bench
 from p2pmed.errors import ConfigError
 from p2pmed.values import Value, replace
@@ -27,6 +28,7 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "codec": codec_bench,
     "disk": disk_bench,
     "import": import_bench,
+    "start": start_bench,
     "submit": submit_bench,
     "consensus": consensus_bench,
     "gossip": gossip_bench,

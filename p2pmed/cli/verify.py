@@ -12,8 +12,9 @@ from typing import Any, Final
 from p2pmed.cli.progress import progress_bar
 from p2pmed.cli.roots import add_retired, network_id
 from p2pmed.cli.session import add_file, add_home, ask_node, command, home_of, show
-from p2pmed.errors import counted
+from p2pmed.errors import ConfigError, counted
 from p2pmed.functions.columns import who
+from p2pmed.sentences import say
 
 COUNTS: Final = (
     ("entries", "entries"),
@@ -67,6 +68,13 @@ def add(commands: Any) -> None:
         help="the network's id, known from elsewhere, for --proof and --qr",
     )
     add_file(parser, "--manifest", "the network's manifest, for --bundle (or that of --home)")
+    parser.add_argument(
+        "--machine",
+        action="append",
+        default=[],
+        metavar="MODULE:CLASS",
+        help="a state machine that the home runs; its module is imported",
+    )
     add_retired(parser)
 
 
@@ -85,10 +93,23 @@ def _verify(parsed: argparse.Namespace) -> int:
         if parsed.bundle is not None:
             findings = audit_bundle(parsed.bundle, manifest=_manifest(parsed), report=report)
         else:
-            findings = audit_home(home_of(parsed), report=report)
+            findings = audit_home(home_of(parsed), kinds=_kinds(parsed.machine), report=report)
     answer = {"checked": str(parsed.bundle or parsed.home), **findings.describe()}
     show(parsed, answer, lines=_lines)
     return 0 if answer["ok"] else 1
+
+
+def _kinds(machines: list[str]) -> list[Any]:
+    from p2pmed.functions.hooks import load
+
+    found: list[Any] = []
+    for name in machines:
+        try:
+            found += load(name).kinds()
+        except (ImportError, AttributeError, ValueError):
+            hint = "give MODULE:CLASS, and set PYTHONPATH to its folder"
+            raise ConfigError(say("{0} is no state machine", name), hint=hint) from None
+    return found
 
 
 def _stage(tell: Callable[[dict[str, Any]], None], stage: str) -> None:

@@ -60,7 +60,8 @@ async def carry_out(
 ) -> dict[str, Any]:
     """Do one act of a function as it was asked."""
     service = node.service(function.attribute)
-    require_role(node.sessions, allowed_for(act))
+    if node.has_medicine:  # else it has no staff
+        require_role(node.sessions, allowed_for(act))
     telling: AbstractContextManager[list[dict[str, str]]] = nullcontext([])
     if act.reads and node.has_medicine:
         from p2pmed.medical.patient.search.naming import telling_whom

@@ -9,9 +9,10 @@ from __future__ import annotations
 import asyncio
 import errno
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
-from typing import Final
+from ipaddress import ip_address
+from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
@@ -19,14 +20,18 @@ from p2pmed.errors import ConfigError
 from p2pmed.extras import Extra
 from p2pmed.medical.exchange.epcis_server.routes import add_epcis
 from p2pmed.medical.exchange.fhir_server.routes import add_fhir
+from p2pmed.node.functions import no_medicine
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
 from p2pmed.web.api import add_api
-from p2pmed.web.guard import HOST, host_fault
+from p2pmed.web.guard import HOST, NAMES, host_fault
 from p2pmed.web.lan import Lan, serve_lan
 from p2pmed.web.problems import problem
 from p2pmed.web.silent import KEEP_ALIVE_S, Silent
 from p2pmed.web.trust import trust_app
+
+if TYPE_CHECKING:
+    from p2pmed.web.pages.site import Site
 
 PORTS_TRIED: Final = 20
 """From the one in the settings on: several homes of one machine each take the next."""
@@ -51,14 +56,63 @@ async def serve_http(node: Node, port: int) -> AsyncIterator[int]:
     bound = 0
     lan: Lan | None = None
 
-    @web.middleware
-    async def guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
+    def misdirected(request: web.Request) -> web.Response | None:
         if request.secure and lan is not None:
             fault = host_fault(request, lan.port, lan.names)
         else:
             fault = host_fault(request, bound)
-        if fault:
-            return problem(421, fault, f"ask http://{HOST}:{bound}")
+        return problem(421, fault, f"ask http://{HOST}:{bound}") if fault else None
+
+    app = web.Application(client_max_size=REQUEST_BYTES_MAX)
+    site = _add_routes(app, node, misdirected, is_shared=False)
+    plain = trust_app(node, site)
+    plain.on_response_prepare.append(_harden)
+    async with _ready(app) as runner, _ready(plain) as words:
+        bound = await _listen(runner, port)
+        async with serve_lan(node, runner, words) as lan:
+            yield bound
+
+
+def mount(app: web.Application, node: Node, *, hosts: Iterable[str] = ()) -> None:
+    """Add the node's pages and its HTTP, FHIR and EPCIS interfaces to your own application.
+
+    Call it before ``app`` starts, and after adding your routes, which take precedence and stay as
+    they are. The node's routes answer on loopback; from elsewhere only over TLS, under one of the
+    names ``hosts``. Raises ``ConfigError`` for a node without medicine.
+    """
+    if not node.has_medicine:
+        raise no_medicine()
+    names = (*NAMES, *(host.lower() for host in hosts))
+
+    def misdirected(request: web.Request) -> web.Response | None:
+        local = request.get_extra_info("sockname")
+        host, port = local[:2] if isinstance(local, tuple) else ("0.0.0.0", 0)  # noqa: S104
+        if not request.secure and not ip_address(host).is_loopback:
+            return problem(421, "not a name of this host", f"ask http://{HOST}:{port}")
+        fault = host_fault(request, port, names if request.secure else NAMES)
+        return problem(421, fault, f"ask http://{HOST}:{port}") if fault else None
+
+    _add_routes(app, node, misdirected, is_shared=True)
+
+
+def _add_routes(
+    app: web.Application,
+    node: Node,
+    misdirected: Callable[[web.Request], web.Response | None],
+    *,
+    is_shared: bool,
+) -> Site | None:
+    """Add all routes with their guards; in a shared ``app`` these leave other routes alone."""
+
+    def is_foreign(request: web.Request) -> bool:
+        return is_shared and request.match_info.route not in ours
+
+    @web.middleware
+    async def guarded(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if is_foreign(request):
+            return await handler(request)
+        if (refusal := misdirected(request)) is not None:
+            return refusal
         try:
             return _kept_apart(request, await handler(request))
         except web.HTTPException as error:
@@ -82,10 +136,11 @@ async def serve_http(node: Node, port: int) -> AsyncIterator[int]:
         return site.show(request, "sorry.html", status, title=title, hint=hint)
 
     async def harden(request: web.Request, response: web.StreamResponse) -> None:
-        for name, value in HEADERS.items():
-            response.headers.setdefault(name, value)
+        if not is_foreign(request):
+            await _harden(request, response)
 
-    app = web.Application(client_max_size=REQUEST_BYTES_MAX, middlewares=[guarded])
+    before = set(app.router.routes())
+    app.middlewares.append(guarded)
     app.on_response_prepare.append(harden)
     add_api(app, node)
     add_fhir(app, node)
@@ -95,12 +150,13 @@ async def serve_http(node: Node, port: int) -> AsyncIterator[int]:
         from p2pmed.web.pages.first import add_pages
 
         site = add_pages(app, node)
-    plain = trust_app(node, site)
-    plain.on_response_prepare.append(harden)
-    async with _ready(app) as runner, _ready(plain) as words:
-        bound = await _listen(runner, port)
-        async with serve_lan(node, runner, words) as lan:
-            yield bound
+    ours = set(app.router.routes()) - before
+    return site
+
+
+async def _harden(request: web.Request, response: web.StreamResponse) -> None:
+    for name, value in HEADERS.items():
+        response.headers.setdefault(name, value)
 
 
 @asynccontextmanager

@@ -49,7 +49,7 @@ async def test_a_stopped_home_tells_the_same_as_its_node() -> None:
 async def test_status_does_not_say_no_of_a_home_that_is_open(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """A node within a program answers no commands; whether one runs is then unknown."""
+    """Whoever holds a home without answering commands may be a node or not."""
     async with local_network() as network:
         home = network.home("clinic")
         words = ["status", "--home", str(home), "--json"]

@@ -28,11 +28,11 @@ from p2pmed.ledger.parts import PartRef, open_part
 from p2pmed.ledger.stored import Proof
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
 from p2pmed.limits import LANES_MAX
-from p2pmed.medical import kinds
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.audit.findings import Findings, log_name
 from p2pmed.node.audit.ledgers import BlockChecks
 from p2pmed.node.audit.signatures import SignatureChecks
+from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.sentences import say
 from p2pmed.sync.bundle import (
     BlockFrame,
@@ -73,7 +73,7 @@ class _BundleAudit:
         self._network: bytes | None = None
         if manifest is not None:
             self._manifest, self._network = open_manifest(manifest)
-        self._registry = Registry(list(kinds()))
+        self._registry = Registry(built_in_kinds(medicine=True))
         self._logs: dict[LaneKey, _Log] = {}
         self._chains: dict[bytes, BlockChecks] = {}
         self._states: dict[bytes, _State] = {}

@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestClient, TestServer
 
 import p2pmed
 from p2pmed.cli import main
@@ -200,6 +202,40 @@ def test_a_node_without_medicine_loads_none_and_answers_commands(tmp_path: Path)
     assert lines[-1] == "[]"
     assert main(["restore", str(tmp_path / "copy"), str(tmp_path / "b")]) == 0
     assert {"no-medicine", "no-passphrase"} <= {each.name for each in (tmp_path / "b").iterdir()}
+
+
+async def test_verify_executes_a_machine_again(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """It needs the class for that, and says so."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Counter) as node:
+        await node.machine(Counter).add(1)
+    words = ["verify", "--home", str(tmp_path / "a")]
+    assert await asyncio.to_thread(main, [*words, "--machine", f"{__name__}:Counter"]) == 0
+    assert await asyncio.to_thread(main, words) == 1
+    assert "the application's types" in capsys.readouterr().out
+
+
+async def test_a_program_serves_the_pages_from_its_own_application() -> None:
+    """The node's routes keep their guards, and the program's are left alone."""
+
+    async def own(request: web.Request) -> web.Response:
+        return web.Response(text="mine")
+
+    async with local_network("clinic") as network:
+        app = web.Application()
+        app.router.add_get("/mine", own)
+        p2pmed.mount(app, network.nodes[0])
+        async with TestClient(TestServer(app)) as client:
+            for path in ("/", "/v1/openapi.json", "/fhir/metadata"):
+                answer = await client.get(path)
+                assert answer.status == 200, path
+                assert "Content-Security-Policy" in answer.headers
+                assert (await client.get(path, headers={"Host": "other.example"})).status == 421
+            assert (await client.post("/v1/general.status")).status == 401
+            answer = await client.get("/mine", headers={"Host": "other.example"})
+            assert await answer.text() == "mine"
+            assert "Content-Security-Policy" not in answer.headers
 
 
 async def test_a_home_keeps_its_choice_of_medicine() -> None:

@@ -1,0 +1,199 @@
+"""The programs of ``examples/join``: from the built wheel, each in a network namespace.
+
+The bridge drops every datagram but those of mDNS, and ports change at each start, so the programs
+have no other way to meet. Every program is ended by ``kill -9`` and run again in its folder.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+from typing import Any
+from zipfile import ZipFile
+
+import pytest
+
+from p2pmed.testing.namespaces import Lan, lan, why_not
+
+ROOT = Path(__file__).parents[2]
+FOLDER = ROOT / "examples" / "join"
+PAGES = {"near": "near", "topic": "topics", "machine": "machines", "clinics": "records"}
+HOSTS = ("mu", "tam", "lo", "new")
+WAIT_S = 180
+slow = pytest.mark.slow
+pytestmark = pytest.mark.timeout(900)
+
+
+@pytest.mark.parametrize("name", PAGES)
+def test_a_program_is_short_and_stands_on_its_page(name: str) -> None:
+    """Fifteen lines, blank ones included."""
+    source = (FOLDER / f"{name}.py").read_text(encoding="utf-8")
+    assert len(source.splitlines()) <= 15
+    assert source in (ROOT / "docs" / "library" / f"{PAGES[name]}.md").read_text(encoding="utf-8")
+
+
+@pytest.fixture(scope="module")
+def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The unpacked wheel."""
+    folder = tmp_path_factory.mktemp("wheel")
+    build = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)]
+    subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
+    with ZipFile(next(folder.glob("*.whl"))) as built:
+        built.extractall(folder)
+    return folder
+
+
+class Village:
+    """Runs Python on the hosts of one LAN."""
+
+    def __init__(self, net: Lan, folder: Path, wheel: Path) -> None:
+        self.net, self.folder = net, folder
+        self.environment = {"PYTHONPATH": str(wheel), "P2PMED_PASSPHRASE": "six words or more"}
+        self.running: list[asyncio.subprocess.Process] = []
+
+    async def start(self, host: str, *words: Any) -> asyncio.subprocess.Process:
+        process = await asyncio.create_subprocess_exec(
+            *(*self.net.command(HOSTS.index(host)), sys.executable, "-u", *map(str, words)),
+            cwd=self.folder,
+            env=os.environ | self.environment,
+            stdout=subprocess.PIPE,
+        )
+        self.running.append(process)
+        return process
+
+    async def run(self, program: str, host: str, *words: str) -> asyncio.subprocess.Process:
+        return await self.start(host, FOLDER / program, host, *words)
+
+    async def said(self, host: str, *words: str) -> str:
+        process = await self.start(host, *words)
+        return (await process.communicate())[0].decode().strip()
+
+    async def invite(self, *words: str) -> str:
+        return await self.said("mu", "-m", "p2pmed", "invite", "mu", *words)
+
+    async def until(self, host: str, done: Callable[[Any], bool], *words: str) -> Any:
+        """Ask the node inside the program of ``host`` until its answer will do."""
+        async with asyncio.timeout(WAIT_S):
+            while True:
+                text = await self.said(host, "-m", "p2pmed", *words, "--home", host, "--json")
+                if done(answer := json.loads(text)):
+                    return answer
+
+
+async def line(process: asyncio.subprocess.Process) -> str:
+    text = await asyncio.wait_for(process.stdout.readline(), WAIT_S)
+    assert text, "the program has ended"
+    return text.decode().strip()
+
+
+async def lines_until(process: asyncio.subprocess.Process, *wanted: str) -> set[str]:
+    found: set[str] = set()
+    while not found.issuperset(wanted):
+        found.add(await line(process))
+    return found
+
+
+async def kill(*processes: asyncio.subprocess.Process) -> None:
+    for process in processes:
+        if process.returncode is None:
+            process.kill()
+        await process.communicate()
+
+
+@pytest.fixture
+async def village(tmp_path: Path, wheel: Path) -> AsyncIterator[Village]:
+    if reason := why_not():
+        pytest.skip(reason)
+    with lan(len(HOSTS)) as net:
+        net.drop("udp dport != 5353")
+        made = Village(net, tmp_path, wheel)
+        try:
+            where = await made.said("mu", "-c", "import p2pmed; print(p2pmed.__file__)")
+            assert Path(where).is_relative_to(wheel)
+            yield made
+        finally:
+            await kill(*made.running)
+
+
+@slow
+async def test_who_is_near(village: Village) -> None:
+    """Each sees the other come, go and come back."""
+    invitation = await village.invite()
+    mu = await village.run("near.py", "mu", invitation)
+    for _ in range(2):
+        tam = await village.run("near.py", "tam", invitation)
+        assert (await line(mu), await line(tam)) == ("PeerUp tam", "PeerUp mu")
+        await kill(tam)
+        assert await line(mu) == "PeerDown tam"
+
+
+@slow
+async def test_a_topic(village: Village) -> None:
+    """A newcomer gets a killed sender's message from a third node; the sender then resumes."""
+    invitation = await village.invite()
+    mu, tam = [await village.run("topic.py", host, invitation, "one") for host in HOSTS[:2]]
+    for process in (mu, tam):
+        await lines_until(process, "mu one", "tam one")
+    await village.until("mu", lambda status: status["pending"] == 0, "status")
+    await kill(mu)
+    late = await village.run("topic.py", "lo", invitation, "one")
+    await lines_until(late, "mu one", "tam one", "lo one")
+    await lines_until(tam, "lo one")
+    await kill(late)
+    mu = await village.run("topic.py", "mu", invitation, "two")
+    assert await lines_until(mu, "lo one", "mu two") == {"lo one", "mu two"}
+
+
+@slow
+@pytest.mark.parametrize("engine", ["raft", "bft"])
+async def test_a_state_machine(village: Village, engine: str) -> None:
+    """One gets the bed; a dead seat is replaced, and the rest go on without the first device."""
+    program = str(village.folder / "beds.py")
+    Path(program).write_text((FOLDER / "machine.py").read_text().replace("raft", engine))
+    invitation = await village.invite()
+    mu, tam, lo = [await village.run(program, host, invitation) for host in HOSTS[:3]]
+    (said,) = {await line(process) for process in (mu, tam, lo)}
+
+    def seats(*names: str) -> Callable[[Any], bool]:
+        return lambda status: {seat["name"] for seat in status["seats"]} == set(names)
+
+    status = await village.until("tam", seats("mu", "tam", "lo"), "mesh", "status")
+    gone = next(seat["device"] for seat in status["seats"] if seat["name"] == "lo")
+    await kill(tam, lo)
+    tam = await village.run(program, "tam", invitation, gone)
+    new = await village.run(program, "new", invitation)
+    assert await line(tam) == await line(new) == said
+    for host in ("tam", "new"):
+        await village.until(host, seats("mu", "tam", "new"), "mesh", "status")
+    await kill(mu, new)
+    assert await line(await village.run(program, "new", invitation)) == said
+
+
+@slow
+async def test_two_clinics(village: Village) -> None:
+    """Each reads the visits of both, also those from before the kill."""
+    invitation = await village.invite("--role", "clinic", "--place", "shan")
+    for visits in (2, 4):
+        both = [await village.run("clinics.py", host, invitation) for host in HOSTS[:2]]
+        mu, tam = [{await line(process) for _ in range(visits)} for process in both]
+        assert mu == tam
+        assert len(mu) == visits
+        await kill(*both)
+
+
+@slow
+async def test_a_rural_clinic(village: Village) -> None:
+    """It serves the pages beside its own route, on loopback, and the doctor reaches it."""
+    (village.folder / "invitation").write_text(await village.invite("--role", "clinic"))
+    clinic = await village.run("rural_clinic.py", "mu", "invitation", "0")
+    address = (await line(clinic)).split()[-1]
+    get = "import sys, urllib.request as r; print(r.build_opener(r.ProxyHandler({}))"
+    get += ".open(sys.argv[1]).read().decode())"
+    assert await village.said("mu", "-c", get, f"{address}count") == '{"visits": 0}'
+    assert "<html" in await village.said("mu", "-c", get, address)
+    assert "it answers" in await village.said("mu", "-m", "p2pmed", "doctor", "--home", "mu")
