@@ -17,7 +17,7 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Callable, Coroutine, Iterator, Mapping, MutableMapping, Sequence
-from functools import cache, cached_property, partial
+from functools import cached_property, partial
 from itertools import accumulate
 from typing import (
     Annotated,
@@ -108,6 +108,7 @@ class Machine(Generic[V]):
     """Inside a command: the block's time, in milliseconds since 1970."""
 
     _caller: Caller | None = None
+    _rules: ClassVar[Rules]
 
     @classmethod
     def kinds(cls) -> tuple[Kind[Any], ...]:
@@ -166,7 +167,7 @@ class Command(Generic[P, R]):
     def run(self, machine: Machine[Any], arguments: bytes) -> bytes:
         """Run the method; its encoded result."""
         values = zip(self.signature.parameters, _decode(arguments, self.takes), strict=True)
-        bound = inspect.BoundArguments(self.signature, dict(values))  # type: ignore[arg-type]
+        bound = inspect.BoundArguments(self.signature, dict(values))
         return _encode(self.method(machine, *bound.args, **bound.kwargs), self.gives)
 
 
@@ -288,10 +289,11 @@ class Rules:
             yield key[len(start) :].decode(), msgspec.json.decode(raw, type=self._value)
 
 
-@cache
 def rules_of(machine: type[Machine[Any]]) -> Rules:
     """The rules of a class, made once: a registry knows a type by its body's class."""
-    return Rules(machine)
+    if "_rules" not in vars(machine):
+        machine._rules = Rules(machine)
+    return machine._rules
 
 
 class _Rows(MutableMapping[str, Any]):

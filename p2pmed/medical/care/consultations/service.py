@@ -58,6 +58,7 @@ from p2pmed.medical.record.access.case_texts import (
     sealed_drafts,
 )
 from p2pmed.medical.record.access.files import (
+from p2pmed.functions.asked import local_path
     FHIR_TYPE,
     Files,
     attached,
