@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
-from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
+from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until, local_path
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, moment_text
 from p2pmed.functions.function import Says, act
@@ -58,11 +58,9 @@ from p2pmed.medical.record.access.case_texts import (
     sealed_drafts,
 )
 from p2pmed.medical.record.access.files import (
-from p2pmed.functions.asked import local_path
     FHIR_TYPE,
     Files,
     attached,
-    local_path,
     write_attached,
 )
 from p2pmed.medical.record.access.patient_keys import Hand
