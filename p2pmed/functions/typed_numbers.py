@@ -102,3 +102,16 @@ def whole_number(text: str, what: str) -> int | None:
     """The count in ``text``, or ``None``. Raises ``ConfigError`` if it could be two numbers."""
     found = typed_number(text, what)
     return int(found) if found is not None and found.denominator == 1 and found >= 0 else None
+
+
+def count_or_all(text: str) -> int:
+    """A count from 1, or 0 for an empty field, which means all. Raises ``ConfigError``.
+
+    Whoever types 0 means none, so it is refused.
+    """
+    if not text.strip():
+        return 0
+    found = whole_number(text, "quantity")
+    if not found:
+        raise ConfigError("how many?", hint="write a whole number from 1")
+    return found

@@ -11,6 +11,7 @@ which of them is a code. The layouts stand in ``keyboards.txt``.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from importlib.resources import files
@@ -19,6 +20,8 @@ from unicodedata import category, decimal, normalize
 
 DASHES: Final = str.maketrans(dict.fromkeys("‐‑‒–—―−", "-"))
 """What word processors and telephones make of a hyphen."""
+_BESIDE_DIGIT: Final = re.compile(r"((?<=\d)[²³¹¼-¾⁰⁴-⁹₀-₉⅐-⅟①-⒛⓪]+|[²³¹¼-¾⁰⁴-⁹₀-₉⅐-⅟①-⒛⓪]+(?=\d))")
+"""Signs that would join the digits beside them: 2² is not 22, nor 1½ 11/2."""
 DEAD: Final = {
     "\u0301": "´",
     "\u0300": "`",
@@ -36,7 +39,9 @@ def plainly(text: str) -> str:
     """``text`` in ASCII where it is the same: wide letters, digits of any script, long dashes;
     without the invisible marks that are copied along from messages and pages.
     """
-    folded = normalize("NFKC", text).translate(DASHES)
+    parts = _BESIDE_DIGIT.split(text)
+    parts[::2] = [normalize("NFKC", part) for part in parts[::2]]
+    folded = "".join(parts).translate(DASHES)
     return "".join(
         char if char.isascii() else str(decimal(char, char))  # a digit of another script
         for char in folded

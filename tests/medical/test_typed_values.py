@@ -107,3 +107,10 @@ def test_a_calendar_with_other_months_takes_only_the_year_first() -> None:
     for text in ("1 March 2019", "05/13/2019"):
         assert typed_date(text, Calendar.ETHIOPIAN, TODAY) == ""
     assert typed_date("03/04/2027", Calendar.GREGORIAN, TODAY) == ""
+
+
+@pytest.mark.parametrize("text", ["2²", "²2", "1₀", "1①", "1²/2"])
+def test_a_raised_digit_does_not_join_its_neighbour(text: str) -> None:
+    """2² tablets are not 22."""
+    with pytest.raises(ConfigError, match="not a number"):
+        exact(text, "dose")

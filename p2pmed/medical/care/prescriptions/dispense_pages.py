@@ -13,6 +13,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import Written
+from p2pmed.functions.typed_numbers import count_or_all
 from p2pmed.medical.care.prescriptions.answers import Gave, Shown
 from p2pmed.medical.care.prescriptions.questions import BoxUnseen
 from p2pmed.medical.supply.medicines.gate import Against
@@ -63,12 +64,9 @@ def add_dispensing(site: Site) -> None:
 async def _do(site: Site, act: str, typed: Mapping[str, str], *, box_empty: bool) -> Done:
     prescriptions, code = site.node.prescriptions, typed["code"]
     if act == "give":
-        quantity = typed["quantity"]
-        if quantity and not quantity.isdecimal():
-            raise ConfigError("how many?", hint="write a whole number")
         gave = await prescriptions.give(
             code,
-            int(quantity or 0),
+            count_or_all(typed["quantity"]),
             medicine=typed["medicine"],
             reason=typed["reason"],
             because=typed["because"],

@@ -92,6 +92,13 @@ async def _judged(site: Site, patient: bytes, typed: Mapping[str, str]) -> Judge
     return await site.node.medicines.screen(patient, order)
 
 
+def _count(typed: Mapping[str, str], name: str) -> int:
+    count = whole_number(typed[name] or "0", name)
+    if count is None:
+        raise ConfigError(say("{0}: not a whole number", name))
+    return count
+
+
 async def _issue(
     site: Site,
     request: web.Request,
@@ -100,9 +107,7 @@ async def _issue(
     words: str,
 ) -> str:
     """Write it; its number. ``words`` are the second person's, where one signs too."""
-    for name in NUMBERS:
-        if typed[name] and not typed[name].isdecimal():
-            raise ConfigError(say("{0}: not a whole number", name))
+    times, days, quantity, repeats = (_count(typed, name) for name in NUMBERS)
     async with AsyncExitStack() as stack:
         second: tuple[Signer, ...] = ()
         if typed["second"]:
@@ -112,10 +117,10 @@ async def _issue(
             site.handles.patient(request.match_info["handle"]),
             typed["medicine"],
             typed["dose"],
-            times=int(typed["times"] or 1),
-            days=int(typed["days"] or 0),
-            quantity=int(typed["quantity"] or 0),
-            repeats=int(typed["repeats"] or 0),
+            times=times if typed["times"] else 1,
+            days=days,
+            quantity=quantity,
+            repeats=repeats,
             unit=Unit(typed["unit"]) if typed["unit"] else None,
             directions=typed["directions"],
             controlled="controlled" in flags,

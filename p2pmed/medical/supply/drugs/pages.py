@@ -13,7 +13,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
-from p2pmed.functions.typed_numbers import whole_number
+from p2pmed.functions.typed_numbers import count_or_all
 from p2pmed.medical.supply.drugs import words
 from p2pmed.medical.supply.drugs.alerts import CallOutcome
 from p2pmed.medical.supply.drugs.answers import CheckedPack, ShelfLot, TakenIn
@@ -152,7 +152,7 @@ async def _give(site: Site, request: web.Request, typed: Form) -> Told:
             person.patient,
             lot=typed["lot"],
             drug=typed["drug"],
-            quantity=_whole(typed["count"]),
+            quantity=count_or_all(typed["count"]),
             because=typed["why"],
         )
     except Against as against:
@@ -168,7 +168,7 @@ async def _take_in(site: Site, request: web.Request, typed: Form) -> Told:
         typed["lot"],
         typed["expiry"],
         tuple(typed["serial"].split()),
-        count=_whole(typed["count"]),
+        count=count_or_all(typed["count"]),
         prefix=f"{lot[:PREFIX_MAX]}-",  # so that the numbers of two lots differ
     )
     told, known = _outcome("taken", taken), taken.known
@@ -178,13 +178,6 @@ async def _take_in(site: Site, request: web.Request, typed: Form) -> Told:
     if mismatch and known is not None and known.expiry != taken.expiry:
         return replace(told, redate=taken)
     return told
-
-
-def _whole(text: str) -> int:
-    number = whole_number(text or "0", "quantity")
-    if number is None:
-        raise ConfigError("how many?", hint="write a whole number")
-    return number
 
 
 async def _redate(site: Site, request: web.Request, typed: Form) -> Told:

@@ -175,3 +175,17 @@ async def test_a_new_allergy_shows_the_open_prescriptions_against_it(clinic: Any
     _, _, page = await clinic.post("/dispense", code=_number(sheet), act="give", empty="on")
     assert "DO NOT GIVE IT: Allergic to metronidazole" in page
     assert "Hand it out" not in page
+
+
+async def test_counts_are_read_as_everywhere_and_0_is_not_all(clinic: Any) -> None:
+    """Thousands with a space, and Arabic digits with the mark that a message puts before them."""
+    at = await _patient(clinic, allergic=False)
+    order = {"medicine": "Zinc 20 mg", "quantity": "1 000", "directions": "as told"}
+    order["pharmacy"] = "shan/mu"
+    _, _, sheet = await clinic.post(at, **order)
+    assert "1000\u00a0tablets" in sheet
+    counter = {"code": _number(sheet), "act": "give", "empty": "on"}
+    status, _, page = await clinic.post("/dispense", quantity="0", **counter)
+    assert (status, "Handed out." in page) == (400, False)
+    _, _, page = await clinic.post("/dispense", quantity="\u200f٢", **counter)
+    assert "Still owed: 998\u00a0tablets." in page
