@@ -66,7 +66,7 @@ _MONTHS: Final = tuple(
 enough."""
 _HALF: Final = r"[ap]\.? ?m\b\.?|[صم](?!\w)|[上下]午"
 _CLOCK: Final = re.compile(
-    rf"(?:(?P<before>[上下]午) ?)?(?<![\d:])(?P<h>\d\d?):(?P<m>[0-5]\d)"
+    rf"(?:(?P<before>[上下]午) ?)?(?<![\d:])(?P<h>\d\d?)[:h](?P<m>[0-5]\d)"
     r"(?::(?P<s>[0-5]\d)(?:[.,]\d+)?)?"
     rf"(?![\d:]) ?(?P<after>{_HALF})? ?(?P<zone>z\b|(?:utc|gmt)?[-+]\d\d:?\d\d$|utc|gmt)?"
 )

@@ -50,6 +50,13 @@ POSSIBLE: Final = range(-27_315, 20_000)
 
 _MONTH_AND_DAY: Final = re.compile(r"(\b[A-Za-z]{3,9}\.? \d\d?), (\d{4})\b")
 """The comma of January 2, 2026 is no separator."""
+_CLOCK: Final = re.compile(r"\d[:h]\d\d")
+_ZONE_SETTING: Final = re.compile(
+    r"(?:time ?zone|zeitzone|fuseau horaire|zona horaria|时区)[:=,;|\t ]*"
+    r"((?:utc|gmt)? ?[-+]\d\d?(?::?\d\d)?|utc|gmt)(?:[,;|\t]| *$)",
+    re.IGNORECASE | re.MULTILINE,
+)
+"""Only a bare offset counts: one beside the name of a place does not tell of summer time."""
 
 
 class Log(Value, kw_only=True):
@@ -143,7 +150,7 @@ def _has_number(cells: Sequence[str], times: range) -> bool:
 
 def _times(cells: Sequence[str]) -> range | None:
     """The cells that are a date and a time, in a line that also has a number."""
-    for clock in [at for at, cell in enumerate(cells) if ":" in cell][:2]:
+    for clock in [at for at, cell in enumerate(cells) if _CLOCK.search(cell)][:2]:
         for width in range(STAMP_CELLS_MAX, 0, -1):
             for start in range(max(0, clock - width + 1), min(clock, len(cells) - width) + 1):
                 times = range(start, start + width)
@@ -155,7 +162,7 @@ def _times(cells: Sequence[str]) -> range | None:
 
 def _layout(text: str) -> tuple[str, range] | None:
     """The separator and the columns of the time that most lines have."""
-    timed = [line for line in text.split("\n") if re.search(r"\d:\d\d", line)]
+    timed = [line for line in text.split("\n") if _CLOCK.search(line)]
     timed = [line for line in timed if not re.match(r" +[A-Za-z][A-Za-z ]*: ", line)]  # settings
     step = len(timed) // SAMPLE_LINES + 1
     for sample in dict.fromkeys(("\n".join(timed[::step]), "\n".join(timed[:SAMPLE_LINES]))):
@@ -280,6 +287,8 @@ def _of_table(
     columns = chosen_columns(table.head, [cells for _, cells in table.rows], table.times, column)
     days = _days(table, dates)
     zone = zone_s(" ".join(table.head[table.times.start : table.times.stop]))
+    if zone is None and (setting := _ZONE_SETTING.search(table.above)):
+        zone = zone_s(setting[1])
     units = {at: _unit(table, at, unit) for at in columns}
     readings, left_out = [], list(table.left_out)
     for (number, cells), stamp in zip(table.rows, table.stamps, strict=True):
