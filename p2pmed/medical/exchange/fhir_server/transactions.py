@@ -130,6 +130,8 @@ class Transactions:
             resource = await self._writing.checked(kind, raw, base, f"{change.path}.resource")
             if name and not self._writing.is_called(resource, name):
                 raise InvalidTransaction("resource.id: not the id of the address")
+            if change.method == "PUT" and unless and row is None:
+                await self._writing.check_not_stored(resource)
             if is_new:
                 resource = self._writing.as_chosen(resource, name)
             if row:

@@ -271,6 +271,15 @@ class Writing:
             raise RestError(412, f"{kind}: there is none that fits")
         return row
 
+    async def check_not_stored(self, resource: Resource) -> None:
+        """Raise ``RestError`` (409) if a resource that its search did not find has the id of a
+        stored one: writing it as a new one would leave both in the record.
+        """
+        kind = resource.type
+        name = await self.ids.own(kind, resource.id or "")
+        if name and not can_be_chosen(name) and self._store.owner(kind, name) is not None:
+            raise RestError(409, f"{kind}.id: this one exists, and the search does not find it")
+
     async def changed(self, row: Row, resource: Resource) -> Resource | None:
         """What ``resource`` would put in the place of what holds; ``None`` if it says the same."""
         before, said = await self._store.read(row.type, row.id), taken(resource.raw)
@@ -292,6 +301,7 @@ class Writing:
             if row is None:
                 if resource is None:
                     raise RestError(404, f"{kind}: there is none that fits")
+                await self.check_not_stored(resource)
                 name, receipt = await self._written(resource)
             else:
                 if resource is not None:

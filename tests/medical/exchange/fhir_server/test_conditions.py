@@ -221,3 +221,12 @@ async def test_a_fhirpath_patch_changes_what_its_paths_name(fhir: Any) -> None:
     assert (now["valueQuantity"], now["issued"]) == ({"value": 6.9}, NOW)
     assert now["note"] == [{"text": "new"}, {"text": "arm"}]
     assert now["component"] == [{"code": {"text": "Sodium"}}]
+
+
+async def test_a_stored_result_that_its_search_misses_is_not_doubled(fhir: Any) -> None:
+    """Alone and in a Bundle; the id of another server means nothing here."""
+    made = await fhir.ask("POST", "Observation", 201, json={**RESULT, **await about(fhir)})
+    at = "Observation?identifier=mistyped"
+    await fhir.ask("PUT", at, 409, json=made)
+    await transaction(fhir, entry(made, method="PUT", url=at), status=409)
+    await fhir.ask("PUT", at, 201, json={**made, "id": "17"})
