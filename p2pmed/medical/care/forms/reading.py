@@ -222,7 +222,7 @@ def _quantity(item: Item, text: str) -> dict[str, Any]:
 
 def _date(item: Item, text: str, clock: Clock) -> str:
     try:
-        found = typed_date(text, clock.calendar, clock.day)
+        found = typed_date(text, clock.calendar, clock.day, say("date"))
     except ConfigError as error:
         raise Fault(error.with_hint if error.hint else error.sentence) from None
     if not found:

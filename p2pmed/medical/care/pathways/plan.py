@@ -294,7 +294,7 @@ class _Reader:
         for related in action.related_action:
             is_lost = bool(action.action) and related.action_id not in self._leaves
             if related.relationship not in AFTER:
-                self._unsupported[f"{title}: {related.relationship} another step"] = None
+                left.append(f"{related.relationship} another step")
             elif own.after or is_lost:
                 left.append("relatedAction")
             else:

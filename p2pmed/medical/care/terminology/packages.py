@@ -20,6 +20,7 @@ from p2pmed.medical.care.terminology.resources import kind_of
 from p2pmed.medical.fhir.json import typed
 from p2pmed.sentences import say, sentence_of
 from p2pmed.values import Value, replace
+from p2pmed.wire.saved_text import MARKS, saved_text
 
 FILE_BYTES_MAX: Final = 512 * 1024 * 1024
 KEPT: Final = frozenset({"CodeSystem", "ValueSet", "ConceptMap", "Questionnaire", "PlanDefinition"})
@@ -56,6 +57,7 @@ def open_package(raw: bytes, file: str) -> Package:
     try:
         if raw.startswith(GZIP):
             return _archive(raw, file)
+        raw = _unmarked(raw, file)
         if kind_of(raw, file) != "Bundle":
             return _package("", [(file, raw)])
         entries = (bytes(each.resource) for each in typed(raw, _Bundle, file).entry)
@@ -64,6 +66,12 @@ def open_package(raw: bytes, file: str) -> Package:
         )
     except InvalidTransaction as error:
         raise ConfigError(sentence_of(error), hint=error.hint) from None
+
+
+def _unmarked(raw: bytes, file: str) -> bytes:
+    """In UTF-8 without a byte order mark, however Windows saved it."""
+    is_marked = raw.startswith(tuple(mark for mark, _ in MARKS))
+    return saved_text(raw, file).encode() if is_marked else raw
 
 
 def _package(name: str, files: Iterable[tuple[str, bytes]]) -> Package:
@@ -89,9 +97,9 @@ def _archive(raw: bytes, file: str) -> Package:
                     say("{0}: more than {1} bytes when unpacked", file, UNPACKED_BYTES_MAX)
                 )
             if path == "package/package.json":
-                manifests.append(typed(content, _Manifest, f"{file}: {path}"))
+                manifests.append(typed(_unmarked(content, file), _Manifest, f"{file}: {path}"))
             elif path.count("/") == 1 and not path.startswith("package/."):
-                yield f"{file}: {path}", content
+                yield f"{file}: {path}", _unmarked(content, file)
 
     found = _package("", resources())
     if not manifests:

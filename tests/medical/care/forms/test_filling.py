@@ -13,8 +13,9 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar
 from p2pmed.medical.care.forms.filling import CALCULATED, PARTLY, Filled, Offer, fill
 from p2pmed.medical.care.forms.questionnaire import Questionnaire, read_form
-from p2pmed.medical.care.forms.reading import Clock, options_of
+from p2pmed.medical.care.forms.reading import Clock, options_of, read_answer
 from p2pmed.medical.care.forms.support import check_form, lacking
+from p2pmed.medical.care.terminology.packages import open_package
 
 CLOCK = Clock(date(2026, 7, 1), Calendar.GREGORIAN, "+06:30")
 CORE = "http://hl7.org/fhir/StructureDefinition/"
@@ -349,3 +350,17 @@ def test_a_condition_that_cannot_be_compared_is_unknown(wanted, is_asked, is_sur
     made = read_form(json.dumps({"resourceType": "Questionnaire", "item": items}).encode(), "form")
     asked = fill(made, {"a": "3 kg"}, {}, CLOCK).top[1]
     assert (asked.is_asked, not asked.unsure) == (is_asked, is_sure)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_form_that_windows_saved_is_the_same(encoding: str) -> None:
+    """Notepad writes a byte order mark, and PowerShell UTF-16."""
+    text = '{"resourceType": "Questionnaire", "title": "产检"}'
+    assert open_package(text.encode(encoding), "f") == open_package(text.encode(), "f")
+
+
+def test_a_date_that_could_be_two_names_both() -> None:
+    """So that nobody types it again as it was."""
+    [item] = form({"linkId": "d", "type": "date"}).every()
+    with pytest.raises(ConfigError, match="2026-03-04, or 2026-04-03"):
+        read_answer(item, "03/04/2026", (), CLOCK)

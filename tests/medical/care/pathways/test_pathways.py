@@ -269,6 +269,7 @@ def test_times_of_groups_hours_and_repeats_count(action: dict[str, Any], expecte
     [
         {"timingAge": {"value": 6, "code": "wk"}},
         {"timingPeriod": {"start": "2026-03-01"}},
+        {"relatedAction": [{"actionId": "b", "relationship": "before-start"}]},
         {"timingTiming": {"repeat": MONTHLY}},
         {"timingTiming": {"repeat": MONTHLY | {"count": 3, "dayOfWeek": ["mon"]}}},
         {"dynamicValue": [{"path": "timingDateTime"}]},
