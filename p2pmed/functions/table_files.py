@@ -29,6 +29,12 @@ _SAME: Final = {0: None, 0xA0: " ", 0x202F: " "} | {
 }
 """Padding, spaces that do not break, and wide letters."""
 _CONTROL: Final = re.compile(r"[\x01-\x08\x0b-\x1f\x7f]")
+_OTHER_NAMES: Final = {
+    "keeping": r"stor(age|ed|e_at)|temp[eé]rat|freez|cold|conserv|almacen|stockage|[储贮]|تخزين",
+    "lot": r"batch|^lote|批[号次]|دفعة|تشغيلة",
+    "expiry": r"^exp(\b|_|ir)|best_before|use_by|péremption|caduc|vencim|效期|صلاحية|انتهاء",
+}
+"""What else people call columns without which a vaccine or a lot would go unprotected."""
 _COMMA: Final = "write numbers without commas, such as 1250.00"
 
 Line: TypeAlias = tuple[int, list[str]]
@@ -159,4 +165,10 @@ def _names(cells: Sequence[str], columns: Sequence[str], needed: Sequence[str]) 
         is_near = get_close_matches(name, absent, cutoff=0.75) or {*name.split("_")} & {*absent}
         if name not in columns and is_near:
             raise ConfigError(say("table: nothing is called {0}", repr(name)), hint=hint)
+        for meant, others in _OTHER_NAMES.items():
+            if meant in absent and name not in columns and re.search(others, name):
+                raise ConfigError(
+                    say("table: is the column {0} meant as {1}?", repr(name), repr(meant)),
+                    hint="rename it, or delete it",
+                )
     return names

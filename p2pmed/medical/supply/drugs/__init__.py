@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import Final
 
 from p2pmed.functions.function import GOODS, Function
-from p2pmed.medical.supply.drugs.codes import PackCode, pack_readings, typed_expiry
+from p2pmed.medical.supply.drugs.codes import PackCode, is_hibcc, pack_readings, typed_expiry
 from p2pmed.medical.supply.drugs.keeping import kept_cold
 from p2pmed.medical.supply.drugs.queries import pedigree
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
@@ -20,6 +20,7 @@ from p2pmed.medical.supply.drugs.tracing import lot_standing
 __all__ = [
     "FUNCTION",
     "PackCode",
+    "is_hibcc",
     "kept_cold",
     "lot_standing",
     "pack_readings",

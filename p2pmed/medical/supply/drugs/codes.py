@@ -158,12 +158,17 @@ def pack_readings(text: str) -> tuple[PackCode, ...]:
         found = dict.fromkeys(code for each in meant for code in _codes(each, faults))
         if found:
             return tuple(found)
-    if re.match(r"(\]..)?\*?\+[A-Z][A-Z0-9]{3}", scan):
+    if is_hibcc(scan):
         raise InvalidTransaction(
             "scan: this label is in HIBCC, and only GS1 is read here",
             hint="leave the code out, and type the serial number (--serial)",
         )
     raise faults[0]
+
+
+def is_hibcc(scan: str) -> bool:
+    """Whether a scan begins as a HIBCC label does, which devices and supplies often have."""
+    return re.match(r"(\]..)?\*?\+[A-Z][A-Z0-9]{3}", scan.strip()) is not None
 
 
 def _codes(scan: str, faults: list[InvalidTransaction]) -> Iterable[PackCode]:

@@ -10,7 +10,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
-from p2pmed.medical.supply.drugs import pack_readings, typed_code, typed_expiry
+from p2pmed.medical.supply.drugs import is_hibcc, pack_readings, typed_code, typed_expiry
 from p2pmed.medical.supply.stockbook.bodies import End, Kept, StockItem
 from p2pmed.medical.supply.stockbook.queries import item_of, items
 from p2pmed.mesh.membership import MEMBERS
@@ -52,9 +52,19 @@ def own_place(desk: Desk) -> str:
 
 def find_goods(desk: Desk, text: str, lot: str = "", expiry: str = "") -> Goods:
     """The item that somebody names or scans. Raises ``ConfigError`` unless it is one."""
+    refuse_hibcc(text)
     found = _scanned(desk, text) if _SCAN.match(text.strip()) else _named(desk, text)
     last = typed_expiry(expiry, desk.days) if expiry else found.expiry
     return replace(found, lot=typed_code(lot) or found.lot, expiry=last)
+
+
+def refuse_hibcc(text: str) -> None:
+    """Raise ``ConfigError`` that names the cause if ``text`` is a HIBCC label."""
+    if is_hibcc(text):
+        raise ConfigError(
+            "scan: this label is in HIBCC, and only GS1 is read here",
+            hint="type the item and the lot as the pack shows them",
+        )
 
 
 def _scanned(desk: Desk, text: str) -> Goods:

@@ -6,6 +6,7 @@ added again, so a file can be loaded twice, or again after an interruption.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from functools import partial
 from typing import Annotated, Any, Final
@@ -65,7 +66,7 @@ def _plan(desk: Desk, text: str) -> _Plan:
     plan, seen = _Plan([], [], [], []), set[tuple[str, str]]()
     for where, row in rows:
         try:
-            item, lot = _item(row, named), typed_code(row["lot"])
+            item, lot = _item(row, named), _lot(row["lot"])
             quantity = read_quantity(_quantity(row), item)
             expiry = typed_expiry(row["expiry"], desk.days) if row["expiry"] else 0
             if (item.item, lot) in seen:
@@ -98,6 +99,16 @@ def _plan(desk: Desk, text: str) -> _Plan:
     if not plan.items and not plan.moves:
         raise ConfigError("table: the book has all of this already", hint="to change it, count it")
     return plan
+
+
+def _lot(cell: str) -> str:
+    """Raises ``ConfigError`` for a long number whose last digits a spreadsheet has lost."""
+    if re.fullmatch(r"\d([.,]\d+)?[Ee]\+\d+", cell):
+        raise ConfigError(
+            say("lot: the spreadsheet has shortened it to {0}", cell[:20]),
+            hint="give the column the format Text and type it again, or save the table as .xlsx",
+        )
+    return typed_code(cell)
 
 
 def _quantity(row: Mapping[str, str]) -> str:

@@ -41,6 +41,7 @@ from p2pmed.medical.supply.stockbook.finding import (
     find_end,
     find_goods,
     own_place,
+    refuse_hibcc,
 )
 from p2pmed.medical.supply.stockbook.keeping import which_lot
 from p2pmed.medical.supply.stockbook.moving import Asked, fit_lot, record
@@ -122,6 +123,8 @@ class Stockbook:
     ) -> Named:
         """Name an item, and say what it is counted in."""
         units = tuple(read_unit(each) for each in (unit, *packs))
+        for each in gtins:
+            refuse_hibcc(each)
         numbers = tuple(each.strip().rjust(14, "0") for each in gtins)
         body = built(lambda: StockItem(item=code, name=name, units=units, gtins=numbers))
         if body.fault:

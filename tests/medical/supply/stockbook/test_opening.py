@@ -42,3 +42,26 @@ async def test_a_file_that_is_loaded_again_adds_only_its_new_lots(clinic):
     assert lying(clinic.node) == {("gloves", "L1", 300)}
     assert (await stock.opening(f"{GLOVES}gloves,,box,,2,L2\n")).known == ("Gloves L1",)
     assert lying(clinic.node) == {("gloves", "L1", 300), ("gloves", "L2", 200)}
+
+
+@pytest.mark.parametrize(
+    ("column", "cell", "said"),
+    [
+        ("lot", "1.23457E+11", "line 2: lot: the spreadsheet has shortened"),
+        ("Batch No", "B7", "meant as 'lot'"),
+        ("Exp.", "2027-02", "meant as 'expiry'"),
+        ("有效期", "2027-02", "meant as 'expiry'"),
+    ],
+)
+async def test_no_lot_or_expiry_is_lost(clinic, column, cell, said):
+    """A recall would miss such goods, and they would never expire."""
+    with pytest.raises(ConfigError, match=said):
+        await clinic.node.stock.opening(f"item,name,unit,quantity,{column}\na,Net,net,5,{cell}\n")
+
+
+async def test_a_hibcc_label_is_named_as_the_cause(clinic):
+    """When an item is named, and when it is received."""
+    with pytest.raises(ConfigError, match="HIBCC"):
+        await clinic.node.stock.item("syr", "Syringe", gtins=("+A123BJC5D6E71G",))
+    with pytest.raises(ConfigError, match="HIBCC"):
+        await clinic.node.stock.receive("+A123BJC5D6E71G", "5")
