@@ -33,8 +33,9 @@ _OTHER_NAMES: Final = {
     "keeping": r"stor(age|ed|e_at)|temp[eé]rat|freez|cold|conserv|almacen|stockage|[储贮]|تخزين",
     "lot": r"batch|^lote|批[号次]|دفعة|تشغيلة",
     "expiry": r"^exp(\b|_|ir)|best_before|use_by|péremption|caduc|vencim|效期|صلاحية|انتهاء",
+    "until": r"^(valid_)?(to|till)$|^end(s|_date)?$|^exp(\b|_|ir)|^hasta|^jusqu|截止",
 }
-"""What else people call columns without which a vaccine or a lot would go unprotected."""
+"""What else people call columns that a vaccine, a lot or a price must not silently lack."""
 _COMMA: Final = "write numbers without commas, such as 1250.00"
 
 Line: TypeAlias = tuple[int, list[str]]

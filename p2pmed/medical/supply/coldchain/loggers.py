@@ -51,6 +51,11 @@ POSSIBLE: Final = range(-27_315, 20_000)
 _MONTH_AND_DAY: Final = re.compile(r"(\b[A-Za-z]{3,9}\.? \d\d?), (\d{4})\b")
 """The comma of January 2, 2026 is no separator."""
 _CLOCK: Final = re.compile(r"\d[:h]\d\d")
+_OFF_SCALE: Final = re.compile(
+    r"\A\W*(lo|low|hi|high|ol|lll+|hhh+|under|over)\W*\Z|range|(under|over)flow|\A[<>]|超量程",
+    re.IGNORECASE,
+)
+"""Colder or warmer than the probe measures: the readings that matter most."""
 _ZONE_SETTING: Final = re.compile(
     r"(?:time ?zone|zeitzone|fuseau horaire|zona horaria|时区)[:=,;|\t ]*"
     r"((?:utc|gmt)? ?[-+]\d\d?(?::?\d\d)?|utc|gmt)(?:[,;|\t]| *$)",
@@ -350,11 +355,18 @@ def _celsius(cell: str, fahrenheit: bool) -> int | None:
 
 
 def _degrees(number: int, cells: Sequence[str], units: dict[int, Unit]) -> Iterator[int]:
-    """A cell without a digit, or with a spreadsheet's ``#DIV/0!``, says nothing."""
+    """A cell without a digit, or with a spreadsheet's ``#DIV/0!``, says nothing, unless it is
+    off the scale.
+    """
     for at, unit in units.items():
         value = _celsius(cells[at], unit is Unit.FAHRENHEIT)
         if value is not None:
             yield value
+        elif _OFF_SCALE.search(cells[at]):
+            raise ConfigError(
+                say("table: line {0}: {1} is no temperature", number, repr(cells[at][:20])),
+                hint="it was beyond the logger's range: write the end of that range in a copy",
+            )
         elif re.search(r"\d", cells[at]) and cells[at][0] != "#":
             raise ConfigError(
                 say("table: line {0}: {1} is no temperature", number, repr(cells[at][:20])),

@@ -93,7 +93,7 @@ def _product(where: str, cells: Mapping[str, str], maker: str) -> Product:
 
 def _keeping_words(cell: str) -> list[str]:
     """``Freeze Sensitive`` is ``freeze-sensitive``."""
-    text = " ".join(re.split(r"[\s,;_]+", plainly(cell).lower()))
+    text = " ".join(re.split(r"[\s,;_/+&|、]+", plainly(cell).lower()))
     for word in KEEPING:
         text = text.replace(word.replace("-", " "), word)
     return text.split()

@@ -182,3 +182,10 @@ def test_an_alarm_over_midnight_is_found_in_a_daily_report():
     )
     (frost,), _ = judge(spans_of(found.readings), read_limits(who()).limits, (), Phase.STORE)
     assert (found.daily, found.taken, frost.beyond_ms) == (True, 2, 70 * 60_000)
+
+
+@pytest.mark.parametrize("cell", ["LO", "Hi", "Under range", "<-30"])
+def test_a_reading_off_the_scale_is_not_left_out(cell):
+    """The rest of the file would say that all was well."""
+    with pytest.raises(ConfigError, match=r"line 3: .* is no temperature"):
+        read(f"Time,Temp\n2026-01-01 08:00,4\n2026-01-01 09:00,{cell}\n2026-01-01 10:00,4\n")
