@@ -138,6 +138,15 @@ def is_closed(view: Readable, ledger: bytes) -> bool:
     return _CLOSED.get(view, ledger) is not None
 
 
+def continued_in(view: Readable, ledger: bytes) -> bytes:
+    """The ledger that now decides for ``ledger``: itself, or the one that it has merged into."""
+    seen = []
+    while ledger not in seen and (row := _CLOSED.get(view, ledger)) is not None:
+        seen.append(ledger)
+        ledger = row.into
+    return ledger
+
+
 def closed_ledgers(view: Readable) -> list[bytes]:
     """All ledgers that have closed, and were executed here to their ends."""
     return [ledger for ledger, _ in _CLOSED.scan(view)]

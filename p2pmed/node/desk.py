@@ -23,6 +23,7 @@ from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.state import Readable, Verdict
 from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.machine import kind_under
 from p2pmed.mesh.membership import member
 from p2pmed.node.core.events import AboutFiles
@@ -202,8 +203,9 @@ class NodeDesk:
             for log in logs
             if log.key.author == device and log.next_seq
         ]
-        here = (b"", self._node.ledger)
-        return any(entry is not None and entry.envelope.ledger not in here for entry in last)
+        here, state = (b"", self._node.ledger), self._node.final_state()
+        named = (entry.envelope.ledger for entry in last if entry is not None)
+        return any(each not in here and continued_in(state, each) not in here for each in named)
 
     def find(self, entry_id: bytes) -> Entry | None:
         """By its id."""

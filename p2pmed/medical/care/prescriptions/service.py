@@ -96,6 +96,7 @@ from p2pmed.medical.supply.medicines.gate import Against, sentences
 from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled, strength_of, unit_for
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
+from p2pmed.mesh.county import continued_in
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import replace
@@ -349,7 +350,8 @@ class Prescriptions:
                 raise ConfigError(self._desk.meaning(code))
             no = PrescriptionRefusal(code)
             raise ConfigError(why_not(again, no, self._desk.days.this_day()))
-        return issued.envelope.ledger == final.ledger
+        written_for = issued.envelope.ledger
+        return final.ledger in (written_for, continued_in(self._desk.state(), written_for))
 
     async def _let_go(self, found: Found) -> None:
         """Nobody waits for a pharmacy that gives nothing."""
