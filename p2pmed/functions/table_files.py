@@ -23,7 +23,7 @@ from p2pmed.values import Value
 
 SEPARATORS: Final = "\t;|,"
 TITLES_MAX: Final = 20
-_TOTAL: Final = re.compile(r"((grand |sub)?totals?|sum|合计|总计|المجموع):?", re.IGNORECASE)
+TOTAL: Final = re.compile(r"((grand |sub)?totals?|sum|合计|总计|المجموع):?", re.IGNORECASE)
 _SAME: Final = {0: None, 0xA0: " ", 0x202F: " "} | {
     ord(char) + 0xFEE0: char for char in ascii_letters + digits
 }
@@ -126,7 +126,7 @@ def find_table(text: str, columns: Sequence[str], needed: Sequence[str]) -> Tabl
         if _CONTROL.search("".join(cells)):
             raise ConfigError(say("{0}: there is a character in it that nobody can read", where))
         row = dict.fromkeys(columns, "") | dict(zip(names, cells, strict=False))
-        is_total = _TOTAL.fullmatch(next(filter(None, cells)))
+        is_total = TOTAL.fullmatch(next(filter(None, cells)))
         if cells in (head, ["```"]) or (is_total and not re.search(r"\d", row[needed[0]])):
             skipped.append(number)
         else:

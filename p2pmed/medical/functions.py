@@ -29,6 +29,7 @@ FOLDERS: Final = (
     "patient.erasure",
     "patient.search",
     "patient.linking",
+    "patient.roster",
     "care.referrals",
     "care.appointments",
     "care.consultations",

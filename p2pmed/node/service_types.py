@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.erasure.service import Erasure
     from p2pmed.medical.patient.linking.service import Linking
     from p2pmed.medical.patient.registration.service import Registration
+    from p2pmed.medical.patient.roster.service import Roster
     from p2pmed.medical.patient.search.service import Search
     from p2pmed.medical.patient.summaries.service import Summaries
     from p2pmed.medical.patient.timelines.service import Timelines
@@ -88,6 +89,7 @@ class MedicalServices:
     referrals: Referrals
     registration: Registration
     reports: Reports
+    roster: Roster
     search: Search
     stock: Stockbook
     stockbook: Stockbook

@@ -57,7 +57,7 @@ TABLE: Final[_Table] = (
     (ANYBODY, "session.* staff.list staff.pin staff.passwd clock.confirm"),
     (PRESCRIBER, "prescription.issue prescription.cancel patient.add patient.amend surgery.plan"),
     (ADMINISTRATOR, "*.load *.remove *.publish vaccines.schedule emergency.key emergency.review"),
-    (ADMINISTRATOR, "visits.growth patient.policy patient.facility"),
+    (ADMINISTRATOR, "roster.save visits.growth patient.policy patient.facility"),
     (DESK, "patient.register patient.correct patient.grant patient.revoke patient.delegate"),
     (DESK, "patient.request patient.passphrase patient.dispute card.* link.* appointment.*"),
     (DESK, "visits.arrive visits.leave visits.call visits.question visits.plan"),
@@ -80,6 +80,7 @@ READING: Final[_Table] = (
     (CARE, "refer.show consult.show consult.copy surgery.* pathways.deviations"),
     (CARE, "vaccines.due vaccines.day reports.show reports.register"),
     ((*CARE, *ADMINISTRATOR), "reports.totals"),
+    ((*DESK, *ADMINISTRATOR), "roster.preview"),
     (STORE, "vaccines.events"),
 )
 """Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""

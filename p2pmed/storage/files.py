@@ -11,12 +11,13 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from p2pmed.errors import ConfigError, DiskFull, InUse, P2pmedError, StorageError
+from p2pmed.sentences import say
 from p2pmed.storage import system
 from p2pmed.storage.system import PRIVATELY
 
@@ -219,3 +220,12 @@ def flush_folder(path: Path) -> None:
     except OSError as error:
         if error.errno not in _NO_FLUSH:
             raise
+
+
+def write_new(files: Mapping[Path, bytes]) -> None:
+    """Write files that are not there yet. Raises ``ConfigError`` before any, if one is."""
+    for path in files:
+        if path.exists():
+            raise ConfigError(say("{0} exists already", path))
+    for path, content in files.items():
+        replace_file(path, content)

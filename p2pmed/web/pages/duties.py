@@ -11,6 +11,7 @@ from p2pmed.node.staff_roles import ANYBODY, CARE, COUNTER, StaffRole, allowed
 ACTS: Final = {
     **{link.path: link.act for each in functions() for link in each.menu if link.act},
     "/register": "patient.register",
+    "/roster": "roster.add",
     "/p/{handle}/who": "patient.correct",
     "/p/{handle}/card": "card.issue",
     "/p/{handle}/arrive": "visits.arrive",

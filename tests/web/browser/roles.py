@@ -541,6 +541,10 @@ async def nurse_at_the_month_s_end(day: Day) -> None:
     """Signs the last month, which the county then has."""
     me = day.person
     me.url = day.village.clinic.url
+    (day.folder / "register.csv").write_text("name,sex,born\nNang Kham,f,1971\n,f,1972\n")
+    await me.go("/roster", "patients from a spreadsheet")
+    await me.browser.type("[name=file]", str(day.folder / "register.csv"))
+    await me.press("#file button", "the spreadsheet's preview")
     await me.go("/reports", "the month's report")
     await me.press("[value=sign]", "the report is signed")
     await me.press("[href^='/reports/register']", "the register")

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
+from p2pmed.functions.sheet_files import TYPES, file_of
 from p2pmed.medical.oversight.reports import sheets, tally, words
 from p2pmed.medical.oversight.reports.answers import Register, Report, Totals
 from p2pmed.web.pages.site import Site
@@ -79,9 +80,9 @@ def _number(text: str, count: int) -> int:
 
 
 def _file(answer: Report | Register | Totals, name: str, ending: str) -> web.Response:
-    body = sheets.file_of(sheets.table_of(answer), ending)
+    body = file_of(sheets.table_of(answer), ending)
     headers = {"Content-Disposition": f'attachment; filename="{name}-{answer.period}.{ending}"'}
-    return web.Response(body=body, content_type=sheets.TYPES[ending], headers=headers)
+    return web.Response(body=body, content_type=TYPES[ending], headers=headers)
 
 
 def _course(site: Site, last: Totals, row: str) -> list[tuple[str, int | None, int]]:

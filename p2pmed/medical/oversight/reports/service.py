@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
@@ -15,6 +15,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.asked import Day, local_path
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.sheet_files import file_of
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import box_id
@@ -48,7 +49,7 @@ from p2pmed.medical.oversight.reports.stock import stock_cells
 from p2pmed.medical.supply.stockbook import items, own_place
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
-from p2pmed.storage.files import make_folder, replace_file
+from p2pmed.storage.files import make_folder, write_new
 from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
@@ -269,8 +270,8 @@ class Reports:
         """Save a report as a spreadsheet."""
         shown = self.register if register else self.show
         answer = self.totals(period) if totals else await shown(period)
-        content = sheets.file_of(sheets.table_of(answer), file.suffix[1:].lower())
-        await asyncio.to_thread(_write_new, {file: content})
+        content = file_of(sheets.table_of(answer), file.suffix[1:].lower())
+        await asyncio.to_thread(write_new, {file: content})
         return SavedFiles(files=(str(file),))
 
     # --- at the county ------------------------------------------------------------------------
@@ -348,7 +349,7 @@ class Reports:
             folder / f"{e['period']}-{e['orgUnit']}.json": msgspec.json.encode(e) for e in sets
         }
         await asyncio.to_thread(make_folder, folder)
-        await asyncio.to_thread(_write_new, files)
+        await asyncio.to_thread(write_new, files)
         notes = tuple(note for _, _, some in found for note in some)
         return SavedFiles(files=tuple(map(str, files)), notes=notes)
 
@@ -411,11 +412,3 @@ def _changes(before: Sums, now: Sums) -> Iterator[Changed]:
             row, *parts = cell.split(":")
             label = " ".join([labels.get(row, row), *(names.get(each, each) for each in parts)])
             yield Changed(cell=cell, label=label, signed=earlier.get(cell), now=cells.get(cell))
-
-
-def _write_new(files: Mapping[Path, bytes]) -> None:
-    for path in files:
-        if path.exists():
-            raise ConfigError(say("{0} exists already", path))
-    for path, content in files.items():
-        replace_file(path, content)

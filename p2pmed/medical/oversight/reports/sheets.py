@@ -1,33 +1,23 @@
-"""Reports and registers as tables, and tables as files in which no text becomes a formula."""
+"""Reports and registers as tables, for a spreadsheet."""
 
 from __future__ import annotations
 
-import csv
-from collections.abc import Iterator, Sequence
-from io import BytesIO, StringIO
-from typing import Final, TypeAlias
+from collections.abc import Iterator
+from typing import Final
 
-from p2pmed.errors import ConfigError
-from p2pmed.extras import Extra
 from p2pmed.functions.answers import plain
+from p2pmed.functions.sheet_files import Cells
 from p2pmed.medical.oversight.reports import words
 from p2pmed.medical.oversight.reports.answers import Register, Report, Totals
 from p2pmed.medical.oversight.reports.tally import MEASURES
-from p2pmed.sentences import say
 
-Table: TypeAlias = Sequence[Sequence[str | int | None]]
-TYPES: Final = {
-    "csv": "text/csv",
-    "xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
-}
 _REGISTER: Final = (
     *("number", "day", "name", "village", "months", "sex", "attendance"),
     *("tests", "diagnoses", "treatment", "referred"),
 )
-_SIGNS: Final = tuple("=+-@＝＋－＠")
 
 
-def table_of(answer: Report | Register | Totals) -> Table:
+def table_of(answer: Report | Register | Totals) -> Cells:
     """A head, its lines, and below them what was not counted."""
     told = plain(answer)
     if isinstance(answer, Register):
@@ -53,42 +43,3 @@ def _cells(answer: Report | Totals) -> Iterator[tuple[str, str, int | None]]:
         yield from ((f"{row.row}:{part}", row.label, value) for part, value in row.parts.items())
     for item in answer.stock:
         yield from ((f"{item.row}:{each}", item.name, getattr(item, each)) for each in MEASURES)
-
-
-def file_of(table: Table, ending: str) -> bytes:
-    """Raises ``ConfigError`` unless ``ending`` is ``csv`` or ``xlsx``."""
-    if ending not in TYPES:
-        raise ConfigError(say("file: its name must end in .csv or .xlsx"))
-    if ending == "xlsx":
-        return _workbook(table)
-    text = StringIO()
-    writer = csv.writer(text, quoting=csv.QUOTE_NONNUMERIC)
-    writer.writerows([_harmless(cell) for cell in line] for line in table)
-    return text.getvalue().encode("utf-8-sig")
-
-
-def _harmless(cell: str | int | None) -> str | int | None:
-    """Also where a spreadsheet parts the line at semicolons or tabs, as some languages do."""
-    if not isinstance(cell, str):
-        return cell
-    parts = " ".join(cell.split()).split(";")
-    return ";".join(f"'{e}" if e.lstrip(' "').startswith(_SIGNS) else e for e in parts)
-
-
-def _workbook(table: Table) -> bytes:
-    if not Extra.SHEETS.is_installed:
-        raise Extra.SHEETS.missing()
-    from xlsxwriter import Workbook
-
-    file = BytesIO()
-    with Workbook(file, {"in_memory": True}) as book:
-        page = book.add_worksheet()
-        page.set_column(0, len(table[0]) - 1, 18)
-        page.freeze_panes(1, 0)
-        for number, line in enumerate(table):
-            for column, cell in enumerate(line):
-                if isinstance(cell, int):
-                    page.write_number(number, column, cell)
-                elif cell:  # the writer takes <r>...</r> for its own markup
-                    page.write_string(number, column, f" {cell}" if cell[0] == "<" else str(cell))
-    return file.getvalue()

@@ -336,6 +336,10 @@ class Search:
             unread=found.unread,
         )
 
+    async def read_names(self) -> None:
+        """Wait until all names are read, so that ``alike`` misses nobody."""
+        await self._node.views.refresh(NAMES)
+
     async def alike(self, who: Demographics | bytes) -> tuple[PersonFound, ...]:
         """Who is registered here and may be ``who``, the likeliest first: ask before you register.
 

@@ -13,6 +13,7 @@ import pytest
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.calendars import EPOCH, Calendar
+from p2pmed.functions.sheet_files import file_of
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.oversight.reports import sheets
 from p2pmed.medical.oversight.reports.definitions import read_lines
@@ -207,9 +208,9 @@ async def test_a_register_hides_closed_entries_and_makes_no_formula(node, monkey
         "Malaria test: positive",
     )
     table = sheets.table_of(register)
-    text = sheets.file_of(table, "csv").decode("utf-8-sig")
+    text = file_of(table, "csv").decode("utf-8-sig")
     assert list(csv.reader(io.StringIO(text)))[1][2] == "'=1+1;'@SUM(A1)"
-    book = zipfile.ZipFile(io.BytesIO(sheets.file_of(table, "xlsx")))
+    book = zipfile.ZipFile(io.BytesIO(file_of(table, "xlsx")))
     assert b"<f>" not in book.read("xl/worksheets/sheet1.xml")
     assert b"=1+1" in book.read("xl/sharedStrings.xml")
     monkeypatch.setattr(type(node.desk), "reads_records", lambda desk: False)

@@ -41,12 +41,16 @@ cohort,cohort,59621000 38341003,,,
 controlled,cohort,59621000 38341003,controlled,,
 """
 ILLNESSES = {"444814009": "sinusitis", "59621000": "pressure", "38341003": "pressure"}
+FIRST_VISIT, LATER_VISIT, MISCARRIAGE = "424441002", "424619006", "19169002"
+"""Synthea dates a miscarriage on the day of the first visit, which then is no antenatal contact."""
 VACCINES = {"03": "measles", "133": "pcv"}
 
 
 def happened(resources):
     """Row and day."""
-    months = set()
+    months, last = set(), date.min
+    conditions = [each for each in resources if each["resourceType"] == "Condition"]
+    lost = {e["onsetDateTime"][:10] for e in conditions if code(e["code"]) == MISCARRIAGE}
     for each in sorted(resources, key=lambda each: each.get("period", {}).get("start", "")):
         kind = each["resourceType"]
         if kind == "Encounter":
@@ -54,10 +58,13 @@ def happened(resources):
             if day[:7] not in months:
                 months.add(day[:7])
                 yield "people", day
+            if (visit := code(each["type"][0])) in (FIRST_VISIT, LATER_VISIT):
+                is_first = visit == FIRST_VISIT or (date.fromisoformat(day) - last).days > 300
+                last = date.fromisoformat(day)
+                if is_first and day not in lost:
+                    yield "anc1", day
         elif kind == "Condition":
             yield ILLNESSES.get(code(each["code"]), "other"), each["onsetDateTime"][:10]
-            if code(each["code"]) == "72892002":
-                yield "anc1", each["onsetDateTime"][:10]
         elif kind == "Immunization" and code(each["vaccineCode"]) in VACCINES:
             yield VACCINES[code(each["vaccineCode"])], each["occurrenceDateTime"][:10]
         elif kind == "Patient" and "deceasedDateTime" in each:

@@ -1,0 +1,25 @@
+"""The register of patients, from a spreadsheet and to one.
+
+``lines.py`` reads a clinic's own sheet, ``service.py`` is ``node.roster``.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from p2pmed.functions.function import CLINICS, Function
+
+__all__ = ["FUNCTION"]
+
+FUNCTION: Final = Function(
+    name="roster",
+    help="register patients from a spreadsheet, or save them as one",
+    service="p2pmed.medical.patient.roster.service:Roster",
+    attribute="roster",
+    places=CLINICS,
+    context="records",
+    needs=("search",),
+    staff=("reception", "nurse", "prescriber", "administrator"),
+    views=("p2pmed.medical.patient.roster.lines:MARKS",),
+    pages=("p2pmed.medical.patient.roster.pages:add_roster",),
+)

@@ -1,0 +1,43 @@
+"""What acts about the register of patients answer."""
+
+from __future__ import annotations
+
+from p2pmed.values import Discreet, Value
+
+__all__ = ["RosterLine", "RosterRead", "RosterSaved"]
+
+
+class RosterLine(Discreet, kw_only=True):
+    """One line of a spreadsheet, and what becomes of it."""
+
+    line: str
+    """Its number; ``2.14`` is line 14 of the second sheet."""
+    state: str
+    """``new``, ``registered``, ``known`` already, ``alike`` and so held back, or ``refused``."""
+    name: str
+    birth_date: str = ""
+    gender: str = ""
+    why: str = ""
+
+
+class RosterRead(Discreet, kw_only=True):
+    """A spreadsheet of patients, as it was read."""
+
+    columns: dict[str, str]
+    """Which column was taken for which field."""
+    unread: tuple[str, ...]
+    """The other columns."""
+    left_out: tuple[str, ...]
+    """Lines of titles and totals."""
+    lines: tuple[RosterLine, ...]
+    counts: dict[str, int]
+    """Of lines, by their state."""
+
+
+class RosterSaved(Value, kw_only=True):
+    """A spreadsheet of patients was written."""
+
+    file: str
+    patients: int
+    closed: int
+    """Registrations that do not open on this device, and are not in it."""

@@ -1,0 +1,193 @@
+"""``node.roster``: patients from a spreadsheet, and to one."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable
+from datetime import timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypedDict, Unpack
+
+from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.functions.asked import Day, local_path
+from p2pmed.functions.calendars import EPOCH, calendar_day
+from p2pmed.functions.function import Says, act
+from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
+from p2pmed.functions.sheet_files import Cells, file_of
+from p2pmed.medical.clinic_time import today
+from p2pmed.medical.fhir.display.stored import is_directory
+from p2pmed.medical.patient.roster import lines, words
+from p2pmed.medical.patient.roster.answers import RosterLine, RosterRead, RosterSaved
+from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.matching import (
+    BLOCK_MAX,
+    CANDIDATE_SCORE_MIN,
+    Person,
+    blocks_of,
+    likeness_of,
+)
+from p2pmed.medical.record.terms import person_of_resource
+from p2pmed.sentences import say
+from p2pmed.storage.files import write_new
+from p2pmed.values import replace
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
+
+AT_ONCE: Final = 32
+HEAD: Final = ("name", "sex", "birth_date", "address", "phone", "identifier", "died")
+
+Table: TypeAlias = Annotated[
+    str, Says(help="a line for each patient", form="table", limit=TABLE_BYTES_MAX)
+]
+Progress: TypeAlias = Annotated[Callable[[int, int, str], None] | None, Says(hidden=True)]
+
+
+class Reading(TypedDict, total=False):
+    """How a spreadsheet is to be read."""
+
+    columns: Annotated[
+        tuple[str, ...],
+        Says(option="column", help="FIELD=HEAD, such as name=Client; FIELD= for none", items=12),
+    ]
+    ages_on: Annotated[Day | None, Says(help="the day on which the ages held")]
+    sexes: Annotated[str, Says(help="what stands for male and for female, as 1/2", limit=40)]
+    different: Annotated[
+        tuple[str, ...],
+        Says(help="a line that is somebody else than those who are alike", items=lines.LINES_MAX),
+    ]
+
+
+class _Earlier:
+    """The lines of this file that are, or would be, registered."""
+
+    def __init__(self) -> None:
+        self.marks: set[str] = set()
+        self._blocks: dict[object, list[tuple[RosterLine, Person]]] = {}
+
+    def add(self, line: RosterLine, raw: bytes) -> None:
+        self.marks.add(lines.mark_of(raw))
+        person = person_of_resource(raw)
+        for block in blocks_of(person):
+            self._blocks.setdefault(block, []).append((line, person))
+
+    def alike(self, raw: bytes) -> list[RosterLine]:
+        person = person_of_resource(raw)
+        blocks = (self._blocks.get(block, ()) for block in blocks_of(person))
+        near = {e[0].line: e for some in blocks if len(some) <= BLOCK_MAX for e in some}
+        return [
+            e for e, other in near.values() if likeness_of(person, other)[0] >= CANDIDATE_SCORE_MIN
+        ]
+
+
+class Roster:
+    """The register of patients as a spreadsheet."""
+
+    def __init__(self, node: Records) -> None:
+        self._node = node
+        self._adding = asyncio.Lock()
+
+    @act(example="register.xlsx --ages-on 2027-01-31", words=words.read, progress="report")
+    async def preview(
+        self, table: Table, *, report: Progress = None, **how: Unpack[Reading]
+    ) -> RosterRead:
+        """Show who would be registered from a spreadsheet."""
+        return await self._read(table, how, report, writes=False)
+
+    @act(example="register.xlsx", words=words.read, progress="report", does="Save")
+    async def add(
+        self, table: Table, *, report: Progress = None, **how: Unpack[Reading]
+    ) -> RosterRead:
+        """Register the patients of a spreadsheet; a second run doubles nobody."""
+        async with self._adding:
+            return await self._read(table, how, report, writes=True)
+
+    async def _read(
+        self, table: str, how: Reading, report: Progress, *, writes: bool
+    ) -> RosterRead:
+        node, pairs = self._node, (each.partition("=") for each in how.get("columns", ()))
+        chosen = {field.strip(): head.strip() for field, _, head in pairs}
+        sheets = await asyncio.to_thread(lines.read_sheets, table, chosen)
+        sexes, day = lines.sexes_of(sheets, how.get("sexes", "")), how.get("ages_on")
+        days = node.desk.days.calendar, today(node), None if day is None else EPOCH + timedelta(day)
+        if days[2] and days[2] > days[1]:
+            raise ConfigError(say("say on which day the ages held"))
+        await node.catch_up()
+        await node.views.refresh(lines.MARKS)
+        await node.search.read_names()
+        found, earlier, different = list[RosterLine](), _Earlier(), set(how.get("different", ()))
+        for where, row in sheets.lines:
+            line = RosterLine(line=where, state="new", name=lines.name_in(row))
+            try:
+                who = lines.person_in(row, node.patients.new_pseudonym(), sexes, days)
+                line, raw = (
+                    replace(line, birth_date=who.birth_date, gender=who.gender),
+                    who.to_fhir(),
+                )
+                line = await self._judged(line, raw, earlier, is_different=where in different)
+                if line.state == "new":
+                    if writes:
+                        await node.patients.register(lines.marked(raw))
+                        line = replace(line, state="registered")
+                    earlier.add(line, raw)
+            except (ConfigError, InvalidTransaction) as error:
+                line = replace(line, state="refused", why=error.with_hint)
+            found.append(line)
+            if report:
+                report(len(found), len(sheets.lines), "lines")
+            await asyncio.sleep(0)
+        return RosterRead(
+            columns=sheets.columns,
+            unread=sheets.unread,
+            left_out=sheets.left_out,
+            lines=tuple(found),
+            counts=dict(Counter(each.state for each in found)),
+        )
+
+    async def _judged(
+        self, line: RosterLine, raw: bytes, earlier: _Earlier, *, is_different: bool
+    ) -> RosterLine:
+        mark, sql = lines.mark_of(raw), "SELECT 1 FROM roster_mark WHERE mark = ?"
+        if mark in earlier.marks:
+            return replace(line, state="known", why=say("the same as an earlier line"))
+        if self._node.views.query(lines.MARKS, sql, (mark,)):
+            return replace(line, state="known")
+        if is_different:
+            return line
+        others = [(each.name, each.birth_date) for each in earlier.alike(raw)]
+        others = others or [(e.name, e.birth_date) for e in await self._node.search.alike(raw)]
+        why = "; ".join(" ".join(each) for each in others[:3])
+        return replace(line, state="alike", why=say("may be {0}", why)) if others else line
+
+    async def table(self, report: Progress = None) -> tuple[Cells, int]:
+        """A line for each registration that opens here, and how many do not; it is audited."""
+        node, found, closed = self._node, list[list[str]](), 0
+        node.sessions.must_be_open()
+        known, calendar = node.patients.known(), node.desk.days.calendar
+        for at in range(0, len(known), AT_ONCE):
+            lives = node.people.lives(known[at : at + AT_ONCE])
+            async with node.reads.searched(entries_in(lives)):
+                raws = [node.people.read(life) for life in lives.values()]
+            closed += len(known[at : at + AT_ONCE]) - sum(map(bool, raws))
+            for cells in (lines.cells_of(raw) for raw in raws if raw and not is_directory(raw)):
+                cells |= {e: calendar_day(cells[e], calendar) for e in ("birth_date", "died")}
+                found.append([cells[name] for name in HEAD])
+            if report:
+                report(min(at + AT_ONCE, len(known)), len(known), "lines")
+            await asyncio.sleep(0)
+        return [HEAD, *sorted(found)], closed
+
+    @act(example="patients.xlsx", progress="report", does="Save")
+    async def save(
+        self,
+        file: Annotated[Path, Says(help="ends in .csv or .xlsx", form="new", find=local_path)],
+        *,
+        report: Progress = None,
+    ) -> RosterSaved:
+        """Save all patients as a spreadsheet, which is not encrypted."""
+        ending = file.suffix[1:].lower()
+        file_of([HEAD], ending)  # refuse before anything is read
+        table, closed = await self.table(report)
+        await asyncio.to_thread(lambda: write_new({file: file_of(table, ending)}))
+        return RosterSaved(file=str(file), patients=len(table) - 1, closed=closed)

@@ -1,0 +1,36 @@
+"""The answers of ``node.roster`` as lines for people."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from p2pmed.functions.columns import columns
+from p2pmed.functions.table_files import left_out_lines
+from p2pmed.sentences import say
+
+SAMPLE = 5
+"""Lines without a fault that are shown, to see how the columns were read."""
+
+
+def summary(answer: Mapping[str, Any]) -> list[str]:
+    """How many lines fared how, and what was not read."""
+    counts = answer["counts"]
+    sentences = {
+        "new": say("to be registered: {0}", counts.get("new")),
+        "registered": say("registered: {0}", counts.get("registered")),
+        "known": say("here already: {0}", counts.get("known")),
+        "alike": say("CAREFUL: held back, as somebody is alike: {0}", counts.get("alike")),
+        "refused": say("CAREFUL: lines refused: {0}", counts.get("refused")),
+    }
+    left = {"left_out": {"lines": answer["left_out"], "columns": answer["unread"]}}
+    return [*(text for state, text in sentences.items() if state in counts), *left_out_lines(left)]
+
+
+def read(answer: Mapping[str, Any]) -> list[str]:
+    """The columns, the first lines and all that need a look, and the summary."""
+    names = "line", "state", "name", "birth_date", "gender", "why"
+    shown = [e for at, e in enumerate(answer["lines"]) if at < SAMPLE or e["why"]]
+    taken = ", ".join(f"{field}={column}" for field, column in answer["columns"].items())
+    rows = [tuple(each[name] for name in names) for each in shown]
+    return [taken, *columns(rows, empty=""), *summary(answer)]
