@@ -155,24 +155,27 @@ async def test_a_pharmacy_of_another_mesh_is_told_why(opened_at: Any, meet: Any)
             await south.prescriptions.give(issued.code, quantity)
 
 
-async def test_after_a_merge_an_older_prescription_is_given_in_full(opened_at, meet):
+async def test_after_a_merge_an_older_prescription_is_given_in_full():
     """The ledger that took the prescriber's in now decides who holds it."""
-    clinic = await opened_at("clinic", "clinic", "shan/mu")
-    south = await opened_at("south", "pharmacy", "shan/south")
-    await clinic.found_mesh(name="mu")
-    await south.found_mesh(name="south")
-    issued = await clinic.prescriptions.issue(
-        await registered(clinic), "Metformin 500 mg", "1", times=2, days=30
-    )
-    await meet(clinic, south)
-    await until(lambda: south.mesh.status()["could_merge"], "the other mesh")
-    admitted = (await south.mesh.admit("mu")).receipt
-    await until(lambda: clinic.inner.replica.villages.height_of(south.ledger, admitted.entry), "it")
-    await until(lambda: clinic.find(admitted.id), "its entry")
-    await until(lambda: clinic.status()["entries"] == south.status()["entries"], "the same logs")
-    await clinic.mesh.merge("south")
-    await until(lambda: south.mesh.status()["learners"], "the merge")
-    assert (await south.prescriptions.give(issued.code)).gave == "60\u00a0tablets"
+    async with local_network() as network:
+        clinic = await network.open(network.home("clinic", place="shan/mu"))
+        south = await network.open(network.home("pharmacy", place="shan/south"), connect=False)
+        await clinic.found_mesh(name="mu")
+        await south.found_mesh(name="south")
+        issued = await clinic.prescriptions.issue(
+            await registered(clinic), "Metformin 500 mg", "1", times=2, days=30
+        )
+        south.dial(f"127.0.0.1:{clinic.port}")
+        await until(lambda: south.mesh.status()["could_merge"], "the other mesh")
+        admitted, blocks = (await south.mesh.admit("mu")).receipt, clinic.inner.replica.villages
+        await until(lambda: blocks.height_of(south.ledger, admitted.entry), "the admission")
+        await until(
+            lambda: clinic.inner.replica.logs.next_seq(admitted.entry.lane) > admitted.entry.seq,
+            "its entry",
+        )
+        await clinic.mesh.merge("south")
+        await until(lambda: south.mesh.status()["learners"], "the merge")
+        assert (await south.prescriptions.give(issued.code)).gave == "60\u00a0tablets"
 
 
 async def test_a_controlled_medicine_without_a_connection(opened_at: Any, meet: Any) -> None:
