@@ -175,7 +175,10 @@ def _add_installed(commands: Any) -> None:
     from p2pmed.cli.table import row_of
 
     for point in sorted(entry_points(group="p2pmed.functions"), key=lambda point: point.name):
-        add_function(commands, row_of(point.load()))
+        try:
+            add_function(commands, row_of(point.load()))
+        except Exception as error:  # help and the other commands must not depend on it
+            print(f"p2pmed: no commands of {point.value}: {error!r}", file=sys.stderr)
 
 
 def _brings_functions(folder: str) -> bool:

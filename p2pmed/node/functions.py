@@ -13,7 +13,7 @@ from typing import Final
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.functions.function import Function
 from p2pmed.functions.hooks import Erased, load
-from p2pmed.node.home.kinds import installed
+from p2pmed.node.home.kinds import installed, loaded
 from p2pmed.sentences import say
 
 log = logging.getLogger(__name__)
@@ -222,7 +222,7 @@ def not_offered(name: str) -> ConfigError:
 def installed_functions() -> Iterator[Function]:
     """Those of installed applications."""
     for point in installed(GROUP):
-        found: Function = point.load()
+        found: Function = loaded(point)
         yield found
 
 

@@ -48,6 +48,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.mesh.discrepancies import discrepancy_id, is_decided, open_discrepancies
 from p2pmed.mesh.membership import member
+from p2pmed.node.applications import check_timeline_types, checked, contained, log_failure
 from p2pmed.node.arrivals import Arrivals
 from p2pmed.node.assembling import Parts, assembled, choose_medicine
 from p2pmed.node.core import events as node_events
@@ -188,7 +189,12 @@ class Node(MedicalServices):
         for function in self._built_in.values():
             if medicine and not function.on_demand:
                 self._service_of(function)
-        inner.news.stored = (*self._hooks(attrgetter("hears")), self.root_news.heard)
+        check_timeline_types(functions, {kind.name for kind in replica.registry}.__contains__)
+        inner.news.stored = (
+            *self._hooks("hears", self._built_in.values()),
+            *map(contained, self._hooks("hears", functions)),
+            self.root_news.heard,
+        )
 
     if not TYPE_CHECKING:
 
@@ -228,20 +234,25 @@ class Node(MedicalServices):
         return context_class(function.context)(self, function, partial(self._needed, function))
 
     def _needed(self, function: Function, attribute: str) -> Any:
-        if attribute in self._declared:
-            return self._service_of(self._declared[attribute])
+        # An application that has taken a built-in's name must not be given to built-in services.
+        own = () if function in self.functions else self._built_in.values()
+        needed = self._declared.get(attribute)
+        if needed in self.functions:
+            needed = next((each for each in own if attribute in each.attributes), needed)
+        if needed is not None:
+            return self._service_of(needed)
         if attribute in PARTS and function not in self.functions:
             return getattr(self, attribute)
         raise ConfigError(
             say("no function has a service called {0}", repr(attribute)), hint=function.service
         )
 
-    def _hooks(self, named: Callable[[Function], Iterable[str]]) -> list[Any]:
-        """The methods that the functions name for one hook."""
+    def _hooks(self, hook: str, functions: Iterable[Function]) -> list[Any]:
+        """The methods that ``functions`` name for one hook."""
         return [
             attrgetter(method)(self._service_of(function))
-            for function in (*self._built_in.values(), *self.functions)
-            for method in named(function)
+            for function in functions
+            for method in getattr(function, hook)
         ]
 
     def __repr__(self) -> str:
@@ -418,6 +429,9 @@ class Node(MedicalServices):
         function = self._declared.get(attribute)
         if function is None:
             found = getattr(self, attribute, None)
+            named = [each for each in self._declared.values() if each.name == attribute]
+            if found is None and len(set(named)) == 1:  # by its command's name
+                return self.service(named[0].attribute)
             if found is None:
                 raise ConfigError(say("no function has a service called {0}", repr(attribute)))
             return found
@@ -855,8 +869,8 @@ async def open_node(
     sessions_of = partial(_sessions, folder, apart, idle_s)
 
     async with open_home(folder, patience_s=patience_s) as opened:
-        declared = (*installed_functions(), *functions)
         medicine = choose_medicine(opened, medicine)
+        declared = checked((*installed_functions(), *functions), medicine=medicine)
         make = partial(_node, declared, sessions_of, medicine)
         node = await assembled(make, opened, folder, keys, kinds, declared, config)
         if app is not None:
@@ -922,7 +936,7 @@ async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[
     """
     chores: list[Callable[[], Coroutine[Any, Any, None]]] = []
     if network:
-        chores += node._hooks(attrgetter("tasks"))
+        chores += node._hooks("tasks", (*node._built_in.values(), *node.functions))
         chores.append(partial(keep_pruning, node))
         chores.append(partial(keep_backing_up, folder))
         chores.append(partial(keep_retirements, node, folder))
@@ -932,6 +946,8 @@ async def _keeping(node: Node, folder: Path, *, network: bool) -> AsyncIterator[
         chores = [node.arrivals.keep, node.views.keep, *chores, partial(keep_index, node)]
     with node.sessions.unattended():  # a task takes the context in which it was made
         keeping = [asyncio.create_task(chore()) for chore in chores]
+    for task in keeping:
+        task.add_done_callback(log_failure)
     try:
         yield
     finally:

@@ -9,9 +9,11 @@ from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 from typing import Any, Final
 
+from p2pmed.errors import ConfigError
 from p2pmed.kinds.registry import Kind
 from p2pmed.mesh.kinds import mesh_kinds
 from p2pmed.mesh.posts import POST
+from p2pmed.sentences import say
 from p2pmed.storage.files import NO_MEDICINE
 
 GROUP: Final = "p2pmed.transactions"
@@ -36,6 +38,17 @@ def installed(group: str) -> list[EntryPoint]:
     return sorted(_every().select(group=group), key=lambda point: point.name)
 
 
+def loaded(point: EntryPoint) -> Any:
+    """What an entry point names. Raises ``ConfigError`` if its application cannot be imported."""
+    try:
+        return point.load()
+    except Exception as error:
+        raise ConfigError(
+            say("the installed application {0} cannot be loaded: {1}", point.value, repr(error)),
+            hint="repair it, or uninstall it",
+        ) from error
+
+
 @cache
 def _every() -> Any:
     """Read once in a process: it opens two files of each package that is installed."""
@@ -47,9 +60,9 @@ def discovered_kinds() -> list[Kind[Any]]:
     found: list[Kind[Any]] = []
     for point in installed(GROUP):
         if point.value.partition(":")[0] != "p2pmed.medical":
-            found.extend(point.load()())
+            found.extend(loaded(point)())
     for point in installed("p2pmed.functions"):
-        found.extend(point.load().transaction_types())
+        found.extend(loaded(point).transaction_types())
     return each_once(*found)
 
 

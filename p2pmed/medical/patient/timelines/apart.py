@@ -7,15 +7,19 @@ handed out at the counter, as far as keys here open it. Each function opens its 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from p2pmed.errors import P2pmedError, places_of
 from p2pmed.functions.hooks import Result, TimelineSource, load
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.functions import functions
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+log = logging.getLogger(__name__)
 
 
 class Apart:
@@ -27,6 +31,7 @@ class Apart:
             for each in (*functions(), *node.functions)
             if each.timeline
         ]
+        self._applications = [load(each.timeline) for each in node.functions if each.timeline]
         sources = [source for source, _ in self._sources]
         self.kinds = frozenset(kind for each in sources for kind in each.kinds)
         """Types that their function opens, and not the keys of the record."""
@@ -47,5 +52,14 @@ class Apart:
         found: list[Result] = []
         for source, context in self._sources:
             if own := [entry for entry in entries if entry.kind in source.kinds]:
-                found += await source.open(context, patient, own)
+                try:
+                    found += await source.open(context, patient, own)
+                except P2pmedError:
+                    raise
+                except Exception as error:
+                    if source not in self._applications:
+                        raise
+                    # Its entries are shown as closed, and the rest of the record stays readable.
+                    name, where = type(error).__name__, places_of(error)
+                    log.error("a timeline hook failed: %s at %s", name, where)
         return found
