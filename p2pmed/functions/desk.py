@@ -138,10 +138,10 @@ class Desk(Protocol):
         """The calendar and time zone of the place where the device stands."""
 
     def state(self) -> Readable:
-        """The state, with what is provisional applied on top."""
+        """The ledger's current state, including transactions that are not final yet."""
 
     async def catch_up(self) -> None:
-        """Work out the provisional state without holding up other tasks."""
+        """Bring the provisional state up to date in small steps, without blocking other tasks."""
 
     def now_ms(self) -> int:
         """The current time against which expiry is judged, in milliseconds since 1970."""
@@ -150,7 +150,9 @@ class Desk(Protocol):
         """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
 
     def unconfirmed_since_ms(self) -> int | None:
-        """The last believed time, if the clock has leapt weeks ahead and nobody confirmed that."""
+        """The last trusted time, if the clock has jumped weeks ahead and nobody has confirmed the
+        date.
+        """
 
     def neighbours_ms(self) -> int | None:
         """The time of most neighbours, if this machine's clock is more than a day from it."""
@@ -172,15 +174,18 @@ class Desk(Protocol):
         """The network's id."""
 
     def knows(self, kind: str, version: int) -> bool:
-        """Whether the ledger's rules have a type; those of a mesh that was not updated may not, and
-        would refuse it permanently.
+        """Whether the ledger's current rules know a transaction type.
+
+        A mesh that was not updated may not, and would refuse it permanently.
         """
 
     def ring(self, patient: bytes) -> KeyRing:
         """The patient's keys that this device may use now. Raises ``Denied`` if there is none."""
 
     def secrets(self) -> Mapping[bytes, BoxSecret]:
-        """X25519 secrets of this device and its facility by ``box_id``, to be used and not read."""
+        """The X25519 secret keys of this device and its facility, by key id; usable but not
+        readable.
+        """
 
     async def submit(
         self, body: Wire, *, patient: bytes = b"", refs: Iterable[bytes] = ()
@@ -216,13 +221,13 @@ class Desk(Protocol):
         """A person's keys from a file on the node's machine. Raises ``Locked``, ``ConfigError``."""
 
     def discrepancies(self) -> Iterable[Mapping[str, Any]]:
-        """Contradictions that nobody has resolved: of the home ledger, and told by a county."""
+        """Unresolved conflicts between transactions: in this ledger, or reported by a county."""
 
     def told_by_county(self) -> Iterable[tuple[bytes, bytes, str]]:
         """Discrepancies that a county has reported: both transactions' ids, and the reason."""
 
     def meaning(self, verdict: str) -> str:
-        """What a refusal means, as a sentence."""
+        """Explain a refusal code in a sentence for people."""
 
     async def by_size(self, size: int, work: Callable[..., T], *arguments: Any) -> T:
         """Do pure ``work`` on ``size`` bytes: at once if they are few, else in a thread."""
@@ -248,7 +253,7 @@ class Desk(Protocol):
 
     @property
     def library(self) -> Library:
-        """Code systems, value sets, maps and forms."""
+        """The node's store of code systems, value sets, concept maps and forms."""
 
     async def file(self, path: str, limit: int) -> bytes:
-        """A file on the node's machine of at most ``limit`` bytes. Raises ``ConfigError``."""
+        """Read a file on the node's machine, of at most ``limit`` bytes. Raises ``ConfigError``."""

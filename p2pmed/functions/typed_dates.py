@@ -22,7 +22,7 @@ Parts: TypeAlias = tuple[int, ...]
 
 
 class DateOrder(Enum):
-    """How dates are written, where a file does not tell."""
+    """The order of day, month and year in a file's dates, for files that do not state it."""
 
     DAY_FIRST = "day-first"
     MONTH_FIRST = "month-first"

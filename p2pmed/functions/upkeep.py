@@ -35,16 +35,17 @@ class Upkeep:
         """Whether there may be something to do; at the start nobody knows."""
 
     def heard(self, entries: Iterable[Entry]) -> None:
-        """Entries were stored."""
+        """Notify this background job that new transactions were stored."""
         self._stirred = self._stirred or any(e.kind.startswith(self._kinds) for e in entries)
 
     def stir(self) -> None:
-        """Something is left to do, or to wait for: look again after the next news."""
+        """Mark work as pending, so that the job runs again after the node's next change."""
         self._stirred = True
 
     async def turns(self, pause_s: float) -> AsyncIterator[None]:
-        """A turn whenever it is time to look, with the provisional state worked out; ends when the
-        node is closed. May be cancelled at any time.
+        """Yield each time the background job should run, with the state up to date.
+
+        Ends when the node closes; may be cancelled at any time.
         """
         now = asyncio.get_running_loop().time
         latest = now()

@@ -22,7 +22,7 @@ Row: TypeAlias = tuple[Any, ...]
 
 
 class OpenedRecord(Discreet, kw_only=True):
-    """A decrypted record that stands: neither withdrawn, nor replaced by an amendment."""
+    """A decrypted record that is current: neither withdrawn, nor replaced by an amendment."""
 
     id: bytes
     """The transaction's id."""

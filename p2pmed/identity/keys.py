@@ -161,7 +161,7 @@ class DeviceKeys:
 
     @classmethod
     def generate(cls, entropy: Entropy) -> DeviceKeys:
-        """New keys, with vote seeds for epochs 0, 1 and 2."""
+        """Generate a device's keys, including voting keys for epochs 0, 1 and 2."""
         return cls(
             signing_seed=entropy.token(SEED_BYTES),
             box_secret=entropy.token(SEED_BYTES),
@@ -178,11 +178,15 @@ class DeviceKeys:
         return public_key(self._vote_seed(epoch))
 
     def vote_signer(self, epoch: int) -> VoteSigner:
-        """Signs votes of ``epoch``. Raises ``LocalProtocolError`` if there is no such key."""
+        """The signer for this device's consensus votes in ``epoch``.
+
+        Raises ``LocalProtocolError`` if there is no such key.
+        """
         return VoteSigner(self._vote_seed(epoch))
 
     def advance_votes(self, epoch: int, entropy: Entropy) -> DeviceKeys:
-        """Keys for a ledger now in ``epoch``: older vote seeds are gone, two ahead exist.
+        """Return these keys with the voting keys of epochs before ``epoch`` deleted, and those of
+        the next two epochs present.
 
         The caller makes the new keystore durable, in place of the old, before it publishes.
         """
@@ -194,11 +198,11 @@ class DeviceKeys:
         return self._with_votes(seeds)
 
     def renew_votes(self, entropy: Entropy) -> DeviceKeys:
-        """Keys for another ledger: all vote seeds replaced, for epochs 0, 1 and 2."""
+        """Return these keys with new voting keys (epochs 0, 1 and 2), for use in another ledger."""
         return self._with_votes(_fresh_votes(entropy))
 
     def sign(self, payload: bytes, purpose: str, network: bytes) -> bytes:
-        """``payload`` as a COSE_Sign1 message of this device (``wire/cose.py``).
+        """Sign ``payload`` as this device, and return it as a COSE_Sign1 message.
 
         ``network`` is the network id (32 bytes), or empty before there is one.
         """
@@ -215,13 +219,13 @@ class DeviceKeys:
         return bytes(signed[:64])
 
     def apart(self) -> DeviceKeys:
-        """These keys without the box secret: they sign and vote, and open nothing."""
+        """A copy without the decryption key: it can sign and vote, but not read records."""
         return DeviceKeys(
             signing_seed=self.signing_seed, vote_seeds=self.vote_seeds, box_key=self.box_public
         )
 
     def to_secret_bytes(self) -> bytes:
-        """Everything, in the clear: for ``seal_keystore`` and nothing else."""
+        """Serialize the secret keys unencrypted; pass the result only to ``seal_keystore``."""
         if not self.box_secret:
             return codec.encode(
                 _Apart(

@@ -161,7 +161,10 @@ class Registry:
         return self._kinds.get((name, version))
 
     def of(self, body: Wire) -> Kind[Any]:
-        """The kind that ``body`` is a body of. Raises ``ConfigError`` if none is registered."""
+        """The transaction type that ``body`` belongs to.
+
+        Raises ``ConfigError`` if none is registered.
+        """
         kind = self._by_body.get(type(body))
         if kind is None:
             raise ConfigError(

@@ -62,8 +62,11 @@ class Records(Writing, Protocol):
     views: Views
 
     @property
-    def is_practice(self) -> bool: ...
-    def urgent(self) -> list[Entry]: ...
+    def is_practice(self) -> bool:
+        """Whether this is a practice network, in which no patient is real."""
+
+    def urgent(self) -> list[Entry]:
+        """Urgent transactions that arrived ahead of their author's log."""
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
         arrivals: Arrivals

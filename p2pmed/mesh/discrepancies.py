@@ -69,7 +69,9 @@ class Decision(Wire):
 
 
 class DiscrepancyReport(Wire):
-    """``discrepancy.report``: an overseer tells a ledger of a contradiction it could not see."""
+    """``discrepancy.report``: an overseer reports to a ledger a conflict with another ledger's
+    transaction.
+    """
 
     first: Bytes32
     second: Bytes32

@@ -40,13 +40,13 @@ class Arrivals:
         self._noted: dict[LaneKey, int] = {}
 
     async def keep(self) -> None:
-        """Note them as long as the node runs."""
+        """Background task: record when transactions arrive, as long as the node runs."""
         while True:
             await self.note()
             await asyncio.sleep(EVERY_S)
 
     async def note(self) -> None:
-        """Write down how far each log is now, if it has grown; durable on return."""
+        """Record how far each author's log has arrived, if it has grown; durable on return."""
         disk, now = self._node.desk.disk, self._now().to_bytes(8, "big")
         first = disk.get(Space.LOCAL, SINCE) is None
         grown = [
@@ -76,11 +76,13 @@ class Arrivals:
         return self._noted[lane]
 
     def since_ms(self) -> int:
-        """The first moment of which anything can be said."""
+        """The time since which arrivals are recorded."""
         return int.from_bytes(self._node.desk.disk.get(Space.LOCAL, SINCE) or LAST[:8], "big")
 
     def came_ms(self, entry: Entry) -> int:
-        """When ``entry`` came, to the minute; 0 if that was before the first note."""
+        """When ``entry`` arrived at this node, to the minute; 0 if that was before arrivals were
+        recorded.
+        """
         if entry.author == self._node.key:
             return entry.envelope.hlc >> 16
         own = CAME + entry.lane.to_bytes()
@@ -89,7 +91,7 @@ class Arrivals:
         return int.from_bytes(rows[0][1], "big") if rows else self._now()
 
     def must_know(self, moment_ms: int) -> None:
-        """Raises ``ConfigError`` for a moment before the first note."""
+        """Raise ``ConfigError`` if a time is earlier than this node's record of arrivals."""
         since = self.since_ms()
         if moment_ms < since:
             when = f"only since {moment_text(since)}" if since < self._now() else "not yet"

@@ -66,7 +66,7 @@ class NodeDesk:
 
     @property
     def logs(self) -> Logs:
-        """What each device wrote, as far as it is here."""
+        """Each device's log of transactions, as far as it has arrived."""
         return self._node.inner.replica.logs
 
     @property
@@ -79,20 +79,22 @@ class NodeDesk:
         await self._node.inner.shell.flush()
 
     def verdict_of(self, entry: Entry) -> Verdict:
-        """What the rules say of a transaction so far."""
+        """A transaction's current verdict, which may be provisional."""
         return self._node.inner.replica.overlay.verdict_of(entry)
 
     def is_doubtful(self, entry: Entry) -> bool:
-        """Whether a thief may have written a transaction."""
+        """Whether a transaction may have been written with a stolen device's key."""
         return self._node.inner.replica.anchoring.ended_logs.is_doubtful(entry)
 
     @property
     def gaps(self) -> Gaps:
-        """Transactions that are awaited, or were deleted here."""
+        """Transactions that are missing here: not yet received, or pruned."""
         return self._node.inner.replica.snapshots.gaps
 
     def ordered_since(self, lane: LaneKey, start: int) -> dict[bytes, Entry]:
-        """Entries of a forked log from ``start`` on that the home ledger orders, by id."""
+        """The transactions of a forked log, from ``start`` on, that this ledger has
+        ordered, by id.
+        """
         home = self._node.inner.replica.home
         tip = home.chain.ordered_tip(lane) if home is not None else None
         found = self._node.inner.replica.logs.branch(lane, start, *tip) if tip else None
@@ -105,11 +107,11 @@ class NodeDesk:
 
     @property
     def so_far(self) -> Readable:
-        """The state as it was last worked out, which may be behind what was written."""
+        """The last computed state, which may not include the newest transactions."""
         return self._node.inner.replica.overlay.so_far
 
     def follows(self, body: Wire) -> Callable[[Any, Readable], Iterable[bytes]]:
-        """What transactions of the body's type come after (``Kind.follows``)."""
+        """The transactions that one with this body must be ordered after (``Kind.follows``)."""
         return self._node.inner.replica.registry.of(body).follows
 
     @property
@@ -120,38 +122,38 @@ class NodeDesk:
         return engine
 
     def tell_files(self, event: AttachmentEvent) -> None:
-        """Tell the attachments' engine what happened to a file, without waiting."""
+        """Notify the attachment store of a change to a file, without waiting."""
         self._node.inner.shell.put(AboutFiles(event))
 
     @property
     def settings(self) -> Config:
-        """The home's settings."""
+        """The node's settings, from ``p2pmed.toml``."""
         return self._node.inner.shell.config
 
     @property
     def scopes(self) -> Mapping[str, str]:
-        """Qualifications that acts need, by the type of transaction."""
+        """The qualification that each transaction type requires."""
         return self._node.inner.replica.registry.scopes
 
     def kind(self, name: str, version: int) -> Kind[Any] | None:
-        """A type of transaction as the home ledger's rules know it, or ``None``."""
+        """A transaction type as this ledger's current rules define it, or ``None``."""
         home = self._node.inner.replica.home
         rules = home.chain.rules if home else b""
         return kind_under(self._node.inner.replica.registry, rules, name, version)
 
     @property
     def chains(self) -> Chains:
-        """Certified blocks of each ledger."""
+        """The certified blocks of each known ledger."""
         return self._node.inner.replica.chains
 
     @property
     def villages(self) -> VillageBlocks:
-        """Blocks of other meshes, with what they order."""
+        """Blocks of other meshes, with their transactions."""
         return self._node.inner.replica.villages
 
     @property
     def counties(self) -> Mapping[bytes, AnchorWatch]:
-        """Counties' ledgers, and how far each was looked through."""
+        """The known county ledgers, and how far each has been processed."""
         return self._node.inner.replica.watches
 
     shelf: Shelf
@@ -170,33 +172,35 @@ class NodeDesk:
         return self._node.key
 
     def state(self) -> Readable:
-        """With what is provisional."""
+        """The ledger's current state, including transactions that are not final yet."""
         return self._node.state()
 
     async def catch_up(self) -> None:
-        """In slices."""
+        """Bring the provisional state up to date in small steps, without blocking other tasks."""
         await self._node.catch_up()
 
     def now_ms(self) -> int:
-        """For whoever asks now."""
+        """The current time against which expiry is judged, in milliseconds since 1970."""
         return max(0, self.news_ms() or 0, self.clock.wall_ms())
 
     def news_ms(self) -> int | None:
-        """By its newest block."""
+        """The time of the newest block, in milliseconds since 1970; ``None`` without a ledger."""
         home = self._node.inner.replica.home
         return home.chain.time_ms if home and home.chain.height else None
 
     def neighbours_ms(self) -> int | None:
-        """By their last pings."""
+        """The time of most neighbours, if this machine's clock is more than a day from it."""
         return self._node.inner.replica.spreading.overruling_wall()
 
     def unconfirmed_since_ms(self) -> int | None:
-        """By the last time that was accepted."""
+        """The last trusted time, if the clock has jumped weeks ahead and nobody has confirmed the
+        date.
+        """
         time = self._node.inner.replica.ledgers.time
         return time.accepted_ms if time.leap_ms > REST_MS else None
 
     def is_judged_elsewhere(self, device: bytes) -> bool:
-        """By the last entry of each of its logs."""
+        """Whether a device belongs to another mesh, whose ledger decides its transactions."""
         logs = self._node.inner.replica.logs
         last = [
             logs.entry(log.key, log.next_seq - 1)
@@ -208,28 +212,33 @@ class NodeDesk:
         return any(each not in here and continued_in(state, each) not in here for each in named)
 
     def find(self, entry_id: bytes) -> Entry | None:
-        """By its id."""
+        """A transaction by its id, or ``None`` if it is not here."""
         return self._node.find(entry_id)
 
     def body(self, entry: Entry) -> Wire | None:
-        """Typed."""
+        """The typed body of a transaction."""
         return self._node.body(entry)
 
     def receipt(self, entry_id: bytes) -> Receipt:
-        """Of what is here."""
+        """The receipt of a transaction that is here."""
         return self._node.receipt(entry_id)
 
     @property
     def network(self) -> bytes:
-        """By its manifest."""
+        """The network's id."""
         return self._node.network
 
     def knows(self, kind: str, version: int) -> bool:
-        """By the home ledger's rules."""
+        """Whether the ledger's current rules know a transaction type.
+
+        A mesh that was not updated may not, and would refuse it permanently.
+        """
         return self.kind(kind, version) is not None
 
     def must_know(self, bodies: Iterable[Wire]) -> None:
-        """Raises ``ConfigError`` if the ledger would refuse one for good, as ``unknown_type``."""
+        """Raise ``ConfigError`` if the ledger's rules lack a transaction type, and would refuse it
+        permanently.
+        """
         for body in {type(each): each for each in bodies}.values():
             kind = self._node.inner.replica.registry.of(body)
             if not self.knows(kind.name, kind.version):
@@ -243,42 +252,44 @@ class NodeDesk:
                 )
 
     def ring(self, patient: bytes) -> KeyRing:
-        """As far as somebody gave leave."""
+        """The patient's keys that this device may use now. Raises ``Denied`` if there is none."""
         return self._node.patients.ring(patient)
 
     def secrets(self) -> Mapping[bytes, BoxSecret]:
-        """Kept by the vault."""
+        """The X25519 secret keys of this device and its facility, by key id; usable but not
+        readable.
+        """
         return self._node.opener.secrets()
 
     async def submit(
         self, body: Wire, *, patient: bytes = b"", refs: Iterable[bytes] = ()
     ) -> Receipt:
-        """Durable on return."""
+        """Write a transaction; durable on return. Raises ``InvalidTransaction``."""
         return await self._node.submit(body, patient=patient, refs=tuple(refs))
 
     async def patient(self, text: str) -> bytes:
-        """By whatever names one."""
+        """Resolve typed text to one patient's pseudonym."""
         from p2pmed.medical.patient.search.naming import named_patient
 
         return await named_patient(self._node, text)
 
     @property
     def clock(self) -> Clock:
-        """This machine's."""
+        """This machine's clock."""
         return self._node.inner.world.clock
 
     @property
     def disk(self) -> Disk:
-        """Rows of ``Space.LOCAL`` are the device's own."""
+        """The node's database; rows in ``Space.LOCAL`` are never replicated."""
         return self._node.inner.world.disk
 
     @property
     def entropy(self) -> Entropy:
-        """The machine's."""
+        """The source of randomness for keys and encryption."""
         return self._node.inner.world.entropy
 
     def readers_at(self, place: str) -> list[bytes]:
-        """By what the facility has published."""
+        """X25519 keys of a facility, or of its devices; none if nobody of it is known here."""
         from p2pmed.medical.record.access.case_texts import facility_parties
 
         try:
@@ -287,62 +298,62 @@ class NodeDesk:
             return []
 
     def reader(self, text: str) -> bytes:
-        """A device's, or a facility's."""
+        """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
         return find_reader(self._node.desk, text)
 
     def facility(self, text: str) -> str:
-        """By its place, or a device there."""
+        """Resolve a facility's place, or the name of a device there, to the place."""
         return find_place(self._node.desk, text)
 
     def record(self, text: str, patient: bytes = b"") -> bytes:
-        """By its first digits."""
+        """Resolve the first digits of an id to a transaction; of ``patient``, if given."""
         if patient:
             known = self._node.timelines.names(patient)
             return find_one(known, text, "record", "see `p2pmed patient timeline`")
         return find_entry_id(self._node, text)
 
     async def hand(self, card: str, pin: str) -> Hand:
-        """By a scanned card."""
+        """Unlock a patient's own keys by card and PIN. Raises ``Locked``, ``ConfigError``."""
         return await self._node.cards.open(card, pin=pin)
 
     async def person(self, file: str, passphrase: str) -> PersonKeys:
-        """Opened beside the node's other work: it takes a second, on purpose."""
+        """A person's keys from a file on the node's machine. Raises ``Locked``, ``ConfigError``."""
         return await asyncio.to_thread(open_person, Path(file), passphrase)
 
     def discrepancies(self) -> list[dict[str, Any]]:
-        """As ``Node.discrepancies``."""
+        """Unresolved conflicts between transactions: in this ledger, or reported by a county."""
         return self._node.discrepancies()
 
     def told_by_county(self) -> list[tuple[bytes, bytes, str]]:
-        """As they were told."""
+        """Discrepancies that a county has reported: both transactions' ids, and the reason."""
         return self._node.inner.replica.anchoring.county_alarms()
 
     def meaning(self, verdict: str) -> str:
-        """By the types that are registered here."""
+        """Explain a refusal code in a sentence for people."""
         return self._node.meaning(verdict)
 
     by_size = staticmethod(by_size)
 
     def reads_records(self) -> bool:
-        """By ``staff_roles.py``."""
+        """Whether the person who asks has a role that is shown illnesses and results."""
         return has_role(self._node.sessions, CARE)
 
     def staff(self) -> dict[bytes, str]:
-        """By their files."""
+        """Names of this device's staff, by the person's key."""
         return {file.person: file.name for file in self._node.sessions.staff()}
 
     def device(self, text: str) -> bytes:
-        """By its name or key."""
+        """Resolve typed text to one device's key."""
         return find_device(self._node.desk, text)
 
     def describe(self, device: bytes) -> Device:
-        """For people."""
+        """The name and place of the device with this key."""
         known = member(self._node.state(), device)
         return Device(device, known.name if known else None, known.place if known else None)
 
     @property
     def views(self) -> Views:
-        """The node's read model."""
+        """SQL tables that the node derives from records and from the state."""
         return self._node.views
 
     @cached_property
@@ -353,23 +364,23 @@ class NodeDesk:
         return open_library(self._node.sessions.folder)
 
     def prover(self) -> Prover:
-        """Finds what proves an entry's place in the ledger."""
+        """The object that builds proofs that a transaction is in the ledger."""
         from p2pmed.node.proving import Prover
 
         return Prover(self._node)
 
     async def retirements(self) -> tuple[RetirementSigned, ...]:
-        """Of root keys, as the node's state executed them."""
+        """The retirements of root keys that this node's state has recorded."""
         from p2pmed.node.known_roots import known_retirements
 
         return await known_retirements(self._node)
 
     async def file(self, path: str, limit: int) -> bytes:
-        """Read in a thread."""
+        """Read a file on the node's machine, of at most ``limit`` bytes. Raises ``ConfigError``."""
         return await asyncio.to_thread(_file, Path(path), limit)
 
     def close(self) -> None:
-        """Close the library's file, if it was used."""
+        """Close the file of code systems and forms, if it was opened."""
         if "library" in vars(self):
             self.library.close()
 

@@ -103,7 +103,7 @@ class Evidence:
 
     @act(name="list", words=words.cases)
     def everything(self) -> AllEvidence:
-        """Every case: who, what, where, and what was decided."""
+        """List cases of protocol violation, and what was decided."""
         known = []
         for device, place, row in cases(self._desk.state()):
             who = self._desk.describe(device)
@@ -126,7 +126,7 @@ class Evidence:
 
     @act(example="3f2a9c01")
     def show(self, case: Digits) -> ShownCase:
-        """One case and its proof."""
+        """Show one case of protocol violation, with its proof."""
         raw, found = self._find(case)
         decided = [
             Decided(device=device, judgement=row.judgement or "open")

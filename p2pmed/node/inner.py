@@ -63,13 +63,13 @@ class Inner:
             stopped.result()
 
     def on_reply(self, reply: node_events.Reply) -> None:
-        """The node answered a command."""
+        """Deliver the core's reply to the caller that waits for it."""
         future = self._replies.get(reply.request)
         if future is not None and not future.done():
             future.set_result(reply)
 
     def on_renewed(self, replica: Replica, waiting: Collection[int]) -> None:
-        """The node began again from its disk: whoever waits for an answer that was lost is told."""
+        """After the core restarted from its disk, notify the callers whose replies were lost."""
         self.replica = replica
         self.news.renew(replica)
         for request, future in self._replies.items():
@@ -88,7 +88,7 @@ class Inner:
             self.on_stopped(error)
 
     def on_stopped(self, error: BaseException) -> None:
-        """The node cannot go on."""
+        """Fail everything that waits for the node, which has stopped."""
         for future in self._replies.values():
             if not future.done():
                 future.set_exception(error)

@@ -214,7 +214,7 @@ class Meshes:
 
     @act(name="show", command="status", words=words.status)
     def status(self) -> dict[str, Any]:
-        """Epoch, seats, learners, height."""
+        """Show the ledger's epoch, validators, learners and height."""
         return mesh_status(self._node)
 
     @act(words=words.resumed, does="Start")
@@ -242,7 +242,7 @@ class Meshes:
         *,
         patience_s: Annotated[Patience, Says(help="wait so long to catch up")] = 60,
     ) -> Joined:
-        """Follow a ledger, catch up, and be willing to have a seat in it."""
+        """Follow a ledger, catch up, and offer to become a validator."""
         wanted = ledger.lower()
         if self._node.inner.replica.home is None:
             hint = "wait until a member is in sight, and see `p2pmed mesh villages`"
@@ -327,7 +327,7 @@ class Meshes:
         seats: Annotated[int, Says(limit=VALIDATORS_MAX)] = SEATS_DEFAULT,
         liars: Faulty = None,
     ) -> Moved:
-        """Count the ballots and seat who won; a large mesh does so by itself."""
+        """Count the ballots and make the winners validators; a large mesh does so by itself."""
         home = self._home()
         usual = min(home.epoch.liars, (seats - 1) // 3)
         tolerated = usual if liars is None else liars
@@ -335,7 +335,7 @@ class Meshes:
 
     @act(example="--wait 30", words=words.moved, refusal=words.moved)
     async def update(self) -> Receipt:
-        """Take a newer version's rules while a seat is not updated yet."""
+        """Adopt a newer version's rules although a validator is not updated yet."""
         home, newer = self._home(), self._node.inner.replica.ledgers.updating.newer()
         if not newer:
             raise LocalProtocolError(
@@ -404,7 +404,7 @@ class Meshes:
         *,
         patience_s: Annotated[Patience, Says(help="wait so long to arrive")] = 120,
     ) -> HomeLedgerNow:
-        """Give up this device's seat, and move it with its records to a mesh that admitted it."""
+        """Move this device, with its records, to a mesh that has admitted it."""
         replica, home = self._node.inner.replica, self._home()
         target = merges.find_mesh(replica, mesh)
         merges.must_be_admitted(replica, home, target, closes=False)

@@ -324,7 +324,7 @@ class Node(MedicalServices):
 
     @property
     def ledger(self) -> bytes | None:
-        """The home ledger's id, or ``None`` while there is none."""
+        """The id of the ledger that this node belongs to, or ``None`` while there is none."""
         return self.inner.replica.home.ledger if self.inner.replica.home else None
 
     # --- writing ------------------------------------------------------------------------------
@@ -440,7 +440,7 @@ class Node(MedicalServices):
         return self._service_of(function)
 
     def offered(self) -> tuple[Function, ...]:
-        """What programs and pages may ask of this node: the functions that its place needs, those
+        """The functions available over HTTP and on pages: those for this facility's roles, those
         that its settings name, and those of applications.
         """
         own = (
@@ -518,7 +518,8 @@ class Node(MedicalServices):
         return self.inner.replica.formation.offers()
 
     async def accept_mesh(self, proposer: bytes) -> bytes:
-        """Sign the founding that ``proposer`` (a device key) offered; the ledger's id.
+        """Accept the invitation of ``proposer`` (a device key) to found a ledger; returns the
+        ledger's id.
 
         Raises ``LocalProtocolError`` if no such offer stands, or not all of them sign in time.
         """
@@ -549,7 +550,9 @@ class Node(MedicalServices):
     async def import_state(
         self, frames: Sequence[StateFrame | OrderFrame], *, needed: bool = False
     ) -> int:
-        """Take in parts of a ledger's state from a file; none at its end. How many must come again.
+        """Import parts of a ledger's state snapshot from a file; pass none at its end.
+
+        Returns how many must be imported again.
 
         ``needed``: entries that its blocks order are not to be had otherwise. Raises
         ``CredentialError`` or ``DecodeError`` if it is not the state that the ledger certified.
@@ -573,7 +576,8 @@ class Node(MedicalServices):
         await self.inner.ask(node_events.ResumeVoting)
 
     async def prune(self, *, dry: bool = False) -> tuple[int, int]:
-        """Delete old transactions by the settings' ``retention``; how many, and their bytes.
+        """Delete transactions older than the ``retention`` setting from this disk; returns their
+        number and bytes.
 
         Each stays on the disks that keep it, and its id here. With ``dry`` nothing goes, and the
         answer is what might. Cancelled, the pass goes on by itself.
@@ -622,7 +626,7 @@ class Node(MedicalServices):
     # --- reading ------------------------------------------------------------------------------
 
     def state(self) -> Readable:
-        """The state with what is provisional applied on top."""
+        """The ledger's current state, including transactions that are not final yet."""
         return self.inner.replica.overlay.state()
 
     async def catch_up(self) -> None:
@@ -634,7 +638,7 @@ class Node(MedicalServices):
             await asyncio.sleep(0)
 
     def final_state(self) -> Readable:
-        """The state as the home ledger certified it; nothing before there is one."""
+        """The state with final transactions only; empty while the node has no ledger."""
         home = self.inner.replica.home
         return home.chain.state if home else self.inner.replica.empty
 
@@ -643,7 +647,7 @@ class Node(MedicalServices):
         return self.inner.replica.registry.body(entry)
 
     def meaning(self, verdict: str) -> str:
-        """What a refusal means, as a sentence for people; empty for ``applied``."""
+        """Explain a refusal code in a sentence for people; empty for ``applied``."""
         return self.inner.replica.registry.meaning(verdict)
 
     def find(self, entry_id: bytes) -> Entry | None:
@@ -674,7 +678,9 @@ class Node(MedicalServices):
         return FinalPlace(*place) if place else None
 
     def final_height(self, entry: Entry) -> int | None:
-        """The height at which it became final, or ``None``; cheaper than ``final_place``."""
+        """The block height at which a transaction became final, or ``None``; cheaper than
+        ``final_place``.
+        """
         home = self.inner.replica.home
         height = home.chain.height_of(entry) if home else None
         if home is None or height is None or height > home.durable_height:
@@ -685,11 +691,11 @@ class Node(MedicalServices):
         return height
 
     def is_anchored(self, entry: Entry) -> bool:
-        """Whether a county's certified ledger has it (see ``node/core/county.py``)."""
+        """Whether a county's certified ledger includes a transaction."""
         return self.inner.replica.is_anchored(entry)
 
     def discrepancies(self) -> list[dict[str, Any]]:
-        """Contradictions that nobody has resolved: of the home ledger, and told by a county."""
+        """Unresolved conflicts between transactions: in this ledger, or reported by a county."""
         found = {
             (row.first, row.second): {
                 "reason": row.reason,
@@ -789,11 +795,17 @@ class Node(MedicalServices):
 
     @property
     def heard(self) -> asyncio.Event:
-        """An event set at the next change: take it before you check, then await ``news``."""
+        """An event that is set at the node's next change.
+
+        Get it before checking a condition, then await ``news``.
+        """
         return self.inner.news.heard
 
     async def news(self, heard: asyncio.Event) -> bool:
-        """Wait for ``heard``; ``False`` if the node was closed. Raises what stopped it."""
+        """Wait for the event from ``heard``; ``False`` if the node was closed.
+
+        Raises the error that stopped it.
+        """
         return await self.inner.news.after(heard)
 
 

@@ -174,7 +174,10 @@ class Pages:
         return codec.decode(raw, Shared) if raw else None
 
     def authority(self, shared: Shared) -> Authority:
-        """With its key. Raises ``ConfigError`` for another device's."""
+        """The certificate authority of the pages' HTTPS, with its key.
+
+        Raises ``ConfigError`` if it is another device's.
+        """
         nonce, sealed = shared.key[:NONCE_BYTES], shared.key[NONCE_BYTES:]
         try:
             key = sealing.open_sealed(self._key, nonce, sealed, shared.certificate)
@@ -186,7 +189,9 @@ class Pages:
         return Authority(shared.certificate, key)
 
     def hosts(self, shared: Shared) -> tuple[str, ...]:
-        """Private addresses and names of this machine; from ``localhost`` on, those for itself."""
+        """This machine's private addresses and names; those from ``localhost`` on work only on the
+        machine itself.
+        """
         config = self._node.desk.settings
         links = reachable(config.host, nearby=config.loopback)
         addresses = sorted({ip for link in links for ip, _ in link.ipv4 if is_private(ip)})

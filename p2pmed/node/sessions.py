@@ -109,7 +109,7 @@ class Sessions:
         return who if who and self.is_here(who) else None
 
     def is_here(self, who: SignedIn) -> bool:
-        """Whether this sign-in still holds."""
+        """Whether a staff member's sign-in is still valid."""
         return self._here.get(who.begun.person) is who
 
     def signed_in(self) -> list[str]:
@@ -168,7 +168,8 @@ class Sessions:
 
     @contextlib.contextmanager
     def serving(self, who: SignedIn | None = None) -> Iterator[None]:
-        """Bind this task, and those that it starts, to ``who`` or to whom it works for now.
+        """Make this task, and those that it starts, work for the staff member ``who``, or for the
+        current one.
 
         Once that person has left, it reads nothing by a colleague's session (``Locked``).
         """
@@ -191,7 +192,9 @@ class Sessions:
             ended.set_result(None)
 
     def patience(self, seconds: float) -> float:
-        """How long this task waits for long work: not at all while that gives way to it."""
+        """How long this task should wait for background work; zero while that work is yielding to
+        it.
+        """
         return 0 if asyncio.current_task() in self._hurrying else seconds
 
     async def give_way(self) -> None:
@@ -231,7 +234,10 @@ class Sessions:
 
     @property
     def own_vault(self) -> Vault:
-        """The store of the personal keys of whom this task works for. Raises ``Locked``."""
+        """The store of personal keys of the staff member for whom this task works.
+
+        Raises ``Locked``.
+        """
         return self._own().vault
 
     def _own(self) -> SignedIn:
@@ -253,7 +259,7 @@ class Sessions:
         assert self.vault
 
     def boxes(self) -> dict[bytes, KeptBox]:
-        """The device's secret X25519 keys by ``box_id``. Raises ``Locked``."""
+        """The device's secret X25519 keys, by key id. Raises ``Locked``."""
         vault = self.vault
         assert self._first is not None  # ``vault`` has looked
         return vault.kept(self._first.begun.boxes)
@@ -265,7 +271,10 @@ class Sessions:
 
     @property
     def first_box(self) -> bytes:
-        """That of whoever unlocked the node, to whom indexes are sealed. Raises ``Locked``."""
+        """The encryption key of whoever unlocked the node, to which local indexes are encrypted.
+
+        Raises ``Locked``.
+        """
         self.must_be_open()
         assert self._first is not None
         return self._first.begun.person_box
@@ -275,7 +284,7 @@ class Sessions:
         return self.own_vault.countersign(self._node.network, purpose, digest)
 
     def status(self) -> dict[str, Any]:
-        """For whom this task works, as plain values."""
+        """The session's status, such as who is signed in for this task, as plain values."""
         return self._status(self.current)
 
     def _status(self, who: SignedIn | None) -> dict[str, Any]:
@@ -303,7 +312,7 @@ class Sessions:
 
     @property
     def backed_up(self) -> str | None:
-        """When the home was last backed up, by ISO 8601."""
+        """When the node's data was last backed up, in ISO 8601."""
         return backed_up(self._home) if self._home else None
 
     # --- beginning and ending ---------------------------------------------------------------
@@ -345,7 +354,7 @@ class Sessions:
         return who
 
     def sign_out(self, who: SignedIn, why: str = "", *, heir: SignedIn | None = None) -> None:
-        """End one person's stay, and with the last one the session. Safe to repeat.
+        """Sign one person out; the session ends with the last one. Safe to repeat.
 
         ``heir`` has taken that person's place at a screen, and so gets the terminal if they had it.
         """
@@ -394,8 +403,8 @@ class Sessions:
 
     @contextlib.asynccontextmanager
     async def signing(self, words: str, name: str) -> AsyncIterator[StaffSigner]:
-        """Another member of staff who signs at this device, by PIN or passphrase, while the block
-        runs; the session stays whose it is. Raises as ``unlock``.
+        """Let a second staff member sign within the block, by PIN or passphrase, without changing
+        who is signed in. Raises as ``unlock``.
         """
         async with self._changing:
             vault, begun = await self._opened(words, name, by_pin=self.is_pin(words, name))
@@ -406,7 +415,7 @@ class Sessions:
 
     @contextlib.asynccontextmanager
     async def visiting(self, words: str, name: str) -> AsyncIterator[None]:
-        """Work for a colleague who types their PIN at this screen, while the block runs.
+        """Within the block, act as a colleague who has typed their PIN at this screen.
 
         Raises as ``unlock``.
         """
@@ -421,12 +430,16 @@ class Sessions:
                 self.sign_out(who)
 
     def is_pin(self, words: str, name: str) -> bool:
-        """Whether somebody who has a PIN typed digits only."""
+        """Whether the typed secret is to be read as a PIN: it is all digits, and the person has
+        one.
+        """
         file, _ = files.file_of(self.folder, name)
         return file.pin is not None and words.strip().isdecimal()
 
     async def unlock_default(self, passphrase: str) -> bool:
-        """Unlock whoever was made with the home, if ``passphrase`` opens it; whether it did."""
+        """Unlock as the default user, created with the node, if ``passphrase`` fits; returns
+        whether it did.
+        """
         known = files.every_staff(self.folder)
         first = next((file for file, _ in known if file.anonymous), None)
         if first is None:
@@ -449,7 +462,7 @@ class Sessions:
         return vault, begun
 
     def lock(self, why: str = "") -> None:
-        """Sign everybody out: the vaults are gone, and what was open is dropped. Safe to repeat."""
+        """Sign everybody out, and drop all decrypted keys and data from memory. Safe to repeat."""
         first, here = self._first, self._here
         self._first, self._terminal, self._here, self._why = None, None, {}, why
         if first is None:
@@ -500,7 +513,8 @@ class Sessions:
         return files.keep_staff(home, raw).person
 
     async def reset(self, name: str, words: str) -> bytes:
-        """New keys for a person who forgot the passphrase; the new key (32 bytes).
+        """Give new keys to a person who forgot the passphrase; returns the new public key (32
+        bytes).
 
         What the device may read the person may read again. Their own signature is another one:
         whoever qualified the old key qualifies the new one. Raises ``Locked``, ``ConfigError``.
@@ -522,7 +536,9 @@ class Sessions:
         return file.person
 
     def remove(self, name: str) -> bytes:
-        """No longer let a person unlock; whose key it was. Raises ``Locked`` or ``ConfigError``.
+        """Remove a staff member's access to this device; returns their key.
+
+        Raises ``Locked`` or ``ConfigError``.
 
         Anybody who had the device's secret may have copied it: after a quarrel, enrol the device
         again.

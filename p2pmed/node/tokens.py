@@ -162,7 +162,7 @@ class Tokens:
     def create(
         self, name: str, *, may: tuple[str, ...] = ("*",), staff: str = "", days: int = 0
     ) -> MadeToken:
-        """As ``make``, for the Python program that has opened the home: it is asked for no PIN."""
+        """Create an HTTP access token from Python; unlike ``make``, it asks for no PIN."""
         kept, may = self._kept(), may or ("*",)
         if not name.strip() or any(row.name == name for row in kept):
             raise ConfigError("a token of that name is there already, or it has no name")
@@ -223,11 +223,13 @@ class Tokens:
         return self.list()
 
     def of(self, secret: str) -> Token | None:
-        """The token with this secret, if it holds now."""
+        """The token with this secret, if it is valid now."""
         return self._holding(_digest(secret))
 
     def holds(self, token_id: str) -> bool:
-        """Whether the token of this ``id`` holds now; none does while their file is damaged."""
+        """Whether the token with this ``id`` is valid now; none is while the token file
+        is damaged.
+        """
         try:
             return self._holding(token_id) is not None
         except StorageError:
@@ -240,8 +242,9 @@ class Tokens:
 
     @contextlib.contextmanager
     def using(self, token: Token) -> Iterator[None]:
-        """What this task does in the block is asked by ``token``. Raises ``Denied`` if it has ended
-        since it was shown, or as ``node.sessions.acting``.
+        """Within the block, run this task with the rights of ``token``.
+
+        Raises ``Denied`` if it is no longer valid, or as ``node.sessions.acting``.
         """
         if not self.holds(token.id):
             raise Denied("this needs a token that holds")
@@ -253,7 +256,7 @@ class Tokens:
             _asking.reset(before)
 
     def ending_with(self, person: bytes) -> tuple[str, ...]:
-        """Names of the tokens that hold, and end when this person is removed or gets new keys."""
+        """Names of the valid tokens that would end if this person were removed or got new keys."""
         try:
             kept = self._kept()
         except StorageError:  # none holds, and that keeps nobody from being removed
@@ -263,7 +266,7 @@ class Tokens:
         return tuple(row.name for row in ending if self._holds(row, kept))
 
     def former_ids(self) -> dict[str, str]:
-        """The ``id`` by name, of tokens of versions that bound subscriptions to the name."""
+        """Token ids by name, for subscriptions that older versions bound to a token's name."""
         return {row.name: row.digest for row in self._kept() if not row.made_ms}
 
     def _holding(self, digest: str) -> Token | None:
@@ -291,7 +294,9 @@ class Tokens:
     def lend(
         self, name: str, *, may: tuple[str, ...], person: bytes, patient: bytes, seconds: int
     ) -> str:
-        """The secret of a token that is on no disk, and reads one patient for so long."""
+        """Create a temporary token, kept in memory only, that can read one patient; returns its
+        secret.
+        """
         now, secret = self._node.desk.clock.wall_ms(), secrets.token_urlsafe(SECRET_BYTES)
         self._lent = {key: each for key, each in self._lent.items() if now < each.until_ms}
         if len(self._lent) >= TOKENS_MAX:

@@ -56,7 +56,9 @@ async def until(question: Callable[[], object], what: str, *, seconds: float = W
 
 
 class LocalNetwork:
-    """One authority, its homes, and the nodes that run in them; made by ``local_network``."""
+    """A test network: one authority, its nodes and their data folders; made by
+    ``local_network``.
+    """
 
     def __init__(self, folder: Path, stack: AsyncExitStack) -> None:
         self.folder = folder
@@ -76,7 +78,8 @@ class LocalNetwork:
         place: str = "county/village",
         delegate: Iterable[str] = (),
     ) -> Path:
-        """A new enrolled home, ready for ``open`` or ``p2pmed.open_node(home, PASSPHRASE)``.
+        """Create an enrolled data folder, ready for ``open`` or ``p2pmed.open_node(home,
+        PASSPHRASE)``.
 
         ``delegate`` names roles that it may issue credentials for. Raises ``ConfigError``.
         """
@@ -130,7 +133,9 @@ class LocalNetwork:
         liars: int | None = None,
         name: str = "mesh",
     ) -> bytes:
-        """Found a ledger of ``nodes`` (or of every node) and wait until all live in it; its id."""
+        """Found a ledger of ``nodes`` (or of every node), wait until all have joined it, and return
+        its id.
+        """
         named = nodes or tuple(self.nodes)
         if not named:
             raise LocalProtocolError("no node to found a mesh with")

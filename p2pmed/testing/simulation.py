@@ -142,7 +142,7 @@ class SimNode(Mutable, eq=False):
 
     @property
     def home(self) -> HomeLedger | None:
-        """The ledger it lives in, if it is up and has one."""
+        """The ledger that the node belongs to, if it is up and has one."""
         return self.replica.home if self.replica else None
 
     @property
@@ -702,11 +702,11 @@ class Simulation:
     # --- what the network tells (``network.Ends``) --------------------------------------------
 
     def has_power(self, number: int) -> bool:
-        """See ``network.Ends``."""
+        """Internal: the simulated network asks whether a node is switched on."""
         return self._devices[number].replica is not None
 
     def link_up(self, number: int, peer: int) -> None:
-        """See ``network.Ends``."""
+        """Internal: the simulated network reports a new connection."""
         node, other = self._devices[number], self._devices[peer]
         for twin in self._devices:
             if (
@@ -720,20 +720,20 @@ class Simulation:
         self._step(node, up)
 
     def wants(self, number: int, peer: int) -> bool:
-        """See ``network.Ends``."""
+        """Internal: the simulated network asks whether a node would dial ``peer`` by itself."""
         replica = self._devices[number].replica
         return replica is not None and replica.gossip.overlay.wants(self._devices[peer].key)
 
     def link_down(self, number: int, peer: int) -> None:
-        """See ``network.Ends``."""
+        """Internal: the simulated network reports that a connection has ended."""
         self._step(self._devices[number], events.LinkDown(self._devices[peer].key))
 
     def frame(self, number: int, source: int, message: bytes) -> None:
-        """See ``network.Ends``."""
+        """Internal: the simulated network delivers a frame to a node."""
         self._step(self._devices[number], events.Frame(self._devices[source].key, message))
 
     def refused(self, number: int, peer: int) -> None:
-        """See ``network.Ends``."""
+        """Internal: the simulated network reports that a connection attempt failed."""
         node, key = self._devices[number], self._devices[peer].key
         replica = node.replica
         if replica is not None:
@@ -898,7 +898,9 @@ class Simulation:
             self._violated("final is true", f"{node.name}: {fault}")
 
     def check_bounds(self, node: SimNode) -> None:
-        """No table of ``node`` is beyond its cap; also asked by itself every few hundred steps."""
+        """Assert that no in-memory table of ``node`` exceeds its limit; also runs every few hundred
+        steps.
+        """
         if node.replica is not None:
             for words in overgrown(node.replica):
                 self._violated("bounded", f"{node.name}: {words}")
@@ -914,7 +916,9 @@ class Simulation:
             self._stopped = True
 
     def check_everywhere(self) -> None:
-        """For a settled simulation: what was acknowledged is final everywhere, verdicts equal."""
+        """Assert, once settled, that every acknowledged transaction is final everywhere, with equal
+        verdicts.
+        """
         honest = [node for node in self.nodes if self._honest(node)]
         ids = [name for node in honest for name in self.oracle.acknowledged.get(node.name, ())]
         rows: dict[bytes, list[tuple[bytes, bytes]]] = {}

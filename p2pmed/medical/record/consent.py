@@ -138,8 +138,8 @@ class AccessRevoke(Wire):
 
 
 class AccessRotate(Wire):
-    """``access.rotate``: a new epoch with no grant ended: a card lost, staff gone, keys opened in
-    an emergency. With the current epoch it hands more keys of it to those who read already.
+    """``access.rotate``: replaces a patient's keys without ending a grant, such as after a lost
+    card or an emergency. With the current key epoch, it gives existing readers further keys.
     """
 
     reason: ReasonCode

@@ -44,7 +44,7 @@ class RecordDispute(Wire):
 
     @property
     def words(self) -> list[Any]:
-        """What is signed: the commitment stands for what is sealed."""
+        """The bytes that are signed; a hash commitment represents the encrypted text."""
         return [self.record, self.sealed.commitment, self.under]
 
 

@@ -56,7 +56,7 @@ class Reason(StrEnum):
 
 
 class Finding(StrEnum):
-    """What the reviewer found."""
+    """The outcome of reviewing an emergency access."""
 
     JUSTIFIED = "justified"
     UNJUSTIFIED = "unjustified"

@@ -17,7 +17,7 @@ from p2pmed.medical.record.keyring import Category
 
 
 class Audience(StrEnum):
-    """Who beside the patient gets the key of a category at registration."""
+    """Who, besides the patient, may read a category of a new patient's record."""
 
     DEVICE = "device"
     """The device that registers."""

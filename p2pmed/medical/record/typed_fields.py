@@ -143,7 +143,7 @@ class Resource(Discreet, kw_only=True):
         return spelling(getattr(self, field), f"{type(self).__name__}.{field}")
 
     def listed(self, field: str) -> list[Any]:
-        """The same, where FHIR allows several."""
+        """A field as a FHIR list, for elements that may repeat."""
         return [] if getattr(self, field) is None else [self.spelled(field)]
 
 

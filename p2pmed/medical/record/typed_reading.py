@@ -50,8 +50,8 @@ Members = Mapping[str, Any]
 
 
 def as_typed(raw: bytes) -> Clinical | None:
-    """The ``Encounter``, ``Observation`` or other typed value that says exactly what ``raw`` does;
-    ``None`` if the resource says more, or is of a type that has none.
+    """Parse FHIR JSON into an ``Encounter``, ``Observation`` or other typed value; ``None`` if that
+    would lose information, or there is no such class.
     """
     try:
         members = parse(raw, "record")

@@ -159,7 +159,7 @@ def answer_request(
     days: int = 1_095,
     retired: Iterable[Path] = (),
 ) -> str:
-    """Issue a credential for a home's request; returns it as text for a file or a QR code.
+    """Issue a credential for a new node's request; returns it as text for a file or a QR code.
 
     ``authority`` is an authority's folder, or the home of a device that may delegate. It keeps the
     roots' statements in the files ``retired``, and each answer carries those it has. Raises
@@ -279,7 +279,8 @@ def load_keys(folder: Path, passphrase: str) -> DeviceKeys:
 
 
 def enrol(folder: Path | str, answer: str, passphrase: str) -> Credential:
-    """Install the authority's answer to a home's request; the node can run afterwards.
+    """Install the credential from the authority in a node's data folder; the node can run
+    afterwards.
 
     Raises ``CredentialError`` if it is for another device, or does not hold.
     """

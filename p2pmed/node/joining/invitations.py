@@ -103,7 +103,8 @@ def read_invitation(text: str) -> Invitation:
 def invite(
     folder: str | Path, *, role: str = "device", place: str = "", passphrase: str | None = None
 ) -> str:
-    """The invitation to the network whose first home is ``folder``; a new folder gets a new one.
+    """The secret with which other programs join the network founded in ``folder``; a new folder
+    starts a new network.
 
     It is a secret: whoever has it can join with ``role``, in ``place``. The role ``device`` runs
     without medicine, and all others need a ``passphrase``. Asked again, it gives the same text

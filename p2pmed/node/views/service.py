@@ -121,7 +121,9 @@ class Views:
             return self._public.sql.execute(sql, values).fetchall()
 
     def closed(self, view: View, *, since_ms: int = 0, ours: bool = False) -> int:
-        """Count the records that a view lacks because they do not open here."""
+        """Count the records that are missing from a view because this device cannot
+        decrypt them.
+        """
         sql = "SELECT count(*) FROM closed WHERE view = ? AND written_ms >= ? AND ours >= ?"
         return (
             0 if view.is_public else int(self.query(view, sql, (view.name, since_ms, ours))[0][0])
@@ -252,8 +254,8 @@ class Views:
                 )
 
     async def keep(self) -> None:
-        """Background task: finish erasures as soon as somebody signs in, and keep the views of the
-        state so near to it that no question has much to map.
+        """Background task: finish pending erasures when somebody signs in, and keep the views of
+        the ledger's state nearly up to date.
         """
         for turn in count(1):
             await asyncio.sleep(LOOK_S)

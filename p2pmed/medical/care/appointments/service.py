@@ -259,7 +259,7 @@ class Appointments:
 
     @act(words=words.counted)
     def count(self) -> Times:
-        """How many times this place gave away since last month, by what became of them."""
+        """Count the slots that this facility offered since last month, by outcome."""
         here = place_of(self._desk)
         given = [each for each in slots_near(self._desk) if each.row and each.row.place == here]
         counts = Counter(each.state.value for each in given)
@@ -287,7 +287,7 @@ class Appointments:
 
     @act(name="list", words=words.visits)
     def booked(self) -> Visits:
-        """Appointments that this place made, and whom somebody must tell something."""
+        """List appointments that this facility booked, and patients who must be notified."""
         now, here = self._desk.now_ms(), place_of(self._desk)
         slots = [
             slot

@@ -166,7 +166,7 @@ class Certificates:
         return person
 
     async def issue(self, patient: bytes, seen: int, told: dict[str, Any]) -> Issued:
-        """Sign a paper and put it into the patient's record; ``told`` is of ``papers.py``."""
+        """Sign a certificate with the content ``told``, and add it to the patient's record."""
         node, person = self._node, await self._person(patient)
         staff = node.sessions.status()["staff"]
         whose: dict[str, Any] = {"name": person.name[:100] or "-", "birth": person.birth_date[:10]}
@@ -234,8 +234,8 @@ class Certificates:
         return await self._node.patients.retract(record, reason=reason)
 
     async def withdrawal(self, record: bytes) -> str:
-        """The reason that tells every member that the certificate ``record`` holds no longer; empty
-        if it is none.
+        """The withdrawal reason to publish for the certificate ``record``; empty if it is no
+        certificate.
         """
         opened = await self._node.patients.opened(self._node.find(record))
         members = parse(opened[1], "record") if opened and opened[0] == "DocumentReference" else {}

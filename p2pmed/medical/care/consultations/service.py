@@ -191,7 +191,7 @@ class Consultations:
         by: Annotated[Hand, Says(name="card", form="card")],
         until_ms: Annotated[Until, Says(name="until", help="a date in the past takes it back")] = 0,
     ) -> Receipt:
-        """The patient's permission to teach with it.
+        """Record the patient's permission to use a consultation for teaching.
 
         The patient's own card gives it, and a moment in the past takes it back.
         Raises ``Denied`` if the card is another's.

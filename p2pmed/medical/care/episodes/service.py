@@ -102,7 +102,7 @@ class Episodes:
         return replace(stopped, takes=to, unchecked=judged.unchecked)
 
     async def preview(self, patient: bytes, medicine: str, to: str) -> Judged:
-        """What the gate says of a ``change``; nothing is written."""
+        """Run the medicine safety checks for a ``change``, without writing anything."""
         found = self._taken(await self._node.charts.open(patient), medicine)
         stops = [fhir.stopped(patient, each, self._moment(None), "") for each in found]
         return await self._node.medicines.screen(patient, to, extra=stops)

@@ -156,7 +156,7 @@ class Forms:
         return await self.all()
 
     async def form(self, name: str) -> Questionnaire:
-        """A form by its address or title. Raises ``ConfigError`` unless it is one."""
+        """Find a form by its URL or title. Raises ``ConfigError`` unless exactly one matches."""
 
         def find(rows: Rows) -> Work | None:
             try:
@@ -216,7 +216,9 @@ class Forms:
         *,
         seen: Collection[str] | None = None,
     ) -> Filled:
-        """The form with these answers, checked and calculated; ``seen`` as ``fill`` has it."""
+        """Validate answers and compute a form's calculated fields, without saving; ``seen`` as in
+        ``fill``.
+        """
         days, now = self._node.desk.days, self._moment()
         today = EPOCH + timedelta(days=days.this_day())
         clock = Clock(today, days.calendar, now.isoformat()[-6:], f"{now:%H:%M:%S}")
@@ -242,7 +244,7 @@ class Forms:
         return await self.keep(filled, patient)
 
     async def keep(self, filled: Filled, patient: bytes) -> FilledIn:
-        """Write answers that have no fault."""
+        """Save a form's validated answers in the patient's record."""
         response = filled.response()
         if not response["item"]:
             raise ConfigError("nothing was answered")

@@ -234,7 +234,7 @@ class Pathways:
         ]
 
     async def followed(self, items: Iterable[TimelineItem]) -> tuple[Followed, ...]:
-        """The pathways of a patient whose record is open."""
+        """The care pathways that a patient is on, from a record that is already decrypted."""
         current = [each for each in items if not (each.retracted or each.superseded)]
         records = [(each, parse(each.resource, each.kind)) for each in current if each.resource]
         begun = list(_begun(records))

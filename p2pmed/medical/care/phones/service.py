@@ -123,7 +123,9 @@ class Phones:
         return LentList(list=name, code=shown, until=Moment(lent.until_ms), count=len(chosen))
 
     async def round(self) -> Sequence[tuple[bytes, str]]:
-        """Who is expected today or missed a visit, and why: the usual list of a round."""
+        """The patients for a round of home visits: who is expected today or missed a visit, and
+        why.
+        """
         node = self._node
         day = await node.visits.today(limit=PEOPLE_MAX)
         late = {each.patient: each.text for each in day.missed}
@@ -188,7 +190,7 @@ class Phones:
 
     @act(example="3f2a", words=words.listed, does="Stop")
     async def end(self, which: ListId) -> PhoneLists:
-        """End the list of a lost phone: it goes when that phone next comes near the clinic."""
+        """End a lost phone's list; it is deleted when that phone next connects."""
         names = (name for name, _ in self.rows.lists())
         name = find_one(names, which, "list", "see `p2pmed phone lists`")
         await self.rows.move(name, State.ENDED)
@@ -210,7 +212,9 @@ class Phones:
         )
 
     async def bring_in(self) -> list[Saved]:
-        """Save the visits that phones brought back; the patient, name and visit of each."""
+        """Save the visits that were recorded on phones; returns the patient, name and visit of
+        each.
+        """
         async with self._saving:
             saved = []
             for carried in self._came():

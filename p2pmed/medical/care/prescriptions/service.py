@@ -615,7 +615,9 @@ class Prescriptions:
         )
 
     def patient_named(self, name: bytes) -> dict[str, str]:
-        """To whom this place gave what was prescribed under ``name``; empty if that is closed."""
+        """The patient to whom this facility dispensed the prescription ``name``; empty if not
+        readable.
+        """
         for entry in self._node.desk.logs.about(name):
             if handed := handed_of(self._desk, entry.id):
                 told = {"name": handed.patient, "birth_date": handed.birth}
@@ -625,8 +627,8 @@ class Prescriptions:
     async def against(
         self, found: Found, said: Prescribed
     ) -> tuple[list[Finding], tuple[str, ...]]:
-        """What the gate finds today that the prescriber has not answered for, and what it cannot
-        check because the record is closed here.
+        """Check a prescription again today: warnings that its prescriber has not overridden, and
+        checks that are impossible because the record is not readable here.
         """
         patient = await patient_of(self._node, found)
         if patient is None:

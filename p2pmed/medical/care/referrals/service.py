@@ -155,7 +155,7 @@ class Referrals:
         return next(iter(self._keyed(key for (key,) in keys)), None)
 
     async def answered(self, place: str, seen: Container[str]) -> list[Referral]:
-        """The referrals from a place with a result whose id, in hex, is not ``seen``."""
+        """A facility's referrals that have a result whose id, in hex, is not in ``seen``."""
         await self._node.views.refresh(SENT, RETURNED)
         sql = """SELECT referral.key, result FROM referral_result CROSS JOIN referral USING (id)
             WHERE sender = ?"""
@@ -183,8 +183,8 @@ class Referrals:
         return codec.decode(opened.resource, Letter, limit=LETTER_BYTES_MAX)
 
     async def records(self, referral: bytes) -> list[Result]:
-        """The single records that were chosen to come along, opened; those not here yet are left
-        out. Who comes is told by ``node.people``.
+        """Decrypt the records that were attached to a referral; those that have not arrived are
+        left out. The patient's details are in ``node.people``.
         """
         entry, body = self._sent(referral)
         patient = entry.envelope.subject
@@ -362,7 +362,8 @@ class Referrals:
         return CaseKeys(key=key, records=tuple(records.values()))
 
     def windows(self) -> tuple[Mapping[str, int], int]:
-        """For how many days a result makes a repeat needless: by LOINC code, and for other codes.
+        """For how many days an examination's result makes a repeat unnecessary: by LOINC code, and
+        a default.
 
         By the nearest ``exam.windows`` of this device's place or one around it.
         """

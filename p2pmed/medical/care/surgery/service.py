@@ -261,7 +261,7 @@ class Surgery:
             return {}
 
     async def reports(self, patient: bytes, plans: Iterable[Entry]) -> list[Result]:
-        """A FHIR resource for each planned operation, as the patient's timeline shows it."""
+        """A FHIR resource for each planned surgical operation, for the patient's timeline."""
         found = []
         for plan in plans:
             if surgery_row(self._node.state(), plan.id) is None:

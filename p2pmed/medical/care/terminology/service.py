@@ -74,7 +74,10 @@ class Terminology:
         return await self.put(package)
 
     async def put(self, package: Package) -> Loaded:
-        """Load what was read from a file. Raises ``ConfigError``; then nothing of it is kept."""
+        """Store parsed code systems, value sets and maps.
+
+        Raises ``ConfigError``; then none is stored.
+        """
         now, known = self._desk.now_ms(), [each for each in package.resources if each[0] in KINDS]
         left = package.left + len(package.resources) - len(known)
         if left and not known:
@@ -162,8 +165,8 @@ class Terminology:
         )
 
     async def name(self, resources: Iterable[Any]) -> None:
-        """Put names to codes of parsed FHIR resources that came without words; the code system's,
-        and marked so.
+        """Add the code system's display names to codes that lack one in parsed FHIR resources,
+        marked as added.
         """
         if not self._desk.library.is_there:
             return
@@ -172,7 +175,7 @@ class Terminology:
             await self._desk.library.read(lambda rows: name_codings(rows, bare))
 
     async def expand_given(self, raw: bytes, *, count: int) -> Expanded:
-        """As ``expand``, for a value set that is not loaded: one that stands within a form."""
+        """List the codes of a value set that is given directly, such as one inside a form."""
         found = read(raw, "the value set", needs_url=False)
         work = given_set(found, raw)
         return await self._desk.library.read(
@@ -182,7 +185,7 @@ class Terminology:
     async def weights(
         self, codes: Sequence[Coding], *, within: str = "", beside: Sequence[bytes] = ()
     ) -> dict[tuple[str, str], Decimal]:
-        """What codes count for in a score, by system and code; as ``weights_of`` says."""
+        """The numeric weights of answer codes in a questionnaire's score, by system and code."""
         return await self._desk.library.read(lambda rows: weights_of(rows, codes, within, beside))
 
     @act(command="validate", example="E11.9 --system icd-10", words=words.validated, good="result")

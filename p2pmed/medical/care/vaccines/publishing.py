@@ -66,12 +66,13 @@ class VaccineStore:
         return () if by is None else shipped_schedule(by)
 
     def find(self, text: str) -> Vaccine:
-        """A vaccine by its code or name. Raises ``ConfigError`` unless it is one."""
+        """Find a vaccine by its code or name. Raises ``ConfigError`` unless exactly one matches."""
         return self.product(text).line
 
     def product(self, text: str, *, unlisted: bool = False) -> Product:
-        """The very vaccine that ``text`` names, with its line; an ``unlisted`` one gets a line for
-        which nobody is called. Raises ``ConfigError``.
+        """Find the vaccine product that ``text`` names, and its row of the schedule.
+
+        An ``unlisted`` one gets a row for which nobody becomes due. Raises ``ConfigError``.
         """
         wanted, schedule = text.strip().casefold(), self.schedule or usual_vaccines()
         exact = (each for each in schedule if wanted in (each.code, each.name.casefold()))

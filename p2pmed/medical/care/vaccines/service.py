@@ -105,12 +105,12 @@ class Vaccines:
 
     @property
     def schedule(self) -> tuple[Vaccine, ...]:
-        """What is given now, in the order of the card."""
+        """The vaccination schedule in force, in the order of the vaccination card."""
         return self._store.schedule
 
     @property
     def shipped(self) -> tuple[Vaccine, ...]:
-        """The starter set's schedule, whether or not it counts here."""
+        """The default schedule that comes with p2pmed, whether or not it is in use here."""
         return shipped_schedule("")
 
     @property
@@ -155,8 +155,8 @@ class Vaccines:
         self.book.forget()
 
     def is_read(self) -> bool:
-        """Whether small children were read in this session, and judged today; if not, that begins
-        beside other work.
+        """Whether small children's vaccination status is computed for today; if not, start that in
+        the background.
         """
         reading, now = self._reading, today(self._node)
         if reading is None or (reading.done() and not self._today.holds(self.schedule, now)):
@@ -184,12 +184,14 @@ class Vaccines:
         return judged
 
     async def drawn(self) -> Mapping[str, int]:
-        """Doses that records say were taken out of each open vial, by its number."""
+        """How many doses were recorded from each open vial, by the vial's number."""
         opened = [row.vial.at for _, row in self._vials.still_open()]
         return _drawn(await self.book.vaccinated_since(min(opened))) if opened else {}
 
     async def singles(self) -> Mapping[tuple[str, str], int]:
-        """Doses that records say this place gave today out of no open vial, by vaccine and lot."""
+        """Count today's doses at this facility that came from no opened vial, by vaccine
+        and lot.
+        """
         now, agenda = today(self._node), self._node.visits.agenda
         doses = [
             dose
@@ -428,8 +430,8 @@ class Vaccines:
         return product_in(line, dose).name if line else dose.name
 
     async def number_of(self, patient: bytes, record: bytes, series: str) -> int | None:
-        """Which dose of ``series`` a record is by all that is known now; 0 if it does not count,
-        ``None`` if that is no line of the schedule.
+        """A dose's number within ``series``; 0 if it does not count, ``None`` if the schedule has
+        no such series.
         """
         for line in card_of(self.schedule, await self._child(patient), today(self._node)).lines:
             for dose in line.doses if line.vaccine == series else ():
@@ -487,7 +489,7 @@ class Vaccines:
         return replace(told, unchecked=gate.unchecked)
 
     async def had_today(self, patient: bytes, vaccine: str) -> bool:
-        """Whether a dose of today counts on the line of ``vaccine``."""
+        """Whether a dose recorded today counts towards the series of ``vaccine``."""
         line, now = self.product(vaccine, unlisted=True).line, today(self._node)
         doses = given_in((await self._child(patient)).doses)
         return any(each.day == now and accepts(line, each.products) for each in doses)

@@ -103,7 +103,7 @@ class VaccineSums:
         )
 
     def line_of(self, each: TeamDay) -> TeamLine:
-        """A row of sums with the item's name."""
+        """Add the stock item's name to a row of vaccine usage totals."""
         item = item_of(self._desk.state(), each.item)
         counts = ("size", "out", "opened", "back", "broken", "missing", "given", "wasted", "left")
         return TeamLine(

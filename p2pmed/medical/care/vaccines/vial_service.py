@@ -169,8 +169,9 @@ class VialDesk:
         )
 
     def lot_doubts(self, item: str, lot: str, day: int) -> Iterator[str]:
-        """Why nobody should be vaccinated out of this lot here; ``item`` may be the vaccine's code,
-        where nobody has said in which of its vials the lot came.
+        """Reasons not to use a vaccine lot here.
+
+        ``item`` is the stock item, or the vaccine's code if the vial size is unknown.
         """
         desk, vaccine = self._desk, self.vaccine_in(item)
         state, place = desk.state(), own_place(desk)

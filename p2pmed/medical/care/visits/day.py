@@ -109,7 +109,7 @@ class DayLists:
         return all(row.on is not DayList.MISSED for row in rows_of(together, today))
 
     async def people(self, patients: Iterable[bytes]) -> Mapping[bytes, Person]:
-        """Who they are, as far as this device may read it."""
+        """Look up patients' details for the day's lists, as far as this device may read them."""
         if len(self._people) > PEOPLE_KEPT:
             self._people.clear()
         leaves = {each: self._leave(each) for each in patients}

@@ -225,7 +225,9 @@ class Visits:
     async def known_before(
         self, patient: bytes, record: Sequence[Mapping[str, Any]], *, chart: Chart | None = None
     ) -> BeforeVisit:
-        """The same from today's ``chart``, or from a ``record`` of FHIR resources that stand."""
+        """What to know before a visit, as in ``before``, from today's ``chart`` or from a
+        ``record`` of current FHIR resources.
+        """
         now = await self._standing(patient, None)
         if chart is None:
             who = {"gender": now.person.gender, "birthDate": now.person.birth_date}
@@ -608,7 +610,7 @@ class Visits:
         last_period: int | None = None,
         weight: str = "",
     ) -> tuple[Judged, ...]:
-        """What the gate says of medicines, given a visit that is being typed; nothing is written.
+        """Run the medicine safety checks against a visit that is not saved yet; nothing is written.
 
         ``words`` are its reasons and diagnoses.
         """

@@ -100,7 +100,9 @@ class WholeVisits:
         return replace(moved, moved_to=patient, danger=danger, against=against)
 
     def whole(self, opened: Opened, visit: TimelineItem) -> Whole:
-        """The visit, or any other entry, with what goes and what stays if it is withdrawn."""
+        """Preview the withdrawal of a visit or another entry: which records would go, and which
+        would stay.
+        """
         if visit.kind != "Encounter":
             return Whole(visit=visit, parts=(), stays=())
         standing = [e for e in opened.items if e.id in opened.said and GONE.isdisjoint(e.marks)]
@@ -129,7 +131,7 @@ class WholeVisits:
         return Whole(visit=visit, parts=tuple(parts), stays=tuple(stays))
 
     def is_own(self, opened: Opened, item: TimelineItem) -> bool:
-        """Whether an entry stands, and all its versions were written at this place."""
+        """Whether a record is current, and all its versions were written at this facility."""
         before = {each.id: each.supersedes for each in opened.items}
         return GONE.isdisjoint(item.marks) and self._all_ours(list(_versions(before, item.id)))
 

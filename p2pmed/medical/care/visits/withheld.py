@@ -90,7 +90,9 @@ class WithheldEntries:
 
     @act(example="3f2a --card wang.txt", words=words.completed, does="Save")
     async def complete(self, patient: Patient, *, card: Card | None = None) -> AllWithheld:
-        """Put into the record what visits had to leave out; no card is needed after a grant."""
+        """Save the entries that visits withheld for lack of a key; no card is needed
+        after a grant.
+        """
         forms, written = self._forms(patient), Together(self._node, patient)
         raws = [raw for form in forms for raw in self._kept(patient, form)]
         with at_hand(self._node, patient, card):
@@ -106,7 +108,7 @@ class WithheldEntries:
 
     @act(example="3f2a", words=words.discarded, does="Delete")
     async def discard(self, patient: Patient) -> AllWithheld:
-        """Delete what visits had to leave out of a record: it will be in none."""
+        """Delete the entries that visits withheld for lack of a key."""
         gone = self.withheld(patient=patient)
         for form in self._forms(patient):
             await self.unfinished.drop(patient, form)

@@ -134,8 +134,9 @@ class Epcis:
     # --- for the HTTP interface ---------------------------------------------------------------
 
     async def keep(self, document: Document, *, proceed: bool) -> list[Fault]:
-        """Keep a document's events: durable on return. Gives the faults of those that cannot be
-        kept; unless ``proceed``, none is kept then. What is here already is left as it is.
+        """Store an EPCIS document's events durably, and return the errors of invalid ones.
+
+        If there are any, nothing is stored unless ``proceed``. Known events are left unchanged.
 
         Raises ``ConfigError`` where the mesh does not know events yet.
         """

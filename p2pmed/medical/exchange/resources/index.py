@@ -58,7 +58,7 @@ class Index:
 
     @property
     def table(self) -> IndexTable:
-        """The index as far as it was read. Raises ``Locked``."""
+        """The FHIR search index, as far as it is built. Raises ``Locked``."""
         sql = self._node.views.connection(RESOURCES, PEOPLE)
         if self._table is None or self._table.sql is not sql:
             self._table, self._seen, self.known = IndexTable(self.begins, sql), None, {}
@@ -75,28 +75,34 @@ class Index:
         return bool(self.table.lacking(patients, most=1))
 
     async def whole(self, patients: Iterable[bytes]) -> None:
-        """Read all records of ``patients`` that can be opened. May be cancelled at any time."""
+        """Index all records of ``patients`` that can be decrypted here.
+
+        May be cancelled at any time.
+        """
         await self._prepare()
         await self._node.views.refresh(RESOURCES, PEOPLE, patients=patients)
 
     async def follow(self, patients: Iterable[bytes]) -> None:
-        """Read again what was written about ``patients`` since they were read."""
+        """Update the FHIR index with what was written about ``patients`` since they were
+        indexed.
+        """
         await self._prepare()
         table = self.table
         await self.whole([each for each in patients if (table.looked(each) or (True,))[0]])
 
     async def people(self) -> None:
-        """Have the details of all patients. Raises ``RestError`` if that takes long; it goes on
-        meanwhile, so that the client can ask again.
+        """Index all patients' demographics.
+
+        Raises ``RestError`` if that takes long; indexing goes on, so that the client can ask again.
         """
         await self._soon(PEOPLE)
 
     async def everybody(self) -> None:
-        """The same for all records of all patients."""
+        """Index all records of all patients for a FHIR search."""
         await self._soon(RESOURCES, PEOPLE)
 
     async def filled(self) -> None:
-        """Have all records of all patients, however long it takes."""
+        """Wait until all records of all patients are indexed, however long it takes."""
         await self._prepare()
         await self._node.views.refresh(PEOPLE)
         await self._node.views.refresh(RESOURCES)

@@ -51,7 +51,7 @@ class ClaimCondition(Wire):
 
 
 class ProductPublish(Wire):
-    """``product.publish``: the insurer offers this, to be treated at this hospital."""
+    """``product.publish``: an insurer offers an insurance product for treatment at one hospital."""
 
     product: Code
     version: Annotated[int, msgspec.Meta(ge=1, le=2**31)]
@@ -67,7 +67,7 @@ class ProductPublish(Wire):
 
 
 class ProductApprove(Wire):
-    """``product.approve``: the hospital signs the same rules."""
+    """``product.approve``: the hospital accepts an insurance product's rules."""
 
     product: Bytes32
 
@@ -96,7 +96,9 @@ class ClaimLine(Wire):
 
 
 class ClaimSubmit(Wire):
-    """``claim.submit``: pay for these lines, given in these encounters, under this policy."""
+    """``claim.submit``: asks the insurer to pay for services given in some encounters, under a
+    policy.
+    """
 
     policy: Bytes32
     encounters: Annotated[

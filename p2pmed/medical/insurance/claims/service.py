@@ -234,7 +234,7 @@ class Claims:
 
     @act(example='3f2a "Good Insurance"', words=words.named, ignored=("--wait S",))
     def name(self, patient: Patient, insurer: DeviceKey) -> InsuredName:
-        """The name by which an insurer knows a patient.
+        """Show the pseudonym by which an insurer knows a patient.
 
         Say it to the insurer: claims under a policy with this name do not tell other members whose
         they are.

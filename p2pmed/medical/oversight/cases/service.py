@@ -179,7 +179,7 @@ class Cases:
     # --- handing over -------------------------------------------------------------------------
 
     async def export(self, case: bytes, *, reveal: bool = False) -> bytes:
-        """The case's file, sealed to its reviewers.
+        """Export a review case as one file, encrypted for its reviewers.
 
         ``reveal`` adds the contents that this device may open, announced as any reading. Raises
         ``LocalProtocolError`` if a piece is not here, or the case is none; ``CredentialError`` if

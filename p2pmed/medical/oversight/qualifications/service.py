@@ -132,7 +132,7 @@ class Qualifications:
 
     @act(example="5d1e... --scope record", words=stopped)
     def stops(self, person: Person, scopes: Scopes) -> Stops:
-        """Whose work would need a qualification once this person gets the first one."""
+        """List whose work would need a qualification once this person gets the first one."""
         found = stopped_by_the_first(self._node, person, scopes)
         return Stops(
             tuple(

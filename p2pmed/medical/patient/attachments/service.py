@@ -254,7 +254,7 @@ class Attachments:
                 await self._node.submit(AttachmentDrop(file=file, added_by=device))
 
     def is_dropped(self, link: Link) -> bool:
-        """Whether every device that added it let it be deleted."""
+        """Whether every device that added an attachment has allowed its deletion."""
         state, files = self._node.state(), link.layout.files
         rows = [row for file in files for _, row in FILES.scan(state, file)]
         return bool(rows) and all(row.dropped for row in rows)
@@ -323,7 +323,10 @@ class Attachments:
         await fetch_layout(layout, self._engine, fetch)
 
     async def fetch(self, link: Link, *, report: Progress = silent) -> None:
-        """Have an attachment on this disk, whole. Raises ``LocalProtocolError`` as ``open``."""
+        """Download an attachment completely to this disk.
+
+        Raises ``LocalProtocolError`` as ``open``.
+        """
         async with self.open(link) as reader:
             while not reader.is_whole:
                 report(*reader.progress)
@@ -354,11 +357,16 @@ class Attachments:
 
     @property
     def grown(self) -> asyncio.Event:
-        """An event that is set when more of any file arrives; take it before you check."""
+        """An event that is set when more of any file arrives; get it before checking what
+        is here.
+        """
         return self._grown
 
     def sealed(self, link: Link, index: int) -> bytes:
-        """Blocking: the bytes where chunk ``index`` belongs, whether it is here yet or not."""
+        """Read the encrypted bytes at chunk ``index`` of a file, even if it has not arrived.
+
+        Blocks.
+        """
         start, length = span(sealed_size(link.size), index)
         if len(link.layout.files) == 1:
             return self._shelf.read(link.file, start, length)
@@ -397,7 +405,7 @@ class Attachments:
     # --- looking ----------------------------------------------------------------------------
 
     def outlook(self, link: Link) -> dict[str, int]:
-        """For an attachment in fragments: how many there are, for how many nodes, as of now.
+        """For an erasure-coded attachment: how many fragments exist now, and for how many nodes.
 
         ``nodes_that_may_be_lost`` holds when each node has its fragments, whichever are lost.
         """

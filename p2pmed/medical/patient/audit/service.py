@@ -140,8 +140,9 @@ class Audit:
 
     @contextlib.contextmanager
     def unnamed(self) -> Iterator[None]:
-        """While the block runs, this task's readings are told as searches are: beside a booking, a
-        claim, a prescription or a pack, a pseudonym would tell every member whose it is.
+        """Within the block, audit this task's reads without the patient's pseudonym, as for
+        searches. Next to a booking, claim, prescription or pack, the pseudonym would show every
+        member whose it is.
         """
         token = _UNNAMED.set(asyncio.current_task())
         try:
@@ -150,7 +151,8 @@ class Audit:
             _UNNAMED.reset(token)
 
     def unnamed_drafts(self, patient: bytes, records: Sequence[bytes]) -> list[Draft]:
-        """Within ``unnamed``, what tells of reading ``records`` that open by keys of their own.
+        """Within ``unnamed``: the draft audit entries for reading ``records`` that have their own
+        keys.
 
         Empty where the reading must name the patient, or no key of the patient could tell it.
         """
@@ -172,9 +174,10 @@ class Audit:
 
     @contextlib.asynccontextmanager
     async def searched(self, entries: Iterable[Entry]) -> AsyncIterator[None]:
-        """As ``announced``, for what is opened to find somebody: told to each patient, and to no
-        member which patients have in common what was asked for (``audit.search``). What the
-        node opens by itself, such as for an index, is told of as upkeep: nobody sees it.
+        """Write audit entries (``audit.search``) for records that a search decrypts.
+
+        Each patient can see them, but other members cannot tell which patients matched. Reads by
+        the node itself, such as for an index, are marked as maintenance.
         """
         entries = list(entries)
         patients = dict.fromkeys(entry.envelope.subject for entry in entries)
@@ -199,8 +202,8 @@ class Audit:
         records: Iterable[tuple[KeyRing, Sequence[tuple[Category, Entry]]]],
         pause: Callable[[], Awaitable[None]],
     ) -> AsyncIterator[None]:
-        """As ``searched``, for the records that feed the views, with each patient's keys: upkeep,
-        with one tag for each patient and category. ``pause`` is awaited in between.
+        """Write audit entries for records that are decrypted to build the views: one per patient
+        and category, marked as maintenance. ``pause`` is awaited in between.
         """
         desk, purpose = self._node.desk, Purpose.UPKEEP
         day, keys = max(0, desk.clock.wall_ms()) // DAY_MS, list[bytes]()
@@ -356,7 +359,7 @@ class Audit:
         return _in_order(filter(None, self._of(patient, self._patients_own(patient))))
 
     async def all_of(self, patient: bytes) -> list[ReadEvent]:
-        """The same as ``of``, while other tasks get their turn."""
+        """List who has read a patient's records, as ``of`` does, without blocking other tasks."""
         return await _beside_others(self._of(patient, self._patients_own(patient)))
 
     async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:

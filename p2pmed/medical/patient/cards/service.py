@@ -164,7 +164,10 @@ class Cards:
         self.custodians = Custodians(node)
 
     def scan(self, text: str) -> Scanned:
-        """What a card's text says. Raises ``DecodeError`` if it is no card of this network."""
+        """Decode the scanned text of a patient's card.
+
+        Raises ``DecodeError`` if it is no card of this network.
+        """
         signed = parse_card(text, network=self._node.network)
         state = self._node.state()
         issuer = member(state, signed.issuer)
@@ -181,7 +184,7 @@ class Cards:
         return cards_of(self._node.state(), patient)
 
     def by_number(self, number: str) -> list[tuple[bytes, CardRow]]:
-        """Card id and row of all cards with this number: a list to pick from.
+        """The id and state of every patient card with this printed number; several may share one.
 
         Raises ``DecodeError`` unless it has seven digits.
         """
@@ -269,7 +272,9 @@ class Cards:
         raise LocalProtocolError("the keys that this card opens are not here yet")
 
     def holding(self, entry: bytes) -> Holding | None:
-        """What ``entry`` (a registration or a rekey) says of the patient's key."""
+        """The information about the patient's key in ``entry``, a registration or a key
+        replacement.
+        """
         body = self._body(entry)
         return body.holding if isinstance(body, PatientRegister | PatientRekey) else None
 
@@ -396,7 +401,7 @@ class Cards:
         return self._printed(blank)
 
     async def first(self, patient: bytes, *, pin: str = "", cost: Cost = USUAL) -> PrintedCard:
-        """The first card of a patient whom this device registered without one.
+        """Issue the first card to a patient whom this device registered without one.
 
         From then on the device alone no longer holds the patient's key.
         Raises ``Denied`` if it does not now.
@@ -482,7 +487,8 @@ class Cards:
     async def reissue(
         self, patient: bytes, request: bytes, *, pin: str = "", cost: Cost = USUAL
     ) -> PrintedCard:
-        """The new card, once two custodians have released their shares to this node.
+        """Issue a replacement for a lost card, once two custodians have released their key shares
+        to this node.
 
         All older cards are revoked. Raises ``Denied`` if too few have.
         """
@@ -492,7 +498,9 @@ class Cards:
     async def release_by_family(
         self, patient: bytes, request: bytes, text: str, person: PersonKeys
     ) -> Receipt:
-        """A family card's share, released on the word of a person who saw it: see ``release``."""
+        """Release the key share on a family member's card, confirmed by a person who saw
+        the card.
+        """
         scanned = self.scan(text)
         if scanned.row is None or scanned.row.revoked or scanned.card.patient != patient:
             raise Denied("not a good family card of this patient")
@@ -665,7 +673,7 @@ class Cards:
     def for_strangers(
         self, *, blood: str = "", allergies: tuple[str, ...] = (), drugs: tuple[str, ...] = ()
     ) -> EmergencyCode:
-        """The emergency code of today with exactly these words."""
+        """The text of an emergency QR code, dated today, that holds exactly the given words."""
         today = self._node.desk.now_ms() // DAY_MS
         found = EmergencySet(version=1, made=today, blood=blood, allergies=allergies, drugs=drugs)
         return EmergencyCode(self.emergency(found))
@@ -679,7 +687,7 @@ class Cards:
 
     @act(name="requests", words=asked)
     def asked(self) -> ShareRequests:
-        """Shares that others ask this device for."""
+        """List other devices' requests for this device's shares of lost cards' keys."""
         found = self.custodians.asked()
         return ShareRequests(
             tuple(ShareRequest(patient=patient, request=name) for patient, name in found)

@@ -103,7 +103,7 @@ class Charts:
         return self.of(await self.open(patient), day=day, unwritten=unwritten)
 
     async def open(self, patient: bytes, items: Sequence[TimelineItem] | None = None) -> Opened:
-        """Open all joined registrations of a person, and announce the reading.
+        """Decrypt the records of all linked registrations of a person, and write the audit entry.
 
         ``items``: their timeline with bundles, if the caller has opened it already.
         """
@@ -120,7 +120,9 @@ class Charts:
     def of(
         self, opened: Opened, *, day: date | None = None, unwritten: Iterable[bytes] = ()
     ) -> Chart:
-        """The chart of an opened record, with FHIR resources that are about to be written."""
+        """Build a patient's chart from a decrypted record, plus FHIR resources that are not saved
+        yet.
+        """
         return chart_of(
             parse(opened.registration, "Patient"),
             [*opened.records, *((b"", parse(raw, "record")) for raw in unwritten)],
@@ -131,13 +133,16 @@ class Charts:
         )
 
     def bars(self, barred: Item, medicine: Item) -> bool:
-        """Whether something that must not be given bars a medicine, by its name or its group."""
+        """Whether an allergy or other contraindication rules out a medicine, by its name or drug
+        group.
+        """
         is_allergy = barred.resource.get("resourceType") == ALLERGY
         by_group = is_allergy and self._node.medicines.bars(barred.name, medicine.name)
         return by_group or bars_by_name(barred, medicine)
 
     async def died(self, patient: bytes, *, unnamed: bool = False) -> str:
-        """The chart's ``died`` alone, by any of the person's registrations; no record is opened.
+        """Whether the person has died, as in the chart's ``died``, under any linked registration;
+        nothing is decrypted.
 
         ``unnamed``: the reading is announced as a search is, which names nobody to members.
         """

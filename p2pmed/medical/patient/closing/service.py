@@ -159,7 +159,7 @@ class Closing:
         return Exposed(tuple(found))
 
     def is_closed(self, record: bytes) -> bool:
-        """Whether a record that this device reads is kept under the key of a secret."""
+        """Whether a record that this device can read is in a confidential category."""
         return self._node.patients.category_of(self._node.find(record)) in SENSITIVE
 
     def readers_of(self, record: bytes) -> tuple[str, ...]:
@@ -169,7 +169,7 @@ class Closing:
         return self.readers(entry.envelope.subject, category) if entry and category else ()
 
     def can_refile(self, record: bytes) -> bool:
-        """Whether this device may close or open a record."""
+        """Whether this device may move a record into or out of a confidential category."""
         return not self._why_not(record)
 
     def _is_open(self, record: bytes) -> bool:

@@ -171,7 +171,9 @@ class Consent:
         return found if found is not None and here else self._node.keys.box_public
 
     def first_scopes(self, named: Iterable[bytes]) -> dict[bytes, tuple[Category, ...]]:
-        """By reader's key: the categories that a registration here wraps to whom."""
+        """Which categories of a new patient's record each reader gets by default, by the reader's
+        key.
+        """
         state = self._node.state()
         me = member(state, self._node.key)
         policy = policy_of(state, me.place if me else "")
@@ -364,7 +366,8 @@ class Consent:
         patient_key: bytes = b"",
         above: int = 0,
     ) -> tuple[int, tuple[Wrapped, ...]]:
-        """Make new keys for every category, encrypted to each reader whose grant is not ``ended``.
+        """Make new keys for every category, encrypted to each reader whose grant is not in
+        ``ended``.
 
         The epoch is newer than all that are known here, and than ``above``.
         """

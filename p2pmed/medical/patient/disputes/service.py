@@ -161,7 +161,8 @@ class Disputes:
         return (await self._node.submit_drafts([draft]))[-1]
 
     async def answer(self, dispute: bytes, words: str) -> Receipt:
-        """Answer an objection in words; ``node.patients.amend(..., answers=dispute)`` mends it.
+        """Reply to a patient's dispute; to correct the record, use ``node.patients.amend(...,
+        answers=dispute)``.
 
         Raises ``LocalProtocolError`` if no such dispute is here, ``Denied`` if the record cannot
         be read here.
@@ -195,8 +196,8 @@ class Disputes:
         return await self._oldest_first(self.unanswered())
 
     def unanswered(self) -> list[tuple[bytes, bytes, DisputeRow]]:
-        """Patient, id and row of each objection that waits. No words are opened, so nobody counts
-        as a reader.
+        """List unanswered disputes (patient, id and state) without decrypting them, so no read is
+        audited.
         """
         rows = DISPUTES.scan(self._node.state())
         return [(name[:16], name[16:], row) for name, row in rows if not row.answer]

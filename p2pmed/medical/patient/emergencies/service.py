@@ -162,7 +162,8 @@ class Emergencies:
         return [self._node.network, public, bytes([point])]
 
     async def admit(self, patient: bytes, *, excluded: Iterable[Category] = ()) -> Receipt:
-        """Wrap a patient's keys to this place's current emergency key, but for ``excluded``.
+        """Let this facility's emergency key open a patient's record, except the categories
+        ``excluded``.
 
         For who was registered before there was one, and for a patient who wishes to exclude
         categories, or others: what stood before is ended. Each patient is asked: nothing tells
@@ -193,9 +194,9 @@ class Emergencies:
         return receipt
 
     def admitted(self) -> dict[bytes, tuple[Category, ...] | None]:
-        """Patients whose consent this device manages, and which categories this place's emergency
-        key, of any epoch, opens of each; ``None`` if it was never admitted, and none if that cannot
-        be told here. Of several grants the patient's wish is what all of them open.
+        """For each patient whose consent this device manages: the categories that this facility's
+        emergency keys open. ``None`` if access was never granted, empty if that is unknown here. Of
+        several grants, only what all of them open counts.
         """
         state, place = self._node.state(), self._node.consent.facility.place
         found: dict[bytes, tuple[Category, ...] | None] = {}
@@ -261,8 +262,8 @@ class Emergencies:
 
     @contextlib.contextmanager
     def lending(self, staff: Iterable[PersonKeys]) -> Iterator[tuple[bytes, ...]]:
-        """Names of the boxes of ``staff``, whose secrets are in the vault; if the block fails they
-        are taken back.
+        """Load the decryption keys of ``staff`` into the vault and give their ids; they are removed
+        if the block fails.
         """
         vault = self._node.sessions.vault
         names = tuple(map(sealing.box_id, vault.lend(person.box_secret for person in staff)))
@@ -323,8 +324,8 @@ class Emergencies:
     def shares(
         self, boxes: Iterable[bytes], given: Sequence[Given] = ()
     ) -> dict[bytes, KeptTogether]:
-        """This place's emergency keys, every epoch's that the holders of ``boxes`` (in the vault)
-        open together, and with what another holder has ``given``. Raises ``Denied`` if none is.
+        """Reconstruct this facility's emergency keys from the shares that ``boxes`` (keys in the
+        vault) decrypt, and those ``given`` by another holder. Raises ``Denied`` if none can be.
         """
         own, found = frozenset(boxes), {}
         others: dict[bytes, tuple[tuple[int, bytes], ...]] = {}
@@ -353,7 +354,7 @@ class Emergencies:
         return found
 
     def published(self) -> list[EmergencyKey]:
-        """Every epoch of this place's emergency key, with its holders."""
+        """All versions of this facility's emergency key, with the staff who hold their shares."""
         rows = emergency_keys(self._node.state(), self._node.consent.facility.place)
         entries = [self._node.find(row.entry) for row in rows]
         bodies = [self._node.body(entry) for entry in entries if entry is not None]
@@ -362,8 +363,9 @@ class Emergencies:
     # --- afterwards ---------------------------------------------------------------------------
 
     async def close(self, opening: bytes) -> Receipt:
-        """End an emergency before its time; the patient's keys turn at once if this device
-        manages them. Raises ``LocalProtocolError`` if no such opening is here, or it is over.
+        """End an emergency access early, and rotate the patient's keys if this device manages them.
+
+        Raises ``LocalProtocolError`` if it is unknown or already over.
         """
         event = self.find(opening)
         if not event.row.is_open(self._node.opener.now_ms()):

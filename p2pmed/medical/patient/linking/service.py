@@ -148,7 +148,9 @@ class Linking:
         return links_of(self._node.state(), patient)
 
     def person(self, patient: bytes) -> tuple[bytes, ...]:
-        """All pseudonyms that are this person by links in force, itself included."""
+        """All pseudonyms that are currently linked to this one as the same person, itself
+        included.
+        """
         return person_of(self._node.state(), patient)
 
     async def timeline(self, patient: bytes) -> list[tuple[bytes, TimelineItem]]:

@@ -142,7 +142,9 @@ class Registration:
         return self._node.desk.entropy.token(16)
 
     def new_ring(self, pseudonym: bytes) -> KeyRing:
-        """New keys of a patient to be registered. Raises ``Locked``."""
+        """Generate the record keys for a patient who is about to be registered. Raises
+        ``Locked``.
+        """
         vault = self._node.sessions.vault
         return KeyRing.generate(pseudonym, self._node.desk.entropy, keeper=vault)
 
@@ -343,8 +345,8 @@ class Registration:
         )
 
     def place(self, patient: bytes, author: bytes | None = None) -> Place:
-        """The context to which the encryption of a record about ``patient`` is bound, for this
-        device or ``author``.
+        """The associated data to which a record's encryption is bound: ``patient``, and this device
+        or ``author``.
         """
         return self._node.opener.place(patient, author)
 
@@ -356,8 +358,8 @@ class Registration:
         return self._refs(patient_row(self._node.state(), patient)) if found is None else found
 
     def refs_so_far(self, patient: bytes) -> tuple[bytes, ...] | None:
-        """``refs`` by the state as it was last worked out, where a registration stays; ``None`` if
-        it is not there.
+        """As ``refs``, but from the last computed state, which may be behind; ``None`` if the
+        registration is not in it.
         """
         row = patient_row(self._node.desk.so_far, patient)
         return None if row is None else self._refs(row)
@@ -509,13 +511,18 @@ class Registration:
     async def namesakes(
         self, who: Demographics | bytes, *, another_person: bool
     ) -> tuple[PersonFound, ...]:
-        """Registered people who may be ``who``; none if somebody has compared them already."""
+        """Possible duplicates of ``who`` among registered patients; none if somebody has already
+        compared them.
+        """
         return () if another_person else await self._node.search.alike(who)
 
     def typed(
         self, fhir: bytes | None, typed: Typed, *, clock_behind: bool
     ) -> Demographics | bytes:
-        """Who is to be registered: a FHIR Patient, or what was typed. Raises ``ConfigError``."""
+        """Build a new patient's details from a FHIR Patient or from form fields.
+
+        Raises ``ConfigError``.
+        """
         if fhir is not None:
             return fhir
         days = self._node.desk.days
@@ -686,7 +693,7 @@ class Registration:
     async def take_back_all(
         self, patient: bytes, records: Iterable[bytes], *, reason: str, dispute: bytes = b""
     ) -> Receipt:
-        """As ``take_back``, for one or more records in one submission."""
+        """Retract one or more records that should not have been written, in one submission."""
         state = self._node.state()
         said: list[tuple[bytes, str]] = []
         for record in records:

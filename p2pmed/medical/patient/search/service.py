@@ -167,7 +167,9 @@ class Search:
         )
 
     async def called(self, text: str) -> list[bytes]:
-        """Who may be called so, of all whom this session may read: only a record can tell."""
+        """Candidates for a name among the patients readable in this session; confirm them against
+        their records.
+        """
         await self._node.views.refresh(NAMES)
         return [*called(self._node.views, text), *self._node.opener.beyond_views()]
 
@@ -208,7 +210,8 @@ class Search:
         category: Category | None = None,
         limit: int = FOUND_MAX,
     ) -> list[FoundRecord]:
-        """Records with a diagnosis or procedure ``code``, or a ``drug``'s, that open here.
+        """Search the records readable here for a diagnosis or procedure ``code``, or a ``drug``
+        code.
 
         ``category`` narrows it to one. Raises ``ConfigError`` or ``Denied`` as ``patients``.
         """
@@ -236,8 +239,9 @@ class Search:
         return records
 
     async def born_since(self, day: date) -> list[bytes]:
-        """People born on a day or later, of those whose name may be read here; the first question
-        of all reads everybody's.
+        """Patients born on or after a day, among those readable here.
+
+        The first call reads all registrations.
         """
         await self._node.views.refresh(NAMES)
         return born_since(self._node.views, day.isoformat())
@@ -293,8 +297,8 @@ class Search:
         return await self.indexing.run(count_max, again=again)
 
     async def follow(self) -> None:
-        """Index some of what waits, if this device holds index keys: others find a patient who was
-        corrected here by the new name as soon as they hear of it.
+        """Add some pending records to the shared search index, if this device holds its keys, so
+        that others find a corrected name soon.
         """
         if self.keys.held(IndexUse.SEARCH):
             await self.index(INDEX_BY_THE_WAY)
@@ -341,7 +345,8 @@ class Search:
         await self._node.views.refresh(NAMES)
 
     async def alike(self, who: Demographics | bytes) -> tuple[PersonFound, ...]:
-        """Who is registered here and may be ``who``, the likeliest first: ask before you register.
+        """Find registered patients who may be ``who``, the likeliest first, to avoid a duplicate
+        registration.
 
         Each ``why`` says what fits. Twins and namesakes fit too: only a person can tell.
         """

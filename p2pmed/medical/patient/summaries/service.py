@@ -175,7 +175,7 @@ class Summaries:
             )
 
     def maker(self) -> Maker:
-        """This device, by the name that its credential gives it."""
+        """This device as the author of a summary, with the name from its credential."""
         me = member(self._node.state(), self._node.key)
         return Maker(
             device=self._node.key,

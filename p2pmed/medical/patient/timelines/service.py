@@ -119,7 +119,8 @@ class Timelines:
         only: Container[bytes] | None = None,
         purpose: Purpose | None = Purpose.TREATMENT,
     ) -> list[TimelineItem]:
-        """The patient's records, causes first; ``as_of_ms``: those that were recorded up to then.
+        """A patient's timeline, in causal order; with ``as_of_ms``, only what was recorded up to
+        then.
 
         ``known_ms``: as this device had them then, by when they came; raises ``ConfigError`` for a
         moment before it noted that.
@@ -156,8 +157,8 @@ class Timelines:
         return [i for i in items if i.id not in told and (bundles or "/" not in i.kind)]
 
     def entries(self, patient: bytes) -> Iterator[Entry]:
-        """What ``of`` opens by a patient's own keys, unless a log is forked: for callers that tell
-        of the records of many.
+        """The transactions that ``of`` would decrypt with the patient's keys, unless a log is
+        forked; for auditing many patients at once.
         """
         return (each for each in self._node.desk.logs.about(patient) if each.kind in self._kinds)
 

@@ -103,7 +103,9 @@ class Opener:
 
     @contextlib.contextmanager
     def lent(self, patient: bytes, secrets: PatientSecrets) -> Iterator[None]:
-        """While the block runs, ``patient``'s record opens with ``secrets`` too: a card is here."""
+        """Within the block, also decrypt ``patient``'s record with ``secrets``, the keys of a
+        presented card.
+        """
         vault = self._node.sessions.vault
         names = secrets.box_secrets()
         vault.lend(names.values())
@@ -122,8 +124,8 @@ class Opener:
 
     @contextlib.contextmanager
     def lasting(self) -> Iterator[None]:
-        """In the block, this task opens only what the device's own grants and referrals open:
-        nothing by a card, an emergency or a patient's passphrase. For what is stored.
+        """Within the block, decrypt only by this device's own grants and referrals, never by a
+        card, an emergency or a passphrase. Use it for data that will be stored.
         """
         token = LASTING.set(True)
         try:
@@ -136,7 +138,9 @@ class Opener:
         return bool(self.hand(patient) or self.glass.row(patient) or self._passphrases(patient))
 
     def beyond_views(self) -> list[bytes]:
-        """The patients of whom ``opens_more`` is true."""
+        """The patients whose record this task can read by a card, an emergency access or a
+        passphrase.
+        """
         return list(filter(self.opens_more, self._opened_besides()))
 
     def _opened_besides(self) -> dict[bytes, None]:
@@ -153,14 +157,15 @@ class Opener:
         ]
 
     def forget_passphrases(self, person: bytes) -> None:
-        """Close what patients unlocked for a member of staff who signs out."""
+        """Lock again what patients unlocked by passphrase for a staff member who signs out."""
         for name in [name for name in self._unlocked if name[2] == person]:
             del self._unlocked[name]
             self._held.pop(name[0], None)
 
     def release(self, patient: bytes, *, drop: bool) -> None:
-        """A patient was read within ``lasting``. With ``drop``, keys that nobody else has asked
-        for leave the vault, which would otherwise fill with everybody's.
+        """Finish reading a patient within ``lasting``.
+
+        With ``drop``, unload keys that nobody else uses, so that the vault does not fill up.
         """
         if patient in self._unshared:
             self._unshared.remove(patient)
@@ -168,13 +173,16 @@ class Opener:
                 self.forget(patient)
 
     def hand(self, patient: bytes) -> PatientSecrets | None:
-        """The patient's own secrets while a card is here, for the task that lent it alone."""
+        """The patient's own keys while their card is presented; only the task that presented it
+        gets them.
+        """
         if LASTING.get():
             return None
         return next((card for card in _cards.get(()) if card in self._lent.get(patient, ())), None)
 
     def secrets(self, patient: bytes = b"") -> dict[bytes, KeptBox]:
-        """X25519 secrets by ``box_id``: the device's, its facility's, and a card's that is here.
+        """The usable X25519 secret keys by key id: the device's, its facility's, and a presented
+        card's.
 
         They can be used and not be read. Raises ``Locked``.
         """
@@ -187,7 +195,10 @@ class Opener:
     def open_ring(
         self, box: KeptBox | KeptTogether, wrapped: bytes, patient: bytes, purpose: str
     ) -> KeyRing:
-        """The keys wrapped to ``box``. Raises ``Denied`` or ``DecodeError``."""
+        """Decrypt the patient keys that were encrypted to the key ``box``.
+
+        Raises ``Denied`` or ``DecodeError``.
+        """
         rows = box.open_keys(wrapped, self._node.network, patient, purpose)
         return KeyRing.kept(patient, rows, box.vault)
 
@@ -222,7 +233,7 @@ class Opener:
         return found
 
     def now_ms(self) -> int:
-        """The time by which leave ends: a clock set back does not lengthen it."""
+        """The time against which grants expire; setting the clock back does not extend them."""
         return max(self._node.desk.news_ms() or 0, self._node.desk.clock.wall_ms())
 
     def grants(self, patient: bytes) -> list[Grant]:
@@ -313,13 +324,16 @@ class Opener:
         return ring
 
     def leave(self, patient: bytes) -> tuple[tuple[bytes, ...], Purpose | None]:
-        """By which grants this device reads now, and the purpose if that leave demands one."""
+        """The grants that let this device read a patient's record now, and the purpose if they
+        require one.
+        """
         if self.glass.row(patient) is not None:
             return (self.glass.opening(patient),), Purpose.EMERGENCY
         return tuple(grant.id for grant in self.grants(patient)), None
 
     def unlock(self, patient: bytes, category: Category, secret: bytes) -> None:
-        """Use the ``secret`` of a lock (``Lock.secret``) for this person, until they sign out.
+        """Open a passphrase-protected category with its ``secret`` for this staff member, until
+        they sign out.
 
         Raises ``Denied`` if it opens no key of ``category``.
         """
@@ -330,7 +344,7 @@ class Opener:
         self._held.pop(patient, None)
 
     def forget(self, patient: bytes | None = None) -> None:
-        """Drop open keys: one patient's, or, when the session is over, all."""
+        """Drop decrypted keys from memory: one patient's, or all when the session ends."""
         if patient is not None:
             held = self._held.pop(patient, None)
             if held is not None:
@@ -351,11 +365,13 @@ class Opener:
     # --- bodies -----------------------------------------------------------------------------
 
     def place(self, patient: bytes, author: bytes | None = None) -> Place:
-        """What a body about ``patient`` is bound to, written by this device or by ``author``."""
+        """The associated data to which a body's encryption is bound: ``patient``, and this device
+        or ``author``.
+        """
         return Place(network=self._node.network, patient=patient, author=author or self._node.key)
 
     def category_of(self, entry: Entry, ring: KeyRing) -> Category | None:
-        """The category of a sealed body that ``ring`` opens; ``None`` if it opens none."""
+        """The privacy category of an encrypted body; ``None`` if no key in ``ring`` decrypts it."""
         sealed = getattr(self.bodies.of(entry), "sealed", None)
         if not isinstance(sealed, Sealed) or entry.is_blank or self._was_closed(entry, ring):
             return None
@@ -379,7 +395,7 @@ class Opener:
     def read(
         self, entry: Entry, *, ring: KeyRing | None = None, key: bytes = b""
     ) -> OpenedBody | None:
-        """What a record says; ``None`` if the transaction is no record.
+        """Decrypt a record; ``None`` if the transaction is no record.
 
         ``ring`` and ``key`` (``bodies.py``) are for callers that have them already. Raises
         ``Denied`` (no leave, no key, or no ``node.reads.announced`` tells of it),
@@ -428,13 +444,16 @@ class Opener:
     def open_sealed(
         self, sealed: Sealed, entry: Entry, *, ring: KeyRing | None = None
     ) -> OpenedBody:
-        """A sealed body of ``entry`` that is no record: words beside one. Raises as ``read``."""
+        """Decrypt text that ``entry`` carries beside a record, not the record itself.
+
+        Raises as ``read``.
+        """
         ring = self.admit(entry, entry.envelope.subject, ring)
         return self._open(sealed, entry, ring, entry.id)
 
     def admit(self, entry: Entry, patient: bytes, ring: KeyRing | None) -> KeyRing:
-        """The ring to open ``entry`` with: one that leave stands behind *now*, and only if the
-        reading is told of on the disk. Raises ``Denied``.
+        """The keys that decrypt ``entry``, if reading is permitted now and its audit entry is on
+        the disk. Raises ``Denied``.
         """
         held = self._held.get(patient)
         if ring is None or held is None or held.ring is not ring or held.seen != self._seen():
@@ -464,7 +483,7 @@ class Opener:
         return open_body_with(sealed, key=key, place=place, parts=parts)
 
     def parts(self, ids: Sequence[bytes]) -> list[Part]:
-        """The pieces of a long body: ``pieces.parts_of``."""
+        """The parts of a record that was too long for one transaction."""
         return parts_of(self._node.desk, ids)
 
     def _tell(

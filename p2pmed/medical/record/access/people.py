@@ -44,7 +44,7 @@ class People:
     # --- what there is ------------------------------------------------------------------------
 
     def versions(self, patient: bytes) -> Life:
-        """What says who ``patient`` is."""
+        """A patient's registration and its corrections."""
         state = self._node.state()
         row = patient_row(state, patient)
         versions = versions_of(state, row.entry) if row else []
@@ -62,22 +62,24 @@ class People:
         return sorted(found, key=lambda pair: (pair[1].envelope.hlc, pair[0].id))
 
     def category(self, patient: bytes) -> Category:
-        """Under whose key it is sealed who a patient is: that of the registration."""
+        """The privacy category in which a patient's details are encrypted: that of the
+        registration.
+        """
         row = patient_row(self._node.state(), patient)
         entry = self._node.find(row.entry) if row else None
         return self._node.patients.category_of(entry) or Category.DEMOGRAPHICS
 
     def lives(self, patients: Iterable[bytes]) -> dict[bytes, Life]:
-        """What says who ``patients`` are, by patient."""
+        """The registrations and corrections of several patients, by patient."""
         return {patient: self.versions(patient) for patient in patients}
 
     def former(self, patient: bytes) -> frozenset[bytes]:
-        """Versions in whose place a later one stands."""
+        """The versions of a patient's details that later ones have replaced."""
         standing = [each.id for each, _ in self.versions(patient) if not each.retracted]
         return frozenset(standing[:-1])
 
     def newest(self, patient: bytes) -> bytes:
-        """The version that stands, by its transaction: the next correction takes its place.
+        """The transaction with a patient's current details, which the next correction replaces.
 
         Raises ``LocalProtocolError`` if the patient is not known here.
         """
@@ -87,14 +89,16 @@ class People:
         return standing[-1]
 
     def can_be_corrected(self) -> bool:
-        """Whether the home ledger's rules know corrections: those of a mesh whose seats were not
-        all updated since the first version do not, and would refuse one permanently.
+        """Whether the ledger's rules allow correcting a patient's details.
+
+        A mesh whose validators were not all updated since the first version would refuse that
+        permanently.
         """
         kind = self._node.desk.kind("record.amend", 1)
         return kind is None or kind.since >= CORRECTED_SINCE
 
     def is_about(self, entry: Entry | None) -> bool:
-        """Whether ``entry`` says who its subject is: a registration, or a correction of it."""
+        """Whether ``entry`` holds a patient's details: a registration, or a correction of it."""
         if entry is None or entry.kind != "record.amend":
             return entry is not None and entry.kind == "patient.register"
         state = self._node.state()
@@ -104,20 +108,23 @@ class People:
     # --- what it says -------------------------------------------------------------------------
 
     def read(self, life: Life) -> bytes | None:
-        """The FHIR Patient; ``None`` if it is closed here.
+        """A patient's current details as a FHIR Patient; ``None`` if this device cannot decrypt
+        them.
 
         Within ``node.reads.announced`` of its entries only.
         """
         return put_together((each, self._opened(entry)) for each, entry in life)
 
     async def known(self, patient: bytes) -> bytes | None:
-        """Tell of the reading, then read: as ``read``."""
+        """Write the audit entry, then return the patient's details as ``read`` does."""
         life = self.versions(patient)
         async with self._node.reads.announced(entry for _, entry in life):
             return self.read(life)
 
     def put_together(self, patient: bytes, opened: Callable[[Entry], bytes | None]) -> bytes | None:
-        """The same, from versions that the caller has ``opened`` already."""
+        """Build the FHIR Patient, as ``read`` does, from versions that the caller has already
+        ``opened``.
+        """
         return put_together((each, opened(entry)) for each, entry in self.versions(patient))
 
     def _opened(self, entry: Entry) -> bytes | None:
@@ -127,9 +134,8 @@ class People:
     # --- what was made from it ----------------------------------------------------------------
 
     def is_current(self, patient: bytes, made: Entry | None) -> bool:
-        """Whether ``made``, tokens or an encoding of ``patient``, is of the patient's present
-        details, as far as this device can tell: who opens less than its author does not write it
-        again.
+        """Whether ``made`` (search tokens or a match encoding) reflects the patient's current
+        details. It also counts as current if its author could read more versions than this device.
         """
         life = self.versions(patient)
         refs = frozenset(made.envelope.refs if made else ())

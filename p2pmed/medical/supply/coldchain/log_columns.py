@@ -17,7 +17,7 @@ from p2pmed.sentences import say
 
 
 class Unit(Enum):
-    """Of a logger's temperatures, where its file does not tell."""
+    """The temperature unit of a data logger's file, for files that do not state it."""
 
     CELSIUS = "celsius"
     FAHRENHEIT = "fahrenheit"

@@ -84,11 +84,11 @@ class ColdChain:
         self._desk = desk
 
     def degrees(self, text: str) -> int:
-        """A temperature as somebody typed it. Raises ``ConfigError``."""
+        """Parse a temperature that a person typed. Raises ``ConfigError``."""
         return hundredths(text)
 
     def moment(self, text: str) -> int | None:
-        """When somebody says that it was; ``None`` for now. Raises ``ConfigError``."""
+        """Parse a time that a person typed; ``None`` means now. Raises ``ConfigError``."""
         return moment_ms(self._desk.days, text, "at") if text.strip() else None
 
     def sensor(self, text: str) -> str:

@@ -123,6 +123,6 @@ class Alerts:
         alert: Annotated[bytes, Says(help="first digits, from `drugs alerts`", find=_alert)],
         finding: Annotated[CopyFinding, Says(help="what it was")],
     ) -> Written:
-        """Say what an alert came to, after both places have looked at their packs."""
+        """Record the outcome of a duplicate-pack alert, after both facilities have checked."""
         body = SettleSeen(seen=alert, finding=finding.value)
         return Written(receipt=await self._desk.submit(body))

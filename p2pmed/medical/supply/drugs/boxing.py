@@ -162,7 +162,7 @@ class Boxes:
         return self._told(box, await self._desk.submit(body))
 
     def box_of(self, text: str) -> str:
-        """The name of a box, by what was scanned or typed. Raises ``ConfigError``."""
+        """Resolve a scanned or typed code to a shipping box's id. Raises ``ConfigError``."""
         return _box(self._desk, text)
 
     def _told(self, box: str, receipt: Any) -> PackedBox:

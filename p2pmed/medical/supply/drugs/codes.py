@@ -131,8 +131,10 @@ def typed_expiry(text: str, days: Days) -> int:
 
 
 def read_pack_code(text: str) -> PackCode:
-    """The codes in what a scanner sent. Raises ``InvalidTransaction``, which says what is wrong,
-    or which codes it could be if there are several: ``pack_readings`` has them all.
+    """Parse a scanned pack barcode.
+
+    Raises ``InvalidTransaction`` if it is invalid or ambiguous; ``pack_readings`` lists all
+    readings.
 
     >>> read_pack_code("(01)09506000134352(17)270300(10)L1(21)A0001").serial
     'A0001'

@@ -64,13 +64,15 @@ class Ship(Wire):
 
 
 class Receive(Wire):
-    """``drug.receive``: all that is left of the shipment has come; it is now the author's."""
+    """``drug.receive``: confirms that the rest of a shipment has arrived, and now belongs to the
+    author.
+    """
 
     shipment: Bytes32
 
 
 class PartialReceive(Wire):
-    """``drug.receive``, version 2: these packs of the shipment have come, and no others yet."""
+    """``drug.receive``, version 2: confirms that some packs of a shipment have arrived."""
 
     shipment: Bytes32
     units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]

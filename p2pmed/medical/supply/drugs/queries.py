@@ -215,8 +215,8 @@ def verify_unit(
     *,
     time_ms: int,
 ) -> UnitAnswer:
-    """Whether the four codes on a pack (``expiry`` in days since 1970) are those commissioned,
-    and the pack may be used at ``time_ms``.
+    """Check that a pack's four printed codes match its registration, and that it may be used at
+    ``time_ms``. ``expiry`` is in days since 1970.
     """
     row = UNITS.get(view, unit_key(gtin, serial))
     if row is None:

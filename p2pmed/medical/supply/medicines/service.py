@@ -101,7 +101,9 @@ class Medicines:
 
     @property
     def tables(self) -> Mapping[str, Substance]:
-        """What medicines are checked against here."""
+        """The tables of allergies, doses and interactions that medicines are checked
+        against here.
+        """
         return listing.tables_at(self._node.state(), self._place)
 
     # --- the list ---------------------------------------------------------------------------
@@ -111,7 +113,7 @@ class Medicines:
         return bars(allergy, medicine)
 
     def rows(self) -> dict[str, Medicine]:
-        """The whole list by code, withdrawn rows too."""
+        """The whole list of medicines by code, including withdrawn ones."""
         return listing.medicines_at(self._node.state(), self._place)
 
     @act(name="list", example="amox", words=words.found)
@@ -158,8 +160,9 @@ class Medicines:
         return found
 
     def row_of(self, text: str, unit: Unit | None = None) -> Medicine | None:
-        """The row that a code or a name means: of several forms, the one in ``unit``, else the
-        only one that lies here.
+        """Find a medicine on the list by code or name.
+
+        Of several forms, choose the one in ``unit``, else the only one in stock.
         """
         found = listing.meant(self.rows().values(), text)
         alike = {Unit.PIECE, *(SWALLOWED if unit in SWALLOWED else ())}
@@ -172,7 +175,7 @@ class Medicines:
         return found[0] if len(found) == 1 else None
 
     def orders(self) -> list[OrderLine]:
-        """What to order of loose goods."""
+        """Suggested orders for stock that has no serial numbers."""
         return list(loose_orders(self._node.desk, self.rows(), self.loose.waiting()))
 
     @act(example='"Quinine 300 mg tablet"', words=words.listed)
@@ -308,7 +311,7 @@ class Medicines:
     async def give_one(
         self, patient: bytes, wish: Wish, *, at: int | None = None, because: str = "", **more: Any
     ) -> tuple[Receipt, Judged]:
-        """``hand_out`` for one medicine, written at once. Raises ``Against`` and ``Denied``."""
+        """Check, give and record one medicine at once. Raises ``Against`` and ``Denied``."""
         now = self._node.desk.now_ms()
         if at is not None and at > now:
             raise ConfigError("day: it has not come yet")
@@ -334,7 +337,8 @@ class Medicines:
         happened: bool = False,
         source: End | None = None,
     ) -> Giving:
-        """Add to ``written`` each medicine that passes, with its stock; the caller writes it.
+        """Add each medicine that passes the safety checks, and its stock movement, to the batch
+        ``written``; the caller submits it.
 
         ``at`` is a FHIR dateTime: what was on an earlier day has ``happened``.
         """
@@ -402,7 +406,8 @@ class Medicines:
         extra: Sequence[bytes] = (),
         found: Iterable[Finding] = (),
     ) -> Judged:
-        """Check for a door that keeps its own stock: a prescription, a pack, a vaccine.
+        """Run the safety checks for a caller that manages its own stock: a prescription, a pack or
+        a vaccine.
 
         A text is read as a typed line. ``found`` is what the door has against lot or timing.
         """
@@ -417,7 +422,7 @@ class Medicines:
         return Judged(wish=wish, text=order.medicine, whole=whole, shared=shared, row=row)
 
     async def survey(self, patient: bytes, orders: Iterable[Order], *, day: date) -> list[Checked]:
-        """What would speak against each of several, one of which may be chosen."""
+        """Run the safety checks on several alternative medicines, each by itself."""
         orders, tables = list(orders), self.tables
         known = (await self._known(patient, day, ()))[0] if orders else Known()
         return [check(order, known, tables) for order in orders]
@@ -453,7 +458,9 @@ class Medicines:
     def lots_for(
         self, one: Judged, day: date, source: End | None = None
     ) -> tuple[Lots, list[Finding], tuple[str, ...]]:
-        """The loose lots that a medicine is taken from, what speaks against them, and the gaps."""
+        """Choose the lots of unserialized stock for a medicine; also returns warnings, and what
+        could not be checked.
+        """
         source, amounts = source or self.loose.store, one.amounts
         if one.row is None or not (one.wish.lot or one.row.code in self.loose.lying(source)):
             return (), [], (NO_LOT,)
@@ -518,7 +525,8 @@ class Medicines:
         return whole, known_of(chart, opened.records, day, closed=closed)
 
     def agreed(self, second: Sequence[Signer], said: Sequence[str]) -> tuple[Countersignature, ...]:
-        """A second person's signature for what was ``said``: patient, medicine, findings, reason.
+        """Get a second person's signature for overriding a warning; ``said`` is the patient,
+        medicine, findings and reason.
 
         Raises ``ConfigError`` if it is the first person, or somebody who may not prescribe.
         """
@@ -532,7 +540,10 @@ class Medicines:
         return tuple(person.countersign(node.network, PURPOSE, message) for person in second)
 
     def seconded(self, second: Sequence[Signer], judged: Judged) -> str:
-        """Who agrees, for the note. Raises ``ConfigError`` as ``agreed`` does."""
+        """The second signer of an override, for its note.
+
+        Raises ``ConfigError`` as ``agreed`` does.
+        """
         self.agreed(second, (judged.text, *judged.against))
         who = second[0].person
         return f" (agreed: {self._node.desk.staff().get(who) or who.hex()[:16]})"
@@ -540,8 +551,8 @@ class Medicines:
     async def review(
         self, written: Together, patient: bytes, resources: Sequence[bytes], *, at: str
     ) -> tuple[str, ...]:
-        """Judge FHIR resources of which some say that a medicine or vaccine was given, as a form or
-        a moved visit brings them. Warnings are added to ``written``, and returned.
+        """Run the safety checks on FHIR resources that record a medicine or vaccine as given, such
+        as a form's. Warnings are added to the batch ``written``, and returned.
         """
         names = [fhir.given_in(parse(raw, "record")) for raw in resources]
         others = [raw for raw, name in zip(resources, names, strict=True) if name is None]
@@ -557,7 +568,7 @@ class Medicines:
         return tuple(told)
 
     async def report(self, patient: bytes, judged: Judged, because: str) -> None:
-        """Put on the day's list what was given against findings that nobody else has seen.
+        """Put medicines that were given despite unreviewed warnings on the day's list.
 
         Where the patient's medicines are closed, the note beside what was given is all there is.
         """
@@ -579,7 +590,7 @@ class Medicines:
         return receipt
 
     async def take_back(self, dispense: Mapping[str, Any]) -> None:
-        """Put back on the shelf what a MedicationDispense took from it, if it took anything."""
+        """Return to stock what a MedicationDispense took from it, if anything."""
         if number := fhir.booking_of(dispense):
             await self.loose.take_back(number)
 
@@ -589,7 +600,7 @@ class Medicines:
         return GivenBooked(await self.loose.book())
 
     async def keep(self) -> None:
-        """Book what was given on earlier days, as long as the node runs."""
+        """Background task: enter medicines given on earlier days in the stock book."""
         while True:
             with suppress(P2pmedError):  # a full disk, say: it waits for the next round
                 await self.loose.book(before=self._node.desk.days.this_day())

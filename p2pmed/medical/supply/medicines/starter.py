@@ -35,7 +35,7 @@ _SPELLED: Final = {
 
 
 class StarterPart(StrEnum):
-    """A part of the starter set, which is confirmed by itself."""
+    """A part of the default clinical tables, which a clinician confirms separately."""
 
     MEDICINES = "medicines"
     ILLNESSES = "illnesses"

@@ -101,7 +101,9 @@ class StockNorms:
         return Norms(norms=tuple(lines), published=published)
 
     async def publish(self, table: Mapping[str, Any]) -> Receipt:
-        """Publish such numbers; an authority, a county or a regulator can."""
+        """Publish stock norms, such as tolerances and intervals; for an authority, a county or a
+        regulator.
+        """
         return (await self.publish_file(table)).receipt
 
     @act(name="publish", example="norms.xlsx", words=published)

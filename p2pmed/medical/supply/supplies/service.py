@@ -280,7 +280,7 @@ class Supplies:
 
     @act(example="3f2a91c7 net", words=words.followed)
     def follow(self, gift: GiftId, item: Item) -> Followed:
-        """What its giver may know: in which wards and weeks it was used, and never by whom."""
+        """Show a donor in which wards and weeks a donation was used, without patients."""
         return followed(self._desk, gift, find_goods(self._desk, item).code)
 
     # --- how ------------------------------------------------------------------------------

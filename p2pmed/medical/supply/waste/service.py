@@ -207,7 +207,7 @@ class Waste:
         bag: Annotated[str, Says(help="its number", limit=40)],
         reason: Annotated[str, Says(help="what it was; it names no patient", limit=160)],
     ) -> Receipt:
-        """Close a bag after looking into what it lacked: a weight, a signature, the bag itself."""
+        """Resolve a bag whose weight or signature is missing, or which was lost."""
         desk = self._desk
         here = [each[:2] for each in open_bags(desk, own_place(desk))]
         body = WasteSettle(bag=self._one(bag, here), reason=reason.strip(), at=desk.now_ms())

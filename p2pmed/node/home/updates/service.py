@@ -117,7 +117,7 @@ class Updates:
         return ReleaseOffered(receipt=receipt, version=says.version)
 
     async def signed_in(self, folder: Path) -> ReleaseSigned:
-        """The release in a stick's folder, whose packages were compared with what was signed.
+        """Read a release from a USB drive's folder, and verify its packages against the signature.
 
         Raises ``ConfigError`` or ``CredentialError``.
         """
@@ -200,8 +200,8 @@ class Updates:
         )
 
     def newer(self, version: str = "") -> list[tuple[ReleaseSigned, bytes, Link]]:
-        """Offers of releases newer than this program, or of ``version``; the newest first, and of
-        several the one whose device is here.
+        """Offered releases that are newer than this program, or of ``version``: the newest first,
+        and connected devices first.
         """
         found, own = [], version_order(p2pmed.__version__) or ()
         for place, row in OFFERS.scan(self._node.state()):
@@ -223,7 +223,8 @@ class Updates:
         installed: Collection[str] = (),
         report: Callable[[int, int], None],
     ) -> ReleaseSigned:
-        """The newest release, or that of ``version``, its packed files written to the new ``path``.
+        """Download the newest release, or ``version``, and write its packed files to the new
+        ``path``.
 
         Of one that is ``installed`` nothing is written. Raises ``LocalProtocolError`` if nobody
         offers one, or nobody in reach holds its files.
