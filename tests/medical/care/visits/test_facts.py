@@ -6,19 +6,25 @@ import json
 import random
 from datetime import date
 
+import msgspec
 import pytest
 
 from p2pmed.medical.care.visits import resources as fhir
+from p2pmed.medical.care.visits.agenda import DAYS
 from p2pmed.medical.care.visits.contacts import message, task
 from p2pmed.medical.care.visits.danger import Danger
 from p2pmed.medical.care.visits.facts import What, facts_of, kept
 from p2pmed.medical.care.visits.known import known_of
-from p2pmed.medical.care.visits.lists import listed_from, rows_of
+from p2pmed.medical.care.visits.lists import rows_of
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import chart_of
+from p2pmed.medical.supply.medicines.checks import Checked
+from p2pmed.medical.supply.medicines.fhir import dispense_json
+from p2pmed.medical.supply.medicines.gate import Judged
+from p2pmed.medical.supply.medicines.wishes import Amounts, Wish
 
 DAY = "2026-12-24"
 ABOUT = fhir.About(patient=bytes(16), visit="ab" * 16, at=f"{DAY}T08:50:00+08:00")
@@ -31,6 +37,20 @@ def known_from(resources):
     return known_of(chart_of({}, [(b"", each) for each in resources], day), day)
 
 
+def handed(about, text, days=0):
+    """A typed medicine as a visit writes it."""
+    clear = Checked(found=(), checked=(), unchecked=())
+    judged = Judged(
+        wish=Wish(medicine=text),
+        text=text,
+        whole=clear,
+        shared=clear,
+        is_typed=True,
+        amounts=Amounts(days=days),
+    )
+    return dispense_json(judged, about.patient, at=about.at, encounter=about.encounter)
+
+
 def resources():
     """One of each kind that a visit writes."""
     readings = read_numbers({"upper": "138", "lower": "84", "weight": "724"}, months=600, last={})
@@ -39,7 +59,7 @@ def resources():
         *(raw for _, raw in fhir.numbers(ABOUT, readings)),
         fhir.condition(ABOUT, "High blood pressure"),
         fhir.test(ABOUT, "Malaria test: negative"),
-        fhir.handed(ABOUT, "Metformin, 60 tablets, 2 a day"),
+        handed(ABOUT, "Metformin, 60 tablets, 2 a day", days=30),
         fhir.danger_flag(ABOUT, Danger(level="first", words=("Very sleepy",))),
         fhir.appointment(ABOUT, planned),
         task(ABOUT, kind="call", result="comes", until=DAY),
@@ -94,9 +114,9 @@ def test_lists_show_usual_danger_signs_only(words, shown):
 
 def test_every_text_of_a_visit_is_closed_by_what_it_says():
     """A medicine by the illness that it names, and the open mark repeats no secret sign."""
-    for make in (fhir.note, fhir.sign, fhir.test, fhir.condition, fhir.handed, fhir.taken):
+    for make in (fhir.note, fhir.sign, fhir.test, fhir.condition, handed, fhir.taken):
         assert read_resource(make(ABOUT, "Tablets: for HIV")).category == "hiv_sti"
-    assert read_resource(fhir.handed(ABOUT, "Dolutegravir 50 mg")).category == "medication"
+    assert read_resource(handed(ABOUT, "Dolutegravir 50 mg")).category == "medication"
     assert read_resource(fhir.secret_reason(ABOUT, "Period late")).category == "reproductive"
     assert b"HIV" not in fhir.danger_flag(ABOUT, Danger(level="first", words=("HIV wasting",)))
 
@@ -189,7 +209,7 @@ def test_an_illness_is_planned_for_by_its_own_code_list(system, code, needs):
 
 def test_a_damaged_record_is_passed_over():
     """A hospital's program writes what it likes."""
-    dice = random.Random(17)
+    dice, whole = random.Random(17), resources()
 
     def damaged(value):
         if dice.random() < 0.1:
@@ -199,11 +219,12 @@ def test_a_damaged_record_is_passed_over():
         return [damaged(each) for each in value] if isinstance(value, list) else value
 
     for at in range(2_000):
-        members = damaged(json.loads(dice.choice(resources())))
+        members = damaged(json.loads(dice.choice(whole)))
         raw = json.dumps(members if isinstance(members, dict) else {}).encode()
         facts = kept(facts_of(raw, record=bytes(32), told=at, mine=at % 2 == 0))
         assert isinstance(list(rows_of(facts, TODAY)), list)
-        assert listed_from(facts, TODAY) is None or facts
+        days = DAYS.summary({"day_fact": [(msgspec.msgpack.encode(each),) for each in facts]})
+        assert not list(days) or facts
         assert known_from([parse(raw, "record")])
 
 
