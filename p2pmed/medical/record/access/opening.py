@@ -234,7 +234,7 @@ class Opener:
 
     def now_ms(self) -> int:
         """The time against which grants expire; setting the clock back does not extend them."""
-        return max(self._node.desk.news_ms() or 0, self._node.desk.clock.wall_ms())
+        return self._node.desk.now_ms()
 
     def grants(self, patient: bytes) -> list[Grant]:
         """The grants in force by which this device, or a card that is here, may read."""

@@ -95,11 +95,11 @@ async def test_it_ends_with_its_time_and_with_close(ward: Any, meet: Any) -> Non
     _, night, staff, patient, note, _ = ward
     await night.emergency.open(patient, staff[:2], reason=Reason.LIFE_THREAT, for_ms=60_000)
     night.opener.ring(patient)
-    wall = night.opener.now_ms
-    night.opener.now_ms = lambda: wall() + 60_001
+    wall = night.desk.now_ms
+    night.desk.now_ms = lambda: wall() + 60_001
     with pytest.raises(Denied):
         night.opener.ring(patient)
-    night.opener.now_ms = wall
+    night.desk.now_ms = wall
     night.opener.ring(patient)  # a clock that is right again: the time is not over
     [event] = night.emergency.known(patient)
     await night.emergency.close(event.opening)
