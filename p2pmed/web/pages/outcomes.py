@@ -11,13 +11,13 @@ from markupsafe import Markup
 
 from p2pmed.functions.columns import EMPTY, field_lines, verdict_lines
 from p2pmed.functions.function import Act
-from p2pmed.medical.care.certificates.pages import drawn
 from p2pmed.medical.care.certificates.papers import PREFIX as PAPER
 from p2pmed.medical.care.prescriptions.sheet import PREFIX as SHEET
 from p2pmed.medical.record.cards import CARD_PREFIX, EMERGENCY_PREFIX
 from p2pmed.sentences import Row, say
 from p2pmed.web.pages.languages import warns
 from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.square_codes import drawn
 
 RECEIPT: Final = frozenset({"id", "level", "verdict", "contradicts", "height", "ledger", "meaning"})
 """Fields of whatever an act has written."""

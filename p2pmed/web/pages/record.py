@@ -7,7 +7,6 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.errors import ConfigError, DecodeError, Denied, LocalProtocolError, P2pmedError
-from p2pmed.medical.care.certificates.pages import drawn
 from p2pmed.medical.care.certificates.papers import PREFIX
 from p2pmed.medical.care.visits.numbers import Question
 from p2pmed.medical.clinic_time import today
@@ -35,6 +34,7 @@ from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.pictures import pictures
 from p2pmed.web.pages.rights import is_of_here, may_write, place_named
 from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.square_codes import drawn
 from p2pmed.web.pages.story import days, is_aside, moment_of, story, told
 
 SHOWN: Final = 40

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-import segno
 from aiohttp import web
-from markupsafe import Markup
 
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical.care.certificates.answers import Issued
 from p2pmed.medical.care.certificates.papers import Fitness
 from p2pmed.web.pages.photos import posted
 from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.square_codes import drawn
 from p2pmed.web.pages.today import choice, picked_day
 
 BLANK: Final = dict.fromkeys(
@@ -68,11 +67,6 @@ async def show_paper(site: Site, request: web.Request, paper: Issued) -> web.Str
         paper=paper,
         code=drawn(paper.code),
     )
-
-
-def drawn(code: str) -> Markup:
-    """A certificate's code as a square that scanners read."""
-    return Markup(segno.make_qr(code, error="m").svg_inline(omitsize=True))  # noqa: S704
 
 
 async def _issue(site: Site, patient: bytes, form: dict[str, str]) -> Issued:

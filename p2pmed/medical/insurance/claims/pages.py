@@ -29,10 +29,10 @@ from p2pmed.medical.supply.medicines.gate import is_delicate
 from p2pmed.medical.supply.prices.table_file import minor_units
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
-from p2pmed.web.pages.outcomes import drawn
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.rights import members_with
 from p2pmed.web.pages.site import Site
+from p2pmed.web.pages.square_codes import drawn
 from p2pmed.web.pages.story import moment_of
 
 LINES: Final = 4

@@ -63,11 +63,11 @@ async def _send(site: Site, typed: Form) -> Told:
     for gtin, serials in packs.items():
         try:
             answer = await site.node.drugs.ship(to, gtin, tuple(serials))
-            refused = () if answer.receipt.verdict.applied else words.written(plain(answer))
+            refused = [] if answer.receipt.verdict.applied else words.written(plain(answer))
         except P2pmedError as error:
             if not sent:
                 raise
-            refused = (error.sentence,)
+            refused = [error.sentence]
         if refused:
             return Told(lines=(*refused, say("packs that were sent all the same: {0}", sent)))
         sent += answer.packs
