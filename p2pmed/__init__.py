@@ -12,6 +12,7 @@ Heavy packages load when a node opens, not here.
 
 from __future__ import annotations
 
+import gc
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
@@ -143,7 +144,13 @@ def __getattr__(name: str) -> Any:
     module = _WHERE.get(name)
     if module is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = getattr(import_module(module), name)
+    collects = gc.isenabled()
+    gc.disable()  # what an import makes stays; searching it for garbage is a tenth of a start
+    try:
+        value = getattr(import_module(module), name)
+    finally:
+        if collects:
+            gc.enable()
     globals()[name] = value
     return value
 

@@ -29,7 +29,7 @@ from typing import Any, Final
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_system
+from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_system, places_of
 from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
@@ -40,11 +40,14 @@ from p2pmed.web.program import CHANGED, program_mark
 
 REQUEST_BYTES_MAX: Final = 1024 * 1024
 
+MARK_S: Final = 5
+"""A node inside a program notes its files so much later, for a quicker start."""
+
 UNNOTICED: Final = frozenset({"general.status", "general.peers", "general.metrics"})
 """What a screen asks for by itself: nobody need be there, so it keeps no session open."""
 
-PROGRAM: Final = web.AppKey("program", str)
-"""``program_mark`` when the node began to serve."""
+PROGRAM: Final = web.AppKey[Callable[[], str]]("program")
+"""Gives ``program_mark`` when the node began to serve."""
 
 log = logging.getLogger("p2pmed.control")
 
@@ -52,7 +55,8 @@ log = logging.getLogger("p2pmed.control")
 @asynccontextmanager
 async def serve_control(node: Node, home: Path) -> AsyncIterator[None]:
     """Serve the socket and the metrics until the block ends. Raises ``ConfigError``."""
-    async with _commands(node, home, program_mark()), _figures(node, home):
+    mark = program_mark()
+    async with _commands(node, home, lambda: mark), _figures(node, home):
         yield
 
 
@@ -61,9 +65,11 @@ async def serve_embedded(node: Node, home: Path) -> AsyncIterator[None]:
     """Serve the socket of a node inside a program, which also runs where none can be made."""
     async with AsyncExitStack() as stack:
         try:
-            await stack.enter_async_context(_commands(node, home, _first_mark()))
+            await stack.enter_async_context(_commands(node, home, _first_mark))
         except ConfigError as error:
             log.warning("%s", error)
+        loop = asyncio.get_running_loop()
+        stack.callback(loop.call_later(MARK_S, loop.run_in_executor, None, _first_mark).cancel)
         yield
 
 
@@ -72,7 +78,7 @@ _first_mark = cache(program_mark)
 
 
 @asynccontextmanager
-async def _commands(node: Node, home: Path, program: str) -> AsyncIterator[None]:
+async def _commands(node: Node, home: Path, program: Callable[[], str]) -> AsyncIterator[None]:
     app = web.Application(client_max_size=REQUEST_BYTES_MAX)
     app[PROGRAM] = program
     await asyncio.to_thread(shutil.rmtree, home / PASSING, ignore_errors=True)  # of a crash
@@ -188,7 +194,7 @@ async def _run(
 ) -> dict[str, Any]:
     try:
         if request.match_info["operation"] == "program":
-            return {"result": {"program": request.app[PROGRAM]}}
+            return {"result": {"program": request.app[PROGRAM]()}}
         if request.match_info["operation"] == "view":
             paths = Arguments(read_values(await request.read())).paths("paths")
             views = await asyncio.to_thread(lambda: [view_of(Path(each)) for each in paths])
@@ -204,10 +210,10 @@ async def _run(
     except OSError as error:  # a file that the caller named, mostly
         return _failed(from_system(error))
     except Exception as error:
-        if request.app[PROGRAM] != program_mark():
+        if request.app[PROGRAM]() != program_mark():
             return _failed(LocalProtocolError(CHANGED))
         # Its words may be a patient's: they are for debugging, not for every log.
-        log.error("an operation failed: %s", type(error).__name__)
+        log.error("an operation failed: %s at %s", type(error).__name__, places_of(error))
         log.debug("where it failed", exc_info=error)
         text = f"the node failed to answer ({type(error).__name__})"
         return {"error": text, "hint": "see the node's log", "type": "InvariantError"}

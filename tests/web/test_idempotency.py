@@ -58,7 +58,9 @@ async def test_a_power_cut_doubles_nothing(
     secret = clinic.node.tokens.create("one").secret
 
     def cut(*_: Any) -> None:
-        shutil.copytree(tmp_path / "home", tmp_path / "again")
+        shutil.copytree(
+            tmp_path / "home", tmp_path / "again", ignore=shutil.ignore_patterns("control")
+        )
 
     if is_cut:
         monkeypatch.setattr(Repeats, "keep_answer", cut)

@@ -4,10 +4,13 @@ applications (entry points ``p2pmed.transactions``).
 
 from __future__ import annotations
 
+import os
+import re
+import sys
+from contextlib import suppress
 from functools import cache
-from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.kinds.registry import Kind
@@ -16,7 +19,11 @@ from p2pmed.mesh.posts import POST
 from p2pmed.sentences import say
 from p2pmed.storage.files import NO_MEDICINE
 
+if TYPE_CHECKING:
+    from importlib.metadata import EntryPoint
+
 GROUP: Final = "p2pmed.transactions"
+_OURS: Final = re.compile(r"p2pmed-\d")
 
 
 def has_medicine(home: Path) -> bool:
@@ -35,7 +42,8 @@ def built_in_kinds(*, medicine: bool) -> tuple[Kind[Any], ...]:
 
 def installed(group: str) -> list[EntryPoint]:
     """The entry points of a group, by name."""
-    return sorted(_every().select(group=group), key=lambda point: point.name)
+    points = _every()
+    return sorted(points.select(group=group), key=lambda point: point.name) if points else []
 
 
 def loaded(point: EntryPoint) -> Any:
@@ -52,7 +60,33 @@ def loaded(point: EntryPoint) -> Any:
 @cache
 def _every() -> Any:
     """Read once in a process: it opens two files of each package that is installed."""
+    if not any(map(_may_bring_entry_points, sys.path)) and not _has_own_finder():
+        return None  # nearly always; importlib.metadata takes a twentieth of a node's start
+    from importlib.metadata import entry_points
+
     return entry_points()
+
+
+def _has_own_finder() -> bool:
+    """Whether packages may be installed elsewhere than in folders, as in a frozen program."""
+    return sum(hasattr(finder, "find_distributions") for finder in sys.meta_path) > 1
+
+
+def _may_bring_entry_points(folder: str) -> bool:
+    """Whether another package in this part of ``sys.path`` may name one of p2pmed's groups."""
+    try:
+        names = os.listdir(folder or ".")
+    except OSError:
+        return os.path.exists(folder)  # an archive
+    for name in names:
+        if name.lower().endswith(("dist-info", "egg-info")) and not _OURS.match(name):
+            with (
+                suppress(OSError),
+                open(os.path.join(folder, name, "entry_points.txt"), "rb") as file,
+            ):
+                if b"p2pmed." in file.read():
+                    return True
+    return False
 
 
 def discovered_kinds() -> list[Kind[Any]]:

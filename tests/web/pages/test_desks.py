@@ -149,7 +149,7 @@ async def test_drafts_and_bookings_outlast_a_restart(tmp_path: Path, clinic: Any
     shutil.copytree(
         tmp_path / "home",
         tmp_path / "again",
-        ignore=lambda _, names: [n for n in names if "sock" in n],
+        ignore=shutil.ignore_patterns("control"),
     )
     async with (
         open_node(tmp_path / "again", passphrase=PASSPHRASE, network=False) as node,
