@@ -165,7 +165,9 @@ def is_vacant(home: Path) -> bool:
 
 
 def passphrase_for(home: Path, given: str | None) -> str:
-    """What opens ``home``. Raises ``ConfigError`` if it needs a passphrase and none is given."""
+    """What opens ``home``. Raises ``ConfigError`` unless one is given exactly if it has one."""
+    if given is not None and open_passphrase(home):
+        raise ConfigError(say("{0} was made without a passphrase", home))
     words = open_passphrase(home) or given
     if words is None:
         raise ConfigError("a passphrase is needed")

@@ -105,6 +105,36 @@ async def test_a_machine_can_be_added_but_not_left_out(tmp_path: Path) -> None:
                 pass
 
 
+async def test_a_command_can_be_added_to_a_running_network(tmp_path: Path) -> None:
+    """The rows stay, and the ledger takes the newer rules by itself."""
+
+    def clear(self: Counter) -> None:
+        self.rows.clear()
+
+    newer: Any = type("Counter", (Counter,), {"clear": p2pmed.command(since=2)(clear)})
+    text = p2pmed.invite(tmp_path / "a")
+    async with joined(tmp_path / "a", text, Counter) as node:
+        await node.machine(Counter).add(1)
+    async with joined(tmp_path / "a", text, newer) as node:
+        assert await node.machine(newer).add(1) == 2
+        await node.machine(newer).clear()
+        assert await node.machine(newer).read() == {}
+
+
+async def test_old_messages_stay_on_their_keeper_only(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A follower deletes them after ``keep_days``, all but the last entry of their log."""
+    text = p2pmed.invite(tmp_path / "a")
+    async with joined(tmp_path / "a", text) as a, joined(tmp_path / "b", text, near=[a]) as b:
+        posts = [await b.topic("news").publish(bytes(500)) for _ in range(3)]
+        await posts[-1].final()
+        assert (await b.prune())[0] == 0
+        monkeypatch.setattr("p2pmed.node.core.pruning.DAY_MS", 0)
+        assert ((await a.prune())[0], (await b.prune())[0]) == (0, 2)
+        assert b.find(posts[0].id) is None is not a.find(posts[0].id)
+
+
 async def test_a_reader_resumes_after_a_restart(tmp_path: Path) -> None:
     """It gets again only the message that it had not finished, and nothing of other topics."""
     text = p2pmed.invite(tmp_path / "a")
