@@ -128,7 +128,7 @@ def services() -> frozenset[str]:
     """Modules of ``medical`` that have a node at hand, and what is built on them."""
     medical = (path for path in modules() if package_of(path) == "medical" and not is_page(path))
     inside = {module_of(path): path for path in medical}
-    found = {"p2pmed.medical.ports", *HANDED}
+    found = {"p2pmed.medical.ports", "p2pmed.functions.ports", "p2pmed.functions.upkeep", *HANDED}
     found |= {
         name
         for name, path in inside.items()
@@ -259,6 +259,7 @@ WHOLE = {
     "connecting": "it opens and closes a node",
     "desk": "it carries the desk out",
     "inner": "it is what a node is made of",
+    "joining/joining": "it opens and closes a node",
     "news": "it wakes the services that wait for news",
     "node": "it is the node",
     "operations": "a face calls any service of a node",

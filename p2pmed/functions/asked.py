@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
@@ -140,8 +139,3 @@ ReasonCode: TypeAlias = Annotated[
     str, Says(help="a few plain words, a to z; names no patient", find=_reason, seen_by="members")
 ]
 """Why, as a code that everybody may read."""
-
-
-def local_path(desk: Desk, text: str) -> Path:
-    """For ``Says.find``: a file on this machine."""
-    return Path(text)

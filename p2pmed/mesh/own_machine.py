@@ -314,7 +314,7 @@ class _Rows(MutableMapping[str, Any]):
 
     def __setitem__(self, key: str, value: Any) -> None:
         if len(key.encode()) > KEY_BYTES_MAX:
-            raise CommandFailed(f"a key of more than {KEY_BYTES_MAX} bytes")
+            raise _TooLarge("a key of more than {0} bytes", KEY_BYTES_MAX)
         self._write(key, _encode(value, self._value))
 
     def __delitem__(self, key: str) -> None:
@@ -326,9 +326,9 @@ class _Rows(MutableMapping[str, Any]):
         layer, place = self._layer, self._start + key.encode()
         count = len(self) + (raw is not None) - (layer.get(place) is not None)
         if count > self._rows_max:
-            raise CommandFailed(f"more than {self._rows_max} rows")
+            raise _TooLarge("more than {0} rows", self._rows_max)
         if place not in layer.writes and len(layer.writes) > WRITES_MAX:  # one is the count
-            raise CommandFailed(f"more than {WRITES_MAX} rows changed by one command")
+            raise _TooLarge("more than {0} rows changed by one command", WRITES_MAX)
         layer.put(self._count, count.to_bytes(8, "big"))
         layer.writes[place] = raw
 
@@ -363,12 +363,15 @@ def _encode(value: Any, kind: Any) -> bytes:
 
 def _decode(raw: bytes, kind: Any) -> Any:
     if len(raw) > VALUE_BYTES_MAX:
-        raise _TooLarge(f"a value of more than {VALUE_BYTES_MAX} bytes")
+        raise _TooLarge("a value of more than {0} bytes", VALUE_BYTES_MAX)
     brackets = _BRACKETS.findall(_STRINGS.sub(b"", raw))
     if max(accumulate(1 if each in b"[{" else -1 for each in brackets), default=0) > DEPTH_MAX:
-        raise _TooLarge(f"a value nested more than {DEPTH_MAX} deep")
+        raise _TooLarge("a value nested more than {0} deep", DEPTH_MAX)
     return msgspec.json.decode(raw, type=kind)
 
 
 class _TooLarge(CommandFailed, ValueError):
-    """Its text, like the others of ``_Rows``, is part of the state: it must never change."""
+    """A limit was exceeded. The text is part of the state, so it must never be reworded."""
+
+    def __init__(self, text: str, limit: int) -> None:
+        super().__init__(text.format(limit))

@@ -8,7 +8,6 @@ from typing import Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
-from p2pmed.functions.asked import local_path
 from p2pmed.functions.desk import Desk, Device, Receipt
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -16,7 +15,7 @@ from p2pmed.ledger.evidence import EVIDENCE_BYTES_MAX, Case, check_evidence, dec
 from p2pmed.mesh.evidence import EvidenceReport, EvidenceSettle, Judgement, cases
 from p2pmed.node import words
 from p2pmed.node.ports import Machine
-from p2pmed.storage.given import read_given
+from p2pmed.storage.given import local_path, read_given
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Value, field
 

@@ -20,7 +20,7 @@ from collections.abc import (
     Iterable,
     Sequence,
 )
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext, suppress
+from contextlib import asynccontextmanager, suppress
 from functools import cached_property, partial
 from operator import attrgetter
 from pathlib import Path
@@ -879,7 +879,6 @@ async def open_node(
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
     sessions_of = partial(_sessions, folder, apart, idle_s)
-
     async with open_home(folder, patience_s=patience_s) as opened:
         medicine = choose_medicine(opened, medicine)
         declared = checked((*installed_functions(), *functions), medicine=medicine)
@@ -895,28 +894,30 @@ async def open_node(
                 node.inner.shell.run(listen=app is None, network=network),
                 _keeping(node, folder, network=network),
                 _watching(node),
+                _ready(node, folder, commands=commands and network),
             ):
-                if medicine:
-                    await _finish_erasures(node, folder)
-                async with _answering(node, folder) if commands and network else nullcontext():
-                    yield node
+                yield node
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
         finally:
             _shut(node, folder)
 
 
-async def _finish_erasures(node: Node, folder: Path) -> None:
-    from p2pmed.node.views.leftovers import delete_leftovers
+@asynccontextmanager
+async def _ready(node: Node, folder: Path, *, commands: bool) -> AsyncIterator[None]:
+    """Finish the erasures of an earlier run; then, with ``commands``, serve the control socket."""
+    if node.has_medicine:
+        from p2pmed.node.views.leftovers import delete_leftovers
 
-    await delete_leftovers(node, folder)
-    await node.views.finish_erasures()
-
-
-def _answering(node: Node, folder: Path) -> AbstractAsyncContextManager[None]:
+        await delete_leftovers(node, folder)
+        await node.views.finish_erasures()
+    if not commands:
+        yield
+        return
     from p2pmed.web.control import serve_embedded
 
-    return serve_embedded(node, folder)
+    async with serve_embedded(node, folder):
+        yield
 
 
 def _shut(node: Node, folder: Path) -> None:

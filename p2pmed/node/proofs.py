@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import LocalProtocolError
-from p2pmed.functions.asked import local_path
 from p2pmed.functions.columns import utc_text
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
@@ -19,7 +18,7 @@ from p2pmed.node.home.setup import read_retirements
 from p2pmed.node.itself import TransactionDigits
 from p2pmed.node.lookup import find_entry_id
 from p2pmed.node.proving import prove
-from p2pmed.storage.given import read_given
+from p2pmed.storage.given import local_path, read_given
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Value, field
 

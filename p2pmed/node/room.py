@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError
-from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says, act
 from p2pmed.ledger.stubs import stub_id
 from p2pmed.ledger.transaction import open_entry
 from p2pmed.node import words
 from p2pmed.node.home.backup import copy_home, place_of
+from p2pmed.storage.given import local_path
 from p2pmed.storage.report import Room, measure, sample
 from p2pmed.storage.sqlite import SqliteDisk
 from p2pmed.values import Value, field

@@ -16,3 +16,8 @@ def read_given(path: Path, bytes_max: int, what: str, hint: str = "") -> bytes:
     if len(content) > bytes_max:
         raise ConfigError(f"{path} is longer than any {what}", hint=hint)
     return content
+
+
+def local_path(desk: object, text: str) -> Path:
+    """For ``Says.find``: a file on this machine."""
+    return Path(text)

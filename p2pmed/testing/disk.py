@@ -25,7 +25,9 @@ from typing import Final, Literal
 
 from p2pmed.engine import Rng
 from p2pmed.errors import DiskFull, RottenRow, StorageError
+from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock
 from p2pmed.storage.memory import Batch, MemoryBase, Row, StagedMap
+from p2pmed.wire import codec
 from p2pmed.world import Space
 
 _HEAD: Final = 8
@@ -252,6 +254,15 @@ class SimDisk:
     def durable(self, space: Space, key: bytes) -> bytes | None:
         """What a power cut now would leave under ``key``, if it kept nothing un-flushed."""
         return self._base.rows.get(space, key)
+
+    def durable_block_bytes(self, ledger: bytes, height: int) -> bytes:
+        """A block as it would survive a power cut; empty if it would not."""
+        return self.durable(Space.BLOCK, ledger + height.to_bytes(8, "big")) or b""
+
+    def durable_block(self, ledger: bytes, height: int) -> StoredBlock | None:
+        """The same, decoded."""
+        raw = self.durable_block_bytes(ledger, height)
+        return codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX) if raw else None
 
     def durable_scan(self, space: Space, prefix: bytes) -> list[tuple[bytes, bytes]]:
         """Every flushed row of ``space`` whose key begins with ``prefix``."""

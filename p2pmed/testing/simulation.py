@@ -39,7 +39,7 @@ from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.lane import rows_of
 from p2pmed.ledger.ordering import bodies_of, ordering_of
-from p2pmed.ledger.stored import STATE_SUM, STORED_BYTES_MAX, StoredBlock
+from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.node.core import events
@@ -65,7 +65,7 @@ from p2pmed.testing.planting import Plant
 from p2pmed.testing.truths import Truths, certificate_fault, sum_of_rows
 from p2pmed.testing.votes import VoteWatch
 from p2pmed.values import Mutable, field, replace
-from p2pmed.wire import codec, cose
+from p2pmed.wire import cose
 from p2pmed.world import Space, World
 
 __all__ = ["LinkFaults", "SimNode", "Simulation"]
@@ -174,7 +174,7 @@ class Simulation:
         blocks_behind: int = BLOCKS_BEHIND,
         medicine: bool = True,
     ) -> None:
-        self._medicine = medicine
+        self._records = medical_rules() if medicine else RecordRules()
         self.seed = seed
         self._blocks_behind = blocks_behind
         self._attachments = attachments
@@ -211,9 +211,8 @@ class Simulation:
         """A second, and the steps before it."""
         self._stopped = False
         """Whether the run proves nothing more and would never end."""
-        entropy = SimEntropy(b"authority" + seed.to_bytes(8, "big"))
+        self._entropy = entropy = SimEntropy(b"authority" + seed.to_bytes(8, "big"))
         self._issuer = Issuer.create_network("simulated", created_ms=EPOCH_MS, entropy=entropy)
-        self._entropy = entropy
         self._manifest, self._network_id = open_manifest(self._issuer.manifest_raw)
 
     @property
@@ -376,7 +375,7 @@ class Simulation:
                 world=world,
                 identity=node.identity,
                 registry=node.registry or self._registry,
-                records=medical_rules() if self._medicine else RecordRules(),
+                records=self._records,
                 policy=node.policy,
                 verify=self.verify,
                 engines=self._plant.engines,
@@ -793,7 +792,7 @@ class Simulation:
 
     def _check_final(self, node: SimNode, final: events.Final) -> None:
         """*Final* was said: it must be durable here, and proven."""
-        stored = self._durable_block(node, final.ledger, final.height)
+        stored = node.disk.durable_block(final.ledger, final.height)
         if stored is None:
             self._violated("final means durable", f"{node.name}: block {final.height}")
             return
@@ -807,7 +806,7 @@ class Simulation:
             if here is None and node.disk.durable(Space.FORK, branch) is None:
                 self._violated("final means durable", f"{node.name}: a body of {final.height}")
         root = node.home.chain.state_root if node.home and node.height == final.height else b""
-        raw = self._durable_bytes(node, final.ledger, final.height)
+        raw = node.disk.durable_block_bytes(final.ledger, final.height)
         for fault in self.truths.block(raw, final.entries, final.verdicts, root):
             self._violated("final is true", f"{node.name}: {fault}")
         self._check_proof(node, final.ledger, final.height)
@@ -825,7 +824,7 @@ class Simulation:
         executed = int.from_bytes(
             (node.disk.durable(Space.META, STATE_SUM + ledger) or b"")[-8:], "big"
         )
-        stored = self._durable_block(node, ledger, executed)
+        stored = node.disk.durable_block(ledger, executed)
         if stored is None or executed < height:
             self._violated("final means durable", f"{node.name}: block {height}")
             return
@@ -844,7 +843,7 @@ class Simulation:
         fault: str | None = ""
         at = height
         while fault == "":
-            raw = self._durable_bytes(node, ledger, at)
+            raw = node.disk.durable_block_bytes(ledger, at)
             if not raw:
                 self._violated("final means certified", f"{node.name}: no proof of {height}")
                 return
@@ -852,13 +851,6 @@ class Simulation:
             at += 1
         if fault is not None:
             self._violated("final means certified", f"{node.name}: {height}: {fault}")
-
-    def _durable_bytes(self, node: SimNode, ledger: bytes, height: int) -> bytes:
-        return node.disk.durable(Space.BLOCK, ledger + height.to_bytes(8, "big")) or b""
-
-    def _durable_block(self, node: SimNode, ledger: bytes, height: int) -> StoredBlock | None:
-        raw = node.disk.durable(Space.BLOCK, ledger + height.to_bytes(8, "big"))
-        return codec.decode(raw, StoredBlock, limit=STORED_BYTES_MAX) if raw else None
 
     def _check_kept(self, node: SimNode) -> None:
         """After a start: everything acknowledged is there, and so is what was said final."""
@@ -885,7 +877,7 @@ class Simulation:
 
     def _check_untold(self, node: SimNode, replica: Replica, ledger: bytes, height: int) -> None:
         """Take note of a block that became final as the power failed everywhere: nobody said so."""
-        stored = self._durable_block(node, ledger, height)
+        stored = node.disk.durable_block(ledger, height)
         if stored is None:
             return
         body = decode_body(stored.block.content, limit=BLOCK_CONTENT_BYTES_MAX)
@@ -893,7 +885,7 @@ class Simulation:
         ordering = ordering_of(node.disk, replica.logs, ledger, height, body)
         if entries is None or ordering is None:
             return
-        raw = self._durable_bytes(node, ledger, height)
+        raw = node.disk.durable_block_bytes(ledger, height)
         for fault in self.truths.block(raw, entries, ordering.verdicts(), b""):
             self._violated("final is true", f"{node.name}: {fault}")
 

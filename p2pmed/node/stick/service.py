@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says, act
 from p2pmed.node.progress import Report, silent, tell
 from p2pmed.node.stick import words
 from p2pmed.node.stick.contents import NOTHING, describe_known, read_known
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
+from p2pmed.storage.given import local_path
 
 if TYPE_CHECKING:
     from p2pmed.node.ports import Operator

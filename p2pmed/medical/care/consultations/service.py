@@ -15,7 +15,7 @@ import msgspec
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
-from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until, local_path
+from p2pmed.functions.asked import Hidden, Patient, ReaderKey, Record, Until
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, moment_text
 from p2pmed.functions.function import Says, act
@@ -66,6 +66,7 @@ from p2pmed.medical.record.access.files import (
 from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.proofs import said
+from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Discreet
 from p2pmed.wire import codec

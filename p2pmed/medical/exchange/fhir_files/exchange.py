@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
-from p2pmed.functions.asked import Patient, local_path
+from p2pmed.functions.asked import Patient
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
@@ -21,6 +21,7 @@ from p2pmed.medical.exchange.health_cards.taking import TakenCard, check_card, k
 from p2pmed.medical.patient.importing.persons import Answers
 from p2pmed.node import words
 from p2pmed.node.progress import Report, silent, tell
+from p2pmed.storage.given import local_path
 from p2pmed.values import Value, asdict
 
 if TYPE_CHECKING:

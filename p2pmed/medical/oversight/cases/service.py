@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.arguments import Arguments
-from p2pmed.functions.asked import Patient, ReasonCode, local_path
+from p2pmed.functions.asked import Patient, ReasonCode
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, find_row
 from p2pmed.functions.function import Says, act
@@ -49,6 +49,7 @@ from p2pmed.mesh.qualifications import (
     QualificationSuspend,
     first_issued,
 )
+from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire

@@ -12,7 +12,7 @@ import msgspec
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.answers import plain
-from p2pmed.functions.asked import Day, local_path
+from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.sheet_files import file_of
@@ -50,6 +50,7 @@ from p2pmed.medical.supply.stockbook import items, own_place
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.storage.files import make_folder, write_new
+from p2pmed.storage.given import local_path
 from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError, InvalidTransaction, LocalProtocolError
-from p2pmed.functions.asked import Patient, local_path
+from p2pmed.functions.asked import Patient
 from p2pmed.functions.columns import field_lines
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
@@ -70,6 +70,7 @@ from p2pmed.mesh.files import FILES, AttachmentAdd, AttachmentDrop
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
 from p2pmed.storage.fragments import FragmentWriter, read_chunk, remake
+from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import NewFile
 from p2pmed.storage.shelf import Incoming, Shelf
 from p2pmed.sync.attachments import events

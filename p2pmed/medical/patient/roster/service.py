@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, TypedDict, Unpack
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.functions.asked import Day, local_path
+from p2pmed.functions.asked import Day
 from p2pmed.functions.calendars import EPOCH, calendar_day
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
@@ -30,6 +30,7 @@ from p2pmed.medical.record.matching import (
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.sentences import say
 from p2pmed.storage.files import write_new
+from p2pmed.storage.given import local_path
 from p2pmed.values import replace
 
 if TYPE_CHECKING:

@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, LocalProtocolError
-from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says
 from p2pmed.medical.record.attachments import attached_in
 from p2pmed.medical.record.case_keys import Attachment
+from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import NewFile
 
 if TYPE_CHECKING:

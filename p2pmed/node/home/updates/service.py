@@ -14,7 +14,6 @@ import p2pmed
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, CredentialError, DecodeError, LocalProtocolError
 from p2pmed.functions.answers import Written
-from p2pmed.functions.asked import local_path
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.release import Release, ReleaseSigned, check_release, version_order
@@ -32,6 +31,7 @@ from p2pmed.node.home.updates.packing import pack, packed_release
 from p2pmed.node.home.updates.turns import name_of
 from p2pmed.sentences import say
 from p2pmed.storage.files import read_file
+from p2pmed.storage.given import local_path
 from p2pmed.values import Value
 from p2pmed.wire import codec
 
