@@ -29,6 +29,7 @@ from p2pmed.bench.size import Size
 from p2pmed.bench.views import views_bench
 from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.identity import sealing
+from p2pmed.medical.oversight.reports.facts import FACTS
 from p2pmed.medical.record.blind_index import SPREAD, Field
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.node.home.config import Config
@@ -128,6 +129,9 @@ async def _asked(
         ),
     ]
     results += await _chart_and_gate(node, patient, floor.body_ms * LONG_LIFE + floor.unwrap_ms)
+    await node.views.refresh(FACTS)
+    months = [partial(node.reports.show, f"2020-{month:02}") for month in range(2, 7)]
+    results += await _timed(node, "a month's report", months, limit=floor.body_ms, goal=1_000)
     summary = getattr(node, "summaries", None)
     if summary is not None:
         results += await _timed(

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.care.certificates.service import Certificates
     from p2pmed.medical.care.consultations.service import Consultations
+    from p2pmed.medical.care.phones.service import Phones
     from p2pmed.medical.care.prescriptions.service import Prescriptions
     from p2pmed.medical.care.referrals.service import Referrals
     from p2pmed.medical.care.surgery.service import Surgery
@@ -81,6 +82,7 @@ class Records(Writing, Protocol):
         erasure: Erasure
         linking: Linking
         medicines: Medicines
+        phones: Phones
         prescriptions: Prescriptions
         referrals: Referrals
         root_news: Upkeep

@@ -204,7 +204,9 @@ class Server:
             notes.append(say("{0}: sent {1}, and DHIS2 holds {2}", name, value["value"], held))
         if notes or not whole:
             return Delivery(place=place, state="differs" if notes else "stored", notes=tuple(notes))
-        mark = {e: values[e] for e in ("dataSet", "period", "attributeOptionCombo") if e in values}
+        mark: Json = {
+            e: values[e] for e in ("dataSet", "period", "attributeOptionCombo") if e in values
+        }
         mark |= {"organisationUnit": values["orgUnit"], "completed": True}
         path = "completeDataSetRegistrations"
         notes = await self._import(path, {path: [mark]})

@@ -111,7 +111,7 @@ def facts_in(record: OpenedRecord) -> Iterator[Fact]:
     is_here = record.ours and is_ours(members) and members.get("primarySource") is not False
     labels = objects((members.get("meta") or {}).get("security"))
     is_restricted = any(each.get("code") in ("R", "V") for each in labels)
-    shared = {
+    shared: dict[str, Any] = {
         "day": ordinal(occurred_day(members)),
         "record": record.id,
         "first": record.first,
@@ -137,9 +137,9 @@ def _clues(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[st
 def _said(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
     if record.type == "Encounter" and members.get("status") == "finished":
         codes = [code for each in objects(members.get("reasonCode")) for code in _codes(each)]
-        [told] = facts_of(record.raw, record=record.id, told=0, mine=True)
-        visit = plain(members.get("id"))
-        yield {"what": "visit", "visit": visit, "codes": tuple(codes), "at": told.at}
+        visit, start = plain(members.get("id")), (members.get("period") or {}).get("start")
+        at = moment_of({"effectiveDateTime": start})
+        yield {"what": "visit", "visit": visit, "codes": tuple(codes), "at": at}
     elif record.type == "Condition":
         is_sure = UNSURE.isdisjoint(codes_in(members.get("verificationStatus")))
         dates = {name: members[name] for name in _OF_EPISODES if name in members}

@@ -48,7 +48,7 @@ def add_reports(site: Site) -> None:
         lines = [(each, site.handles.handle(each.patient)) for each in found.lines[:count]]
         notes = words.lacks(plain(found.not_counted))
         shown = {"register": found, "lines": lines, "row": row, "part": part, "notes": notes}
-        return site.show(request, "report-register.html", query=request.query_string, **shown)
+        return site.show(request, "report-register.html", 200, query=request.query_string, **shown)
 
     async def saved(request: web.Request) -> web.StreamResponse:
         found = await site.node.reports.show(request.query.get("period", ""))
@@ -61,7 +61,7 @@ def add_reports(site: Site) -> None:
         number = _number(request.query.get("row", "0"), len(found.rows)) if found.rows else 0
         chart = _chart(_course(site, found, found.rows[number].row)) if found.rows else []
         shown = {"totals": found, "notes": words.absent(plain(found)), "chart": chart}
-        return site.show(request, "report-totals.html", number=number, **shown, **choices())
+        return site.show(request, "report-totals.html", 200, number=number, **shown, **choices())
 
     add_room(site, "/reports", "report.html", {"sign": _sign}, report, "period")
     site.add("/reports/register", register, of="reports")

@@ -124,7 +124,7 @@ class Reports:
     ) -> Defined:
         """Publish what the places of a county count."""
         desk = self._node.desk
-        goods = [*self._node.medicines.rows(), *(each.code for each in items(desk.state()))]
+        goods = [*self._node.medicines.rows(), *(each.item for each in items(desk.state()))]
         known = {"doses": ["td", *(each.code for each in self._vaccines)], "stock": goods}
         lines, left_out = read_lines(table, known)
         day = desk.days.this_day() if since is None else since

@@ -11,7 +11,8 @@ import msgspec
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import Calendar, age_date, lived_date
-from p2pmed.functions.table_files import NEXT_SHEET, SEPARATORS, TITLES_MAX, TOTAL, lines_of
+from p2pmed.functions.saved_tables import NEXT_SHEET
+from p2pmed.functions.table_files import SEPARATORS, TITLES_MAX, TOTAL, lines_of
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person

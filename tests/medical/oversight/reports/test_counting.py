@@ -19,6 +19,7 @@ from p2pmed.medical.oversight.reports import sheets
 from p2pmed.medical.oversight.reports.definitions import read_lines
 from p2pmed.medical.oversight.reports.periods import period_named, period_on
 from p2pmed.medical.oversight.reports.stock import Change, measures
+from p2pmed.medical.record.person import Correction
 
 MONTH = "2025-03"
 
@@ -231,3 +232,22 @@ def test_a_wrong_definition_is_refused_with_its_line(line):
     """Unknown words and codes, a row that stands twice, bands that overlap or leave a gap."""
     with pytest.raises(ConfigError, match="line 3"):
         read_lines(f"row,count,codes,only,ages\na,visits,,,\n{line}\n", {"doses": ["bcg"]})
+
+
+async def test_referrals_deaths_medicines_and_packs_are_counted(opened_at, meet):
+    """In the running month, which counts up to today."""
+    node = await opened_at("Mu", ("clinic", "county"))
+    await meet(node, await opened_at("Hospital", "hospital", "shan/county"))
+    month, mei = node.reports.periods(weekly=False)[0], await person(node)
+    await node.products.publish("gtin,name,unit,units\n09506000134352,Zinc 20 mg,tablet,100\n")
+    await node.drugs.commission("09506000134352", "L1", "2090-03", count=2, prefix="A")
+    await node.drugs.dispense("09506000134352", "A0001", mei, quantity=20, because="checked")
+    await node.visits.record(mei, reasons=("Antenatal",), gives=("Iron 60 mg",), happened=True)
+    await node.referrals.send(mei, "shan/county", reason="E11", text="please see her")
+    await node.patients.correct(await person(node), Correction(died=month.first.isoformat()))
+    assert await totals(node, "referred", "deaths", "anc_iron", period=month.name) == (1, 1, 1)
+    [zinc] = (await node.reports.show(month.name)).stock
+    assert (zinc.received, zinc.used, zinc.closing) == (200, 20, 180)
+    [line] = (await node.reports.register(month.name)).lines
+    assert line.referred
+    assert "Iron" in line.treatment

@@ -111,8 +111,9 @@ async def test_an_order_that_was_sent_stays(opened_at, meet):
     county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
     with pytest.raises(ConfigError, match="no county"):
         await mu.reports.sign("2025-04")
+    await county.stock.item("net", "Bed net")
+    await county.reports.publish("row,count,codes,only\nnets,stock,net,months2", since=0)
     await meet(county, mu)
-    await mu.stock.item("net", "Bed net")
     await mu.stock.receive("net", "30", day=days("2025-04-01"))
     await mu.stock.move("net", "20", patient=await person(mu), day=days("2025-04-19"))
     await mu.reports.sign("2025-04")
@@ -120,7 +121,7 @@ async def test_an_order_that_was_sent_stays(opened_at, meet):
     await mu.reports.sign("2025-04")
     await meet(county, mu)
     [net] = county.reports.totals("2025-04").stock
-    assert (net.closing, net.order) == (110, 40)
+    assert (net.closing, net.order) == (110, 30)
 
 
 class StandIn:
