@@ -8,7 +8,7 @@ from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.hlc import hlc_ms
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.medical import Recall
-from p2pmed.node.core import seating
+from p2pmed.node.core import events, seating
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.simulation import Simulation
 
@@ -50,6 +50,8 @@ def test_a_clock_that_was_set_right_dates_what_comes_next() -> None:
 
     simulation.run_for(2_000)
     simulation.jump_clock(wrong, 20_000 * DAY_MS)
+    assert written() < HLC_AHEAD_MS_MAX  # until somebody confirms the wrong date
+    simulation.command(wrong, events.ConfirmClock)
     assert written() > 19_999 * DAY_MS
     simulation.jump_clock(wrong, -20_000 * DAY_MS)
     simulation.crash(wrong)

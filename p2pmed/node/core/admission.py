@@ -42,6 +42,7 @@ from p2pmed.node.core.own_log import OwnLog
 from p2pmed.node.core.record_rules import Erasures
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.trust import Linked, Trust
+from p2pmed.node.core.trusted_time import REST_MS
 from p2pmed.node.core.urgent import Urgent
 from p2pmed.quorum.certificate import Verify
 from p2pmed.world import Space, World
@@ -277,7 +278,9 @@ class Admission:
         """Entries of ``drafts``, and the rows to note with them; nothing is staged."""
         ledger = self._ledgers.home.ledger if self._ledgers.home else b""
         wall = self._world.clock.wall_ms()
-        entries = self._own.sign(drafts, ledger=ledger, wall_ms=wall, clock=0)
+        time = self._ledgers.time  # a long leap would make this device's word the newest for good
+        held = time.accepted_ms if time.leap_ms > REST_MS else None
+        entries = self._own.sign(drafts, ledger=ledger, wall_ms=wall, clock=0, hlc_ms=held)
         return entries, local([entry.id for entry in entries]) if local else ()
 
     def _append(

@@ -88,10 +88,17 @@ class OwnLog:
         )
 
     def sign(
-        self, drafts: Sequence[Draft], *, ledger: bytes, wall_ms: int, clock: int
+        self,
+        drafts: Sequence[Draft],
+        *,
+        ledger: bytes,
+        wall_ms: int,
+        clock: int,
+        hlc_ms: int | None = None,
     ) -> list[Entry]:
         """Entries of ``drafts``, next in the log, for the caller to append all at once.
 
+        ``hlc_ms`` moves the hybrid clock in place of ``wall_ms``.
         Raises ``InvalidTransaction``, ``ConfigError``, ``LocalProtocolError`` if the log forked,
         and whatever a draft's own function raises.
         """
@@ -117,7 +124,7 @@ class OwnLog:
                 seq=seq,
                 prev=prev,
                 ledger=ledger,
-                hlc=self._clock.tick(wall_ms),
+                hlc=self._clock.tick(wall_ms if hlc_ms is None else hlc_ms),
                 wall=wall_ms,
                 clock=clock,
                 kind=kind.name,

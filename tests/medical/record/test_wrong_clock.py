@@ -116,6 +116,8 @@ async def test_a_lone_clock_that_leaps_does_not_move_the_ledger(
     set_clock(monkeypatch, clinic, 0)
     assert today(clinic) - day <= timedelta(days=1)
     assert clinic.clock.show().unconfirmed_since is None
+    written = (await clinic.mesh.ballot()).entry.envelope
+    assert (written.hlc >> 16) - written.wall < DAY_MS
 
 
 @pytest.mark.parametrize("engine", ["bft", "raft"])

@@ -18,6 +18,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import check_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
@@ -117,10 +118,11 @@ def _referral(desk: Desk, text: str) -> bytes:
 
 
 def _window(desk: Desk, text: str) -> tuple[str, int]:
-    code, _, days = text.partition("=")
-    if not days.isdecimal() or int(days) > DAYS_MAX:
+    code, _, typed = text.partition("=")
+    days = whole_number(typed, "days")
+    if days is None or days > DAYS_MAX:
         raise ConfigError("a window is CODE=DAYS", hint="such as 4548-4=60")
-    return code, int(days)
+    return code, days
 
 
 ReferralId: TypeAlias = Annotated[

@@ -18,6 +18,7 @@ from p2pmed.functions.finding import built, day_text, find_row
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.sheet_tables import read_sheet
 from p2pmed.functions.table_files import LeftOut
+from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.expressions import check_rule
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.tables import Table
@@ -110,12 +111,13 @@ def claim_line(text: str) -> ClaimLine:
     """``item:quantity:amount``. Raises ``ConfigError``."""
     item, _, rest = text.rpartition(":")
     item, _, quantity = item.rpartition(":")
-    if not item or not quantity.isdecimal() or not rest.isdecimal():
+    count, amount = whole_number(quantity, "quantity"), whole_number(rest, "amount")
+    if not item or count is None or amount is None or re.search(r"[.,]", rest):
         raise ConfigError(
             say("{0} is no line of a claim", repr(text[:80])),
             hint="write ITEM:QUANTITY:AMOUNT, the amount in minor units",
         )
-    return ClaimLine(item=item, quantity=int(quantity), amount=int(rest))
+    return ClaimLine(item=item, quantity=count, amount=amount)
 
 
 class _TermsFile(Value):
