@@ -128,6 +128,8 @@ class Episodes:
         """
         node, born = self._node, day_text(day)
         who, chart = await self._mother(mother, day, weight)
+        if child is None:  # an elder child may still be linked
+            _check_end(chart, day)
         kilograms = {"weight": f"{newborn_grams(weight) / 1_000:g}"} if weight.strip() else {}
         weighed = read_numbers(kilograms, months=0, last={}, sure=True)
         hers = Together(node, mother)
@@ -149,7 +151,7 @@ class Episodes:
     @act(example="3f2a 2027-03-04 miscarriage", words=words.ended)
     async def loss(self, mother: Patient, day: Day, how: Loss) -> EpisodeEnded:
         """End a pregnancy without a living child."""
-        await self._mother(mother, day)
+        _check_end((await self._mother(mother, day))[1], day)
         written = Together(self._node, mother)
         written.add(fhir.outcome(mother, day_text(day), how))
         return EpisodeEnded(receipt=(await written.write())[0], ended=("Pregnancy",))
@@ -251,6 +253,13 @@ class Episodes:
         if mothers - {mother, *hers}:
             raise ConfigError("child: that patient's record names another mother")
         return who["name"]
+
+
+def _check_end(chart: Chart, day: int) -> None:
+    """Raises ``ConfigError`` for a day before her last period: she would stay pregnant."""
+    if chart.pregnancy.begun and day_text(day) < chart.pregnancy.begun.isoformat():
+        hint = "compare the dates in `p2pmed chart show --json`"
+        raise ConfigError("the record has it on a later day than this end", hint=hint)
 
 
 def _named(items: Sequence[Item], words: str, same: Callable[[Item], str]) -> list[Item]:

@@ -88,7 +88,7 @@ async def _judged(site: Site, patient: bytes, typed: Mapping[str, str]) -> Judge
     unit = unit_for(medicine, dose, choice(Unit, typed["unit"]) if typed["unit"] else None)
     once = micrograms_in(dose, unit, strength_of(medicine)) if dose else None
     times = whole_number(typed["times"] or "1", "times")
-    order = Order(medicine=medicine, daily=once * times if once and times else None)
+    order = Order(medicine=medicine, daily=once * times if once and times else None, once=once)
     return await site.node.medicines.screen(patient, order)
 
 

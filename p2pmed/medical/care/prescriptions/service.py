@@ -441,7 +441,7 @@ class Prescriptions:
                 hint="leave it out, and any pharmacy may fill it",
             )
         prescribed = await self._prescribed(patient, wanted, spelled(dose) if dose else "")
-        order = Order(medicine=wanted.medicine, daily=_daily(prescribed))
+        order = _order(prescribed, is_new=True)
         judged = await self._node.medicines.screen(patient, order)
         whole, checked = judged.whole, judged.shared
         accepted(whole, because, second)  # the prescriber answers for closed findings too
@@ -634,7 +634,7 @@ class Prescriptions:
         if patient is None:
             gap = (f"allergies recorded since it was prescribed. {ASK}",)
             return [], gap if is_ours(self._desk, found) else ()
-        order = Order(medicine=said.medicine, daily=_daily(said), is_new=False)
+        order = _order(said, is_new=False)
         return unanswered(said, await self._node.medicines.screen(patient, order)), ()
 
     def _loose(
@@ -675,11 +675,13 @@ class Prescriptions:
         await take_back(self._node, found, given)
 
 
-def _daily(said: Prescribed) -> Fraction | None:
-    """Micrograms on a day on which it is taken, if the prescription says."""
+def _order(said: Prescribed, *, is_new: bool) -> Order:
+    """A prescription for the gate, with its dose in micrograms if it says that."""
     strength = strength_of(said.medicine)
     one = strength.in_one(said.unit) if strength else None
-    return exact(said.dose, "dose") * said.times * one if said.dose and one else None
+    once = exact(said.dose, "dose") * one if said.dose and one else None
+    daily = None if once is None else once * said.times
+    return Order(medicine=said.medicine, daily=daily, once=once, is_new=is_new)
 
 
 def _fitting(unchecked: Sequence[str]) -> tuple[str, ...]:

@@ -18,6 +18,7 @@ from p2pmed.medical.supply.medicines.alike import plainly, share_a_word
 from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, Taken
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
+from p2pmed.medical.supply.medicines.wishes import read_dose
 from p2pmed.values import Discreet, replace
 
 NEAR_WEEKS: Final = 4
@@ -44,6 +45,8 @@ class Order(Discreet, kw_only=True):
     medicine: str
     daily: Fraction | None
     """Micrograms on a day on which it is taken; ``None`` if the dose does not say."""
+    once: Fraction | None = None
+    """Micrograms at one time."""
     ingredients: tuple[str, ...] = ()
     """Codes and further names by which the tables may know it."""
     is_new: bool = True
@@ -102,15 +105,9 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     if not starter.antigens().isdisjoint(each.code for each in own):
         found.append(Finding(level=Level.NOTE, text=ON_THE_CARD))
     others = [(taken, tuple(_found_in(taken.words, tables))) for taken in known.taken]
-    for taken, same in others:
-        if taken.never:
-            continue
-        theirs, ours = ({each.code for each in some} for some in (same, own))
-        if theirs & ours:
-            found.append(_twice(taken, asks=order.is_new or theirs != ours))
-        found += _together(own, same)
+    found += [*_beside(order, own, others), *_too_young(own, known)]
     checks = ["the same medicine twice", "interactions"]
-    dose, lacking = _dose(order, own, known)
+    dose, lacking = _dose(order, own, known, [taken for taken, same in others if same == own])
     if not known.asked:
         unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
     elif not uncompared:
@@ -134,6 +131,28 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     if unconfirmed:
         unchecked.append(f"the table of {', '.join(unconfirmed)} is confirmed by nobody")
     return Checked(found=_gravest_first(found), checked=tuple(checks), unchecked=tuple(unchecked))
+
+
+def _beside(
+    order: Order, own: Sequence[Substance], others: Iterable[tuple[Taken, Sequence[Substance]]]
+) -> Iterator[Finding]:
+    """The same medicine twice, and interactions."""
+    for taken, same in others:
+        if taken.never:
+            continue
+        theirs, ours = ({each.code for each in some} for some in (same, own))
+        if theirs & ours:
+            yield _twice(taken, asks=order.is_new or theirs != ours)
+        yield from _together(own, same)
+
+
+def _too_young(own: Sequence[Substance], known: Known) -> Iterator[Finding]:
+    for each in own:
+        months = starter.caution_of(each).months_from
+        if known.months is not None and known.months < months:
+            age = f"{months // 12} years" if months > 12 else f"{months} month{'s' * (months > 1)}"
+            text = f"{each.code} is not usually given under {age} of age."
+            yield Finding(level=Level.ASK, text=text)
 
 
 def _of_vaccine(order: Order, known: Known, found: list[Finding], unchecked: list[str]) -> Checked:
@@ -309,21 +328,73 @@ def _together(own: Sequence[Substance], others: Sequence[Substance]) -> Iterator
     yield from found.values()
 
 
-def _dose(order: Order, own: Sequence[Substance], known: Known) -> tuple[list[Finding], str]:
-    """What speaks against the dose, and why it is not checked in full; empty if it is."""
+def _dose(
+    order: Order, own: Sequence[Substance], known: Known, same: Sequence[Taken]
+) -> tuple[list[Finding], str]:
+    """What speaks against the dose, and why it is not checked in full; empty if it is.
+
+    ``same`` is what the patient has of this substance already.
+    """
     rows = [row for each in own for row in each.doses]
-    if not rows or order.daily is None or len(own) != 1:
+    if not rows or len(own) != 1:
         return [], NO_TABLE
+    at_once = _at_once(order.once, own[0], known)
+    if order.daily is None:
+        return at_once, NO_TABLE
     again, fitting = _weigh_first(known), [row for row in rows if _fits(row, known)]
     # A slip of the decimal point shows by an old weight too.
-    found = [finding for row in fitting for finding in _beyond(row, order.daily, known)]
+    found = [*_beyond(fitting, order.daily, known)]
+    found += [each for each in at_once if all(each.level > other.level for other in found)]
+    more = _on_top(order, same)
+    if not found and (added := sum(daily for _, daily in more if daily)):
+        found += _in_all(fitting, order.daily + added, known, [name for name, _ in more])
     if again:
         return [again, *found], NO_WEIGHT
     if known.months is None and any(row.months_from or row.months_to for row in rows):
         return found, "the age is not known"
     if known.weight is None and any(row.most_kg_day for row in fitting):
         return found, NO_WEIGHT
-    return found, "" if any(row.most_day or row.most_kg_day for row in fitting) else NO_TABLE
+    if not any(row.most_day or row.most_kg_day for row in fitting):
+        return found, NO_TABLE
+    unsaid = ", ".join(name for name, daily in more if daily is None)
+    return found, f"together with {unsaid[:120]}" if unsaid else ""
+
+
+def _on_top(order: Order, same: Sequence[Taken]) -> list[tuple[str, Fraction | None]]:
+    """Names and micrograms a day of what is given in the same step, and of other strengths that
+    are still in the house. More of the same strength is a refill.
+    """
+    found = [(each.words[0], each.daily) for each in same if each.is_beside]
+    for each in (each for each in same if each.days and not each.never):
+        strength, daily = read_dose(each.line)
+        if strength is None or all(strength != read_dose(name)[0] for name in order.words):
+            found.append((each.words[0], daily))
+    return found
+
+
+def _in_all(
+    rows: Sequence[Dose], daily: Fraction, known: Known, names: Sequence[str]
+) -> list[Finding]:
+    """A question only: the one may be meant in place of the other."""
+    most = _most(rows, known)
+    if most is None or daily <= most:
+        return []
+    text = (
+        f"With {'; '.join(names)[:120]} it comes to {_round(daily / 1_000)} mg a day."
+        f" The most{_for_whom(known)} is {_round(most / 1_000)} mg."
+    )
+    return [Finding(level=Level.ASK, text=text)]
+
+
+def _at_once(once: Fraction | None, substance: Substance, known: Known) -> list[Finding]:
+    """A day's most, taken at one time, is too much."""
+    caution = starter.caution_of(substance)
+    if once is None or not caution.once_mg:
+        return []
+    most = Fraction(caution.once_mg * 1_000)
+    if known.weight and caution.once_mg_kg and known.age.may_be(0, CHILD_MONTHS):
+        most = min(most, caution.once_mg_kg * known.weight.value)
+    return [*_over(once, most, "at one time", known)]
 
 
 def _weigh_first(known: Known) -> Finding | None:
@@ -347,25 +418,35 @@ def _fits(row: Dose, known: Known) -> bool:
     return by_age and row.grams_from <= grams < (row.grams_to or grams + 1)
 
 
-def _beyond(row: Dose, daily: Fraction, known: Known) -> Iterator[Finding]:
-    """More than the most of a day, or less than half of the least."""
-    kilograms = known.weight.value / 1_000 if known.weight else None
-    limits = [Fraction(row.most_day)] if row.most_day else []
-    limits += [row.most_kg_day * kilograms] if row.most_kg_day and kilograms else []
-    who = f" for {_round(kilograms)} kg" if kilograms else ""
-    amount = f"{_round(daily / 1_000)} mg a day"
-    if limits and daily > min(limits):
-        most = min(limits)
-        if daily >= 2 * most:
-            text = f"{amount} is {_round(daily / most)} times the most{who}."
-            yield Finding(level=Level.STOP, text=f"{text} Look at the decimal point.")
-        else:
-            text = f"{amount} is more than the most{who}: {_round(most / 1_000)} mg."
-            yield Finding(level=Level.ASK, text=text)
-    if row.least_kg_day and kilograms and daily * 2 < row.least_kg_day * kilograms:
-        least = _round(row.least_kg_day * kilograms / 1_000)
-        text = f"{amount} is less than half of the least{who}: {least} mg."
+def _most(rows: Sequence[Dose], known: Known) -> Fraction | None:
+    """The lowest limit of a day, in micrograms."""
+    limits = [Fraction(row.most_day) for row in rows]
+    limits += [row.most_kg_day * known.weight.value / 1_000 for row in rows] if known.weight else []
+    return min(filter(None, limits), default=None)
+
+
+def _for_whom(known: Known) -> str:
+    return f" for {_round(known.weight.value / 1_000)} kg" if known.weight else ""
+
+
+def _over(much: Fraction, most: Fraction | None, when: str, known: Known) -> Iterator[Finding]:
+    amount, who = f"{_round(much / 1_000)} mg {when}", _for_whom(known)
+    if most and much >= 2 * most:
+        text = f"{amount} is {_round(much / most)} times the most{who}."
+        yield Finding(level=Level.STOP, text=f"{text} Look at the decimal point.")
+    elif most and much > most:
+        text = f"{amount} is more than the most{who}: {_round(most / 1_000)} mg."
         yield Finding(level=Level.ASK, text=text)
+
+
+def _beyond(rows: Sequence[Dose], daily: Fraction, known: Known) -> Iterator[Finding]:
+    """More than the most of a day, or less than half of the least."""
+    yield from _over(daily, _most(rows, known), "a day", known)
+    grams = known.weight.value if known.weight else Fraction(0)
+    least = max((row.least_kg_day for row in rows), default=0) * grams / 1_000
+    if daily * 2 < least:
+        text = f"{_round(daily / 1_000)} mg a day is less than half of the least{_for_whom(known)}"
+        yield Finding(level=Level.ASK, text=f"{text}: {_round(least / 1_000)} mg.")
 
 
 def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
@@ -375,6 +456,8 @@ def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
     rows = [(each, row) for each in own for row in each.unborn]
     found = []
     for each, row in rows:
+        if known.pregnant and 0 < starter.caution_of(each).weeks_to <= (known.weeks or 0):
+            continue
         weeks = f" from week {row.weeks_from} on" if row.weeks_from else ""
         asked = "" if known.pregnant else "Could the patient be pregnant? "
         text = f"{each.code} can harm an unborn child{weeks}. {asked}{row.instead}".strip()
@@ -383,7 +466,7 @@ def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
             near = known.weeks + NEAR_WEEKS >= row.weeks_from
             level = min(level, Level.ASK if near else Level.NOTE)
         found.append(Finding(level=level, text=text))
-    return found or None
+    return found if rows else None
 
 
 def _kidneys(own: Sequence[Substance], known: Known) -> list[Finding]:

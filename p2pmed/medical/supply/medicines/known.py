@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summar
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
+from p2pmed.medical.patient.chart.medicines import dose_text
 from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.values import Discreet
 
@@ -64,6 +65,12 @@ class Taken(Discreet, kw_only=True):
     """How long what is in the house still lasts; ``None`` if nobody knows."""
     never: bool = False
     """It is an order *not* to give it."""
+    line: str = ""
+    """Its name and dose as they were written."""
+    is_beside: bool = False
+    """It is being given in the same step."""
+    daily: Fraction | None = None
+    """Micrograms a day, of one that is being given."""
 
 
 class Measured(Discreet, kw_only=True):
@@ -205,6 +212,7 @@ def _taken(item: Item, today: date) -> Taken:
     return Taken(
         words=tuple(filter(None, (concept_text(concept) or item.name, *codes_in(concept)))),
         days=left if left > 0 else None,
+        line=", ".join(filter(None, (concept_text(concept), dose_text(item.resource)))),
         never=item.resource.get("doNotPerform") is True,
     )
 

@@ -2,7 +2,7 @@
 
 Rule: an overseer's row counts before the place's own, and that before the starter set's. A stock
 item or a product that no row stands for is on the list too, by its name. A typed name means a row
-only if nothing but the form is left out: another strength is another medicine.
+only if nothing but the form or a unit is left out: another strength is another medicine.
 """
 
 from __future__ import annotations
@@ -171,7 +171,13 @@ def meant(rows: Iterable[Medicine], text: str) -> list[Medicine]:
     """The rows that a code or a name can mean."""
     rows, bare, whole = list(rows), _bare(text), " ".join(text.casefold().split())
     exact = [row for row in rows if whole in (row.code.casefold(), row.name.casefold())]
-    return exact or [row for row in rows if bare and bare in map(_bare_name, names_of(row))]
+    found = exact or [row for row in rows if bare and bare in map(_bare_name, names_of(row))]
+    if found or not bare[-1:].isdecimal():
+        return found
+    # "Amoxicillin 125": without the unit of its strength, only if one row alone fits.
+    begins = tuple(bare + unit for unit in ("mg", "mcg", "g", "iu"))
+    found = [row for row in rows if any(_bare_name(e).startswith(begins) for e in names_of(row))]
+    return found if len(found) == 1 else []
 
 
 def fitting(rows: Iterable[Medicine], text: str) -> list[Medicine]:

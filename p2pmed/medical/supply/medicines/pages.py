@@ -45,6 +45,7 @@ def add_medicine_pages(site: Site) -> None:
             "starter": site.node.medicines.starter(),
             "medicines": starter.medicines(),
             "substances": starter.substances().values(),
+            "cautions": {code: starter.caution_of(e) for code, e in starter.substances().items()},
             "illnesses": starter.illnesses(),
             "schedule": site.node.vaccines.shipped,
             "limits": read_limits(who()).limits,

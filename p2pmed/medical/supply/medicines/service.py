@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date
+from fractions import Fraction
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Denied, P2pmedError
@@ -48,7 +49,7 @@ from p2pmed.medical.supply.medicines.checks import Checked, Finding, Order, bars
 from p2pmed.medical.supply.medicines.gate import Giving, Judged, for_others, is_delicate
 from p2pmed.medical.supply.medicines.known import Known, Taken, known_of
 from p2pmed.medical.supply.medicines.ordering import loose_orders
-from p2pmed.medical.supply.medicines.quantities import Unit, unit_in
+from p2pmed.medical.supply.medicines.quantities import Unit, unit_for, unit_in
 from p2pmed.medical.supply.medicines.rules import (
     Adopted,
     Medicine,
@@ -389,9 +390,10 @@ class Medicines:
         for wish in wishes:
             one, order = self._planned(wish)
             lots, of_lots, gaps = self.lots_for(one, day, source)
-            whole, shared = self._checked(order, known, of_lots + self._of_clock(day), gaps)
+            more = [*of_lots, *_of_parts(one), *self._of_clock(day)]
+            whole, shared = self._checked(order, known, more, gaps)
             found.append(replace(one, asked=wish, whole=whole, shared=shared, lots=lots))
-            taken = Taken(words=order.words, days=None)
+            taken = Taken(words=order.words, days=None, is_beside=True, daily=order.daily)
             whole_known, open_known = (replace(e, taken=(*e.taken, taken)) for e in known)
             is_open = not is_delicate(one.text, {"resourceType": "MedicationDispense"})
             known = whole_known, open_known if is_open else known[1]
@@ -435,14 +437,17 @@ class Medicines:
         if is_line:
             read = read_line(replace(wish, medicine=typed))
             row = self.row_of(read.medicine, unit_in(typed))
-        unit = row.unit if row else unit_in(typed) or Unit.TABLET
+        unit = row.unit if row else unit_for(typed, "", None)
         amounts = amounts_of(read, unit, listing.strength_in(row, read.medicine))
         if is_line and row is not None and not wish.quantity and not counts_in(typed, unit):
             amounts = replace(amounts, quantity=0)
+        is_short = not is_line and typed[-1:].isdecimal()
         nothing = Checked(found=(), checked=(), unchecked=())
         judged = Judged(
             wish=replace(read, lot=typed_code(read.lot)),
-            text=row.name if row and typed.casefold() == row.code.casefold() else typed,
+            text=row.name
+            if row and (is_short or typed.casefold() == row.code.casefold())
+            else typed,
             is_typed=is_line and read != replace(wish, medicine=typed),
             row=row,
             unit=unit,
@@ -452,7 +457,11 @@ class Medicines:
         )
         known_as = (row.name, *row.ingredients) if row else ()
         return judged, Order(
-            medicine=judged.text, daily=amounts.daily, ingredients=known_as, is_new=False
+            medicine=judged.text,
+            daily=amounts.daily,
+            once=amounts.once,
+            ingredients=known_as,
+            is_new=False,
         )
 
     def lots_for(
@@ -463,7 +472,7 @@ class Medicines:
         """
         source, amounts = source or self.loose.store, one.amounts
         if one.row is None or not (one.wish.lot or one.row.code in self.loose.lying(source)):
-            return (), [], (NO_LOT,)
+            return (), [], (self._why_no_lot(one, source),)
         lots, found = self.loose.pick(
             one.row.code,
             amounts.quantity,
@@ -473,6 +482,16 @@ class Medicines:
             days=amounts.days,
         )
         return lots, found, () if amounts.quantity else (NO_COUNT,)
+
+    def _why_no_lot(self, one: Judged, source: End) -> str:
+        """A name without its strength means no row, though lots of that substance may lie here."""
+        if one.row is None and listing.strength_in(None, one.wish.medicine) is None:
+            codes = {each.code for each in named_in(one.text, starter.substances())}
+            lying = self.loose.lying(source)
+            rows = self.rows().values() if codes and lying else ()
+            if names := [e.name for e in rows if e.code in lying and codes == {*e.ingredients}]:
+                return f"stock, recall and expiry: is it {' or '.join(names)[:120]}? Name it so"
+        return NO_LOT
 
     def _of_clock(self, day: date) -> list[Finding]:
         """Ages, weeks and expiry rest on the day, so a doubt of today's date is a question."""
@@ -669,6 +688,15 @@ class Medicines:
     async def _adopt(self, parts: Mapping[StarterPart, str]) -> Receipt:
         said = tuple(Adopted(part, starter.content_of(part), by) for part, by in parts.items())
         return await self._node.desk.submit(built(lambda: StarterAdopt(parts=said)))
+
+
+def _of_parts(one: Judged) -> list[Finding]:
+    """A dose in milligrams that a tablet or a measuring cup cannot give."""
+    if one.amounts.odd is None:
+        return []
+    much = one.unit.many(Fraction(round(one.amounts.odd * 100), 100))
+    text = f"One dose comes to {much}, which nobody can measure. Write how much the patient takes."
+    return [Finding(level=Level.ASK, text=text)]
 
 
 def _told(judged: Judged) -> MedicineCheck:

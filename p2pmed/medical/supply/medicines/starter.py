@@ -61,6 +61,19 @@ class Illness(Value, kw_only=True):
     """By language."""
 
 
+class Caution(Value, kw_only=True):
+    """Limits of a substance that a published table has no column for; 0 says nothing."""
+
+    once_mg: int = 0
+    """The most at one time."""
+    once_mg_kg: int = 0
+    """The same for each kilogram of a child."""
+    months_from: int = 0
+    """A younger patient does not usually get it."""
+    weeks_to: int = 0
+    """From this week of a pregnancy on, its warning no longer holds."""
+
+
 @cache
 def _table(path: str) -> Mapping[str, Any]:
     text = files("p2pmed.medical").joinpath(*path.split("/")).read_text("utf-8")
@@ -114,6 +127,13 @@ def substances(by: str = "") -> Mapping[str, Substance]:
     }
     found = {each.code: each for each in read_table(table).substances}
     return {code: _with_wider_groups(each, found) for code, each in found.items()}
+
+
+def caution_of(substance: Substance) -> Caution:
+    """A row that somebody has published takes only the limits for one dose from here."""
+    said = _table(_FILES[StarterPart.MEDICINES])["cautions"].get(substance.code, {})
+    is_ours = substance.source == source_of(StarterPart.MEDICINES)
+    return Caution(**{k: v for k, v in said.items() if is_ours or k.startswith("once")})
 
 
 @cache

@@ -20,6 +20,8 @@ from p2pmed.medical.supply.medicines.quantities import (
     exact,
     in_units,
     micrograms_in,
+    strength_of,
+    unit_in,
 )
 from p2pmed.values import Discreet, replace
 
@@ -131,6 +133,15 @@ def _dose(number: str, unit: str | None) -> str:
     return number if is_piece else f"{number} {unit}"
 
 
+def read_dose(line: str) -> tuple[Strength | None, Fraction | None]:
+    """The strength in a typed line and its micrograms a day, as far as it says them."""
+    with suppress(ConfigError):
+        read = read_line(Wish(medicine=line))
+        strength = strength_of(read.medicine)
+        return strength, amounts_of(read, unit_in(line) or Unit.TABLET, strength).daily
+    return None, None
+
+
 class Amounts(Discreet, kw_only=True):
     """What a wish comes to; 0 or ``None`` where it does not say."""
 
@@ -138,24 +149,32 @@ class Amounts(Discreet, kw_only=True):
     """Units at one time."""
     daily: Fraction | None = None
     """Micrograms a day."""
+    once: Fraction | None = None
+    """Micrograms at one time."""
+    odd: Fraction | None = None
+    """Units at one time, in place of ``dose``, if nobody can divide or measure them so."""
     quantity: int = 0
     days: int = 0
 
 
 def amounts_of(wish: Wish, unit: Unit, strength: Strength | None) -> Amounts:
     """Of a wish whose line was read, for a medicine that is counted in ``unit``."""
-    dose = daily = None
+    dose = once = odd = None
+    with suppress(ConfigError):
+        once = micrograms_in(wish.dose, unit, strength) if wish.dose else None
     if wish.dose and wish.times:
         with suppress(ConfigError):
-            mass = micrograms_in(wish.dose, unit, strength)
-            daily = mass * wish.times if mass else None
-        with suppress(ConfigError):
             dose = in_units(wish.dose, unit, strength)
+        one = strength.in_one(unit) if strength else None
+        if once and one and not dose and unit in (Unit.TABLET, Unit.CAPSULE, Unit.ML):
+            odd = once / one
     # Of an inhaler or a tube, a dose is no whole piece.
-    a_day = dose * wish.times if dose and unit is not Unit.PIECE else 0
+    a_day = (dose or odd or 0) * wish.times if unit is not Unit.PIECE else 0
     return Amounts(
         dose=dose,
-        daily=daily,
+        daily=once * wish.times if once and wish.times else None,
+        once=once,
+        odd=odd,
         quantity=wish.quantity or ceil(a_day * wish.days),
         days=wish.days or (int(wish.quantity // a_day) if a_day else 0),
     )

@@ -133,3 +133,15 @@ async def test_the_page_ends_each_of_them(clinic):
     twin = (await node.patients.receive(family="Bo", birth_date=born)).patient
     await clinic.post(f"{path}/end", how="birth", day=born, child=twin.hex()[:12])
     assert [each.patient for each in (await node.charts.read(twin)).relatives] == [mother]
+
+
+async def test_no_end_is_dated_before_the_last_period(opened_at):
+    """It would be called ended while the chart goes on counting her weeks."""
+    node = await opened_at("clinic")
+    mother, day = await woman(node), node.desk.days.this_day()
+    await node.visits.record(mother, last_period=day - 238)
+    with pytest.raises(ConfigError, match="later day"):
+        await node.episodes.birth(mother, day - 365)
+    with pytest.raises(ConfigError, match="later day"):
+        await node.episodes.loss(mother, day - 365, Loss.MISCARRIAGE)
+    assert len(node.patients.known()) == 1
