@@ -29,3 +29,5 @@ class Born(Written, Discreet, kw_only=True):
     child: bytes
     """The newborn's pseudonym."""
     name: str
+    danger: tuple[str, ...] = ()
+    """Why the child stands first among those who wait."""

@@ -6,7 +6,7 @@ An end is written only if the chart, read with it, no longer has what it ends.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Annotated, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.functions.asked import Day, Patient, When
@@ -19,6 +19,7 @@ from p2pmed.medical.care.episodes.answers import Born, EpisodeEnded
 from p2pmed.medical.care.episodes.resources import Loss
 from p2pmed.medical.care.prescriptions.fhir import REQUEST, SYSTEM
 from p2pmed.medical.care.prescriptions.sheet import number_of
+from p2pmed.medical.care.visits.danger import find_danger
 from p2pmed.medical.care.visits.numbers import read_numbers
 from p2pmed.medical.care.visits.resources import About, numbers
 from p2pmed.medical.clinic_time import local_time, today
@@ -36,6 +37,9 @@ from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+NEWBORN_DAYS: Final = 28
+"""So long a weight at birth that is a danger sign puts the child on the waiting list."""
 
 Named: TypeAlias = Annotated[str, Says(help="its name in `chart show`, or words of it", limit=400)]
 Why: TypeAlias = Annotated[str, Says(help="in your own words", limit=400)]
@@ -146,7 +150,12 @@ class Episodes:
         for _, raw in numbers(About(patient=newborn, visit="", at=born), weighed):
             own.add(raw)
         await own.write()
-        return Born(receipt=(await hers.write())[0], child=newborn, name=name)
+        receipt = (await hers.write())[0]
+        is_new = node.desk.days.this_day() - day < NEWBORN_DAYS
+        danger = find_danger((), weighed, months=0).words if is_new else ()
+        if danger:
+            await node.visits.arrive(newborn, signs=danger)
+        return Born(receipt=receipt, child=newborn, name=name, danger=danger)
 
     @act(example="3f2a 2027-03-04 miscarriage", words=words.ended)
     async def loss(self, mother: Patient, day: Day, how: Loss) -> EpisodeEnded:

@@ -27,5 +27,6 @@ def ended(answer: Mapping[str, Any]) -> list[str]:
 def born(answer: Mapping[str, Any]) -> list[str]:
     """Who was born."""
     return [
-        say("the pregnancy has ended; the child is {0} {1}", answer["child"][:8], answer["name"])
+        say("the pregnancy has ended; the child is {0} {1}", answer["child"][:8], answer["name"]),
+        *(say("{0}: {1}", say("See first"), each) for each in answer["danger"]),
     ]

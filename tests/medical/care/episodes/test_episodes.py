@@ -145,3 +145,15 @@ async def test_no_end_is_dated_before_the_last_period(opened_at):
     with pytest.raises(ConfigError, match="later day"):
         await node.episodes.loss(mother, day - 365, Loss.MISCARRIAGE)
     assert len(node.patients.known()) == 1
+
+
+async def test_a_newborn_under_two_kilograms_is_seen_first(opened_at):
+    """By its birth or by a visit; a heavier twin and a birth of last year do not wait."""
+    node = await opened_at("clinic")
+    mother, day = await woman(node), node.desk.days.this_day()
+    await node.episodes.birth(mother, day - 400, name="Old", weight="1400 g")
+    heavy = await node.episodes.birth(mother, day - 1, name="Bo", weight="2100 g")
+    small = await node.episodes.birth(mother, day - 1, name="Mo", weight="1400 g")
+    assert (heavy.danger, small.danger) == ((), ("Weight 1.4 kg",))
+    assert [each.patient for each in (await node.visits.today()).waiting] == [small.child]
+    assert (await node.visits.record(heavy.child, weight="1.9", sure=True)).danger.level == "first"

@@ -71,6 +71,13 @@ async def test_the_very_young_are_asked_about(mu: Any) -> None:
     assert not await against(mu, child, "Ibuprofen 200 mg", "1/2", 3)
 
 
+async def test_a_light_teenager_gets_no_adults_maximum(mu: Any) -> None:
+    """Four grams of paracetamol are 143 mg/kg at 28 kg."""
+    light = await weighed(mu, 14 * 365, "28")
+    assert "2100 mg" in await against(mu, light, "Paracetamol 500 mg", "2", 4)
+    assert not await against(mu, light, "Paracetamol 500 mg", "1", 4)
+
+
 async def test_deworming_is_asked_about_only_early_in_a_pregnancy(mu: Any) -> None:
     """The warning names the first three months."""
     for weeks, asks in ((10, True), (34, False)):
