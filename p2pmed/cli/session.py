@@ -20,7 +20,6 @@ from p2pmed.cli.parsing import machine_words
 from p2pmed.errors import ConfigError, InUse
 from p2pmed.functions.columns import answer_lines, field_lines, lines_in, verdict_lines
 from p2pmed.sentences import say
-from p2pmed.storage.files import open_passphrase
 from p2pmed.storage.given import read_given
 from p2pmed.wire.saved_text import saved_text
 
@@ -125,6 +124,8 @@ def passphrase_of(parsed: argparse.Namespace, *, confirm: bool = False, person: 
 
     The prompt names the ``person``, or the folder, whose passphrase it is.
     """
+    from p2pmed.storage.files import open_passphrase  # loads SQLite, which asking does not need
+
     if getattr(parsed, "home", None) and not confirm and (open_ := open_passphrase(parsed.home)):
         return open_
     if getattr(parsed, "passphrase_file", None):

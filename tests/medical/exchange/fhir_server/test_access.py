@@ -159,7 +159,7 @@ async def test_what_two_corrected_apart_says_so_until_one_is_taken_back() -> Non
         assert conflict in (await store.history("Observation", name))[0].raw
         writing = Writing(one, store, Searching(one, store))
         further = {**said, "id": name, "status": "final", "note": [{"text": "weighed again"}]}
-        given = await writing.update("Observation", name, json.dumps(further).encode(), "x")
+        given, _ = await writing.update("Observation", name, json.dumps(further).encode(), "x")
         assert conflict in given.raw
         for each in made:
             if not record_row(one.state(), each.id).superseded_by:
