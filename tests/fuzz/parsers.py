@@ -30,6 +30,7 @@ from p2pmed.medical.care.visits import numbers, privacy, typed_words
 from p2pmed.medical.care.visits.resources import problem
 from p2pmed.medical.exchange.epcis import asking, documents, rules
 from p2pmed.medical.exchange.fhir_server.calls import read_parameters
+from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
 from p2pmed.medical.fhir.json import gunzip_bounded
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest import changes, patching, subscribing
@@ -237,6 +238,36 @@ def _patch(n: int) -> bytes:
     return json.dumps([*steps, {"op": "test", "path": "/status", "value": "final"}]).encode()
 
 
+def _operation(kind: str, path: str, **more: Mapping[str, Any]) -> dict[str, Any]:
+    parts = {"type": {"valueCode": kind}, "path": {"valueString": path}, **more}
+    return {"name": "operation", "part": [{"name": name, **each} for name, each in parts.items()]}
+
+
+def _path_patch(n: int) -> bytes:
+    """Each step makes longer the list that the next one looks through."""
+    part = {"part": [{"name": "code", "valueCodeableConcept": {"text": "Rhythm"}}]}
+    steps = (
+        _operation("add", "Observation", name={"valueString": "component"}, value=part),
+        _operation("delete", "Observation.component.where(code.text = 'none')"),
+    )
+    return _json(resourceType="Parameters", parameter=[steps[at % 2] for at in range(n)])
+
+
+_PATH_STEPS: Final = (
+    _operation("replace", "Observation.status", value={"valueCode": "amended"}),
+    _operation("replace", "component[0].value.ofType(Quantity).value", value={"valueDecimal": 7}),
+    _operation("insert", "code.coding", index={"valueInteger": 1}, value={"valueCoding": {}}),
+    _operation("move", "component", source={"valueInteger": 1}, destination={"valueInteger": 0}),
+    _operation("delete", "component.where(code.text.startsWith('P')).last().extension('urn:a')"),
+    _operation("delete", "Observation.component.first()"),
+)
+
+
+def _path_patched(raw: bytes) -> object:
+    patch = _values(raw)
+    return is_path_patch(patch) and path_patched(json.loads(observation(2)), patch)
+
+
 def _subscription(n: int) -> bytes:
     channel = {"type": "rest-hook", "endpoint": "http://127.0.0.1:9/", "header": ["A: b"] * n}
     wish = {"status": "requested", "reason": "lab", "criteria": "Observation?code=8867-4"}
@@ -316,6 +347,12 @@ PARSERS: Final[Mapping[str, Parser]] = {
     "FHIR file": Parser(read_document, lambda n: bundle(n, "collection"), 16 * MIB),
     "FHIR patch": Parser(
         lambda raw: patching.patched(json.loads(observation(1)), _values(raw)), _patch, MIB
+    ),
+    "FHIRPath patch": Parser(
+        _path_patched,
+        _path_patch,
+        MIB,
+        samples=tuple(_json(resourceType="Parameters", parameter=[each]) for each in _PATH_STEPS),
     ),
     "FHIR parameters": Parser(
         read_parameters,
