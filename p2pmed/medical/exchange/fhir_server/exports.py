@@ -23,6 +23,7 @@ from p2pmed.medical.fhir.rest.given import instant
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.rest.tables import record
+from p2pmed.node.staff_roles import require
 from p2pmed.values import Mutable, field
 
 if TYPE_CHECKING:
@@ -132,6 +133,7 @@ class Exports:
         index = self._store.index
         for at in range(0, len(found), OPENED_AT_ONCE):
             with self._node.sessions.acting(asked.person):
+                require(self._node.sessions, "export.fhir")  # the role may have ended meanwhile
                 rows = await self._store.rows(index.table.names(found[at : at + OPENED_AT_ONCE]))
                 given = await self._store.open(rows, found=False)
             if not self._node.tokens.holds(asked.reader):  # broken off: never taken for whole

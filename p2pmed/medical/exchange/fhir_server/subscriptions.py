@@ -2,7 +2,8 @@
 
 Rule of this file: each subscription searches what arrives in the name of its person, while that
 person has the node unlocked, and catches up afterwards, also after the node was started again.
-It ends with its token. Implements ``spec/fhir-rest.md``, clause 25.
+It ends with its token, and is silent while its person has no role that reads records.
+Implements ``spec/fhir-rest.md``, clause 25.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from p2pmed.medical.fhir.rest.parameters import parameters
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.subscribing import Wanted, as_resource, read_subscription
 from p2pmed.medical.record.records import first_version
+from p2pmed.node.staff_roles import CARE, require_role
 from p2pmed.values import Mutable, field, replace
 from p2pmed.web.kept import Kept, Lasting
 
@@ -260,6 +262,7 @@ class Subscriptions:
         written = self._written(subscription.frontier, ends)
         try:
             with self._node.sessions.acting(subscription.person):
+                require_role(self._node.sessions, CARE)  # it may have been taken away since
                 names = await self._matching(subscription.wanted, written) if written else []
         except P2pmedError as error:  # it is caught up with, such as when its person unlocks
             log.info("a subscription was not looked at: %s", type(error).__name__)
