@@ -391,7 +391,9 @@ class Node(MedicalServices):
             if isinstance(draft.body, Wire):
                 check_fields(draft.body)
         signed = tuple(self._signed(draft) for draft in drafts)
-        local = naming_program(signed, noting(self, signed, local))
+        local = noting(self, signed, local)
+        if self.sessions.is_attended:  # background work is no program's reading
+            local = naming_program(signed, local)
         reply = await self.inner.ask(lambda request: node_events.Submit(request, signed, local))
         return [Receipt(self, entry) for entry in reply.entries]
 

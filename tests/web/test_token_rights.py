@@ -12,9 +12,11 @@ import pytest
 
 from p2pmed.errors import Denied, Locked
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.record.consent import Purpose
 from p2pmed.node import tokens
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
+from p2pmed.node.staff_roles import StaffRole, keep_roles
 from p2pmed.web.kept import Kept, Lasting
 from p2pmed.web.server import serve_http
 
@@ -158,3 +160,63 @@ async def test_the_audit_names_everybody_who_saw_a_patient(served: Any) -> None:
         ("Front desk", "", ""),
         ("Dr Aye", "lab", "Front desk"),
     }
+
+
+async def register(node: Any, family: str = "Htun") -> bytes:
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(family=family),))
+    return bytes((await node.patients.register(who))[0])
+
+
+def readers(node: Any, patient: bytes) -> set[tuple[str, str]]:
+    """People and programs whom the audit names, for whatever purpose."""
+    told = node.reads.told(node.reads.of(patient)).reads
+    return {(each.name, each.program) for each in told} - {("", "")}
+
+
+async def test_a_subscription_is_silent_once_its_person_reads_no_records(served: Any) -> None:
+    """A colleague's, which is looked at after it, is told of the same patient."""
+    node, client = served
+    streams = []
+    for name, staff in (("lab", "Dr Aye"), ("other", "")):
+        own = by(node.tokens.create(name, staff=staff).secret)
+        async with client.post("/fhir/Subscription", json=WANTED, headers=own) as answer:
+            path = f"/fhir/Subscription/{(await answer.json(content_type=None))['id']}/$events"
+        streams.append(await client.get(path, headers=own | {"Accept": "text/event-stream"}))
+    keep_roles(node.sessions.folder, "Dr Aye", [StaffRole.STOREKEEPER])
+    patient = (await register(node)).hex().encode()
+    async with asyncio.timeout(60):
+        await streams[1].content.readuntil(patient)
+        node.tokens.revoke("lab")
+        assert patient not in await streams[0].read()
+    streams[1].close()
+
+
+async def test_upkeep_names_neither_the_person_nor_the_program_that_set_it_off(served: Any) -> None:
+    """On a page it names no patient either: a prescription may follow."""
+    node, _ = served
+    patient = await register(node)
+    token = node.tokens.create("lab", staff="Dr Aye").token
+    node.reads._own_since += 1_000  # as after a restart
+    with node.tokens.using(token):
+        await node.timelines.of(patient, purpose=Purpose.UPKEEP)
+        named = len(list(node.desk.logs.about(patient)))
+        with node.reads.unnamed():
+            await node.timelines.of(patient, purpose=Purpose.UPKEEP)
+    assert len(node.reads.of(patient)) >= 2
+    assert readers(node, patient) == set()
+    assert len(list(node.desk.logs.about(patient))) == named
+
+
+async def test_a_count_of_one_patients_diagnoses_is_a_reading(served: Any) -> None:
+    """A count of everybody's is none, and makes nobody the reader of what the index took in."""
+    node, client = served
+    ill, other = await register(node), await register(node, "Wang")
+    for each in (ill, other):
+        await node.visits.record(each, diagnoses=["Malaria (B54)"])
+    own = by(node.tokens.create("lab", staff="Dr Aye").secret)
+    for asked, total in (("", 2), (f"&patient={ill.hex()}", 1)):
+        assert readers(node, ill) == set()
+        path = f"/fhir/Condition?code=B54&_summary=count{asked}"
+        async with client.get(path, headers=own) as answer:
+            assert (await answer.json(content_type=None))["total"] == total
+    assert (readers(node, ill), readers(node, other)) == ({("Dr Aye", "lab")}, set())

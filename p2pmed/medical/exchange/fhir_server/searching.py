@@ -44,6 +44,9 @@ OPEN_MAX: Final = 64
 INCLUDED_MAX: Final = 1_000
 ROUNDS_MAX: Final = 3
 """Of ``_include:iterate``."""
+AUDITED_MAX: Final = 100
+"""Matches that are audited of a count about certain patients."""
+WHO: Final = ("_id", "identifier", "name", "family", "given", "phonetic", "phone", "telecom")
 BUSY: Final = 503
 PAGE: Final = "_page"
 AT: Final = "_at"
@@ -118,6 +121,9 @@ class Searching:
         total = None if found is None else len(found)
         if found is None and (search.total or _is_count(search)):
             total = table.count(question)
+        if _is_count(search) and _singles_out(search):  # "1" tells the diagnosis, so it is audited
+            counted = table.page(question, 0, AUDITED_MAX) if found is None else found[:AUDITED_MAX]
+            await self._store.open(await self._store.rows(table.names(counted or ())))
         opened = Open(
             reader=reader,
             search=search,
@@ -272,6 +278,14 @@ class Searching:
 def _is_count(search: Search) -> bool:
     """Whether nothing but the number of matches is asked for."""
     return search.summary == "count" or not search.count
+
+
+def _singles_out(search: Search) -> bool:
+    """Whether a search says whose records it means, by an id or by who they are."""
+    names = {each.parameter.name for each in search.conditions}
+    if search.type == PATIENT:
+        return not names.isdisjoint(WHO)
+    return not names.isdisjoint(("_id", "patient", "subject", "encounter", "identifier"))
 
 
 def _over() -> RestError:

@@ -129,7 +129,8 @@ class Audit:
         with self._batch(entries) as batch:
             told = self._not_recent(batch) if purpose is Purpose.UPKEEP else batch
             apart = told
-            if purpose is Purpose.UPKEEP and len(told) > 1:  # one transaction for all of them
+            # One transaction for all of them; and no pseudonym beside what names nobody.
+            if purpose is Purpose.UPKEEP and (len(told) > 1 or _is_unnamed()):
                 apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
             drafts = [
                 *self._search_drafts(told, apart, purpose),
@@ -150,7 +151,9 @@ class Audit:
         finally:
             _UNNAMED.reset(token)
 
-    def unnamed_drafts(self, patient: bytes, records: Sequence[bytes]) -> list[Draft]:
+    def unnamed_drafts(
+        self, patient: bytes, records: Sequence[bytes], purpose: Purpose = Purpose.TREATMENT
+    ) -> list[Draft]:
         """Within ``unnamed``: the draft audit entries for reading ``records`` that have their own
         keys.
 
@@ -161,7 +164,7 @@ class Audit:
         for category in (Category.GENERAL, Category.MEDICATION):
             if next(open_keys(self._node, patient, category), None) is not None:
                 batch = {patient: [(category, record) for record in records]}
-                return list(self._search_drafts(batch, {}, Purpose.TREATMENT))
+                return list(self._search_drafts(batch, {}, purpose))
         return []
 
     def _not_recent(self, batch: Batch) -> Batch:
@@ -260,8 +263,11 @@ class Audit:
         gate = self._node.opener.gate
         token = gate.announce(name for rows in batch.values() for _, name in rows)
         try:
-            for at in range(0, len(drafts), AT_ONCE):
-                await self._node.submit_drafts(drafts[at : at + AT_ONCE])
+            # Upkeep shows nothing to the person whose request set it off.
+            is_upkeep = bool(drafts) and all(map(_is_upkeep, drafts))
+            with self._node.sessions.unattended() if is_upkeep else contextlib.nullcontext():
+                for at in range(0, len(drafts), AT_ONCE):
+                    await self._node.submit_drafts(drafts[at : at + AT_ONCE])
             gate.stored(token)  # durable: a submission returns when it is
             yield
         finally:
@@ -478,6 +484,10 @@ class Audit:
             count=body.count,
             records=records,
         )
+
+
+def _is_upkeep(draft: Draft) -> bool:
+    return isinstance(draft.body, AuditRead | AuditSearch) and draft.body.purpose == Purpose.UPKEEP
 
 
 def _is_unnamed() -> bool:

@@ -156,7 +156,10 @@ class Closing:
                     )
                 )
             await asyncio.sleep(0)
-        return Exposed(tuple(found))
+        # The answer tells whose secret of which kind each is: that is a reading.
+        shown = filter(None, (self._node.find(each.record) for each in found))
+        async with self._node.reads.searched(shown):
+            return Exposed(tuple(found))
 
     def is_closed(self, record: bytes) -> bool:
         """Whether a record that this device can read is in a confidential category."""

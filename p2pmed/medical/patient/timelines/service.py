@@ -145,7 +145,8 @@ class Timelines:
         ]
         for name in names:
             own = [e for e in entries if story.packs.get(e.id, e.envelope.subject) == name]
-            results = await self.apart.open(name, own)
+            with self._node.sessions.unattended() if purpose is Purpose.UPKEEP else nullcontext():
+                results = await self.apart.open(name, own)
             story.returned.update((result.id, result) for result in results)
         own_keys = (entry for entry in entries if entry.kind not in self.apart.kinds)
         reads = self._node.reads

@@ -158,11 +158,13 @@ class Islands:
         if not rows:
             return
         state = self._node.state()
-        drafts = self._node.reads.unnamed_drafts(patient, [name for _, name in rows]) or [
+        purpose = Purpose.TREATMENT if self._node.sessions.is_attended else Purpose.UPKEEP
+        names = [name for _, name in rows]
+        drafts = self._node.reads.unnamed_drafts(patient, names, purpose) or [
             Draft(
                 body=make_read(
                     rows[at : at + READS_MAX],
-                    purpose=Purpose.TREATMENT.value,
+                    purpose=purpose.value,
                     grants=under,
                     patient=patient,
                     patient_key=patient_keys(state, patient)[-1].patient_key,
