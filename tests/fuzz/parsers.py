@@ -31,7 +31,7 @@ from p2pmed.medical.care.visits.resources import problem
 from p2pmed.medical.exchange.epcis import asking, documents, rules
 from p2pmed.medical.exchange.fhir_server.calls import read_parameters
 from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
-from p2pmed.medical.fhir.json import gunzip_bounded
+from p2pmed.medical.fhir.json import gunzip_bounded, parse
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest import changes, patching, subscribing
 from p2pmed.medical.fhir.rest.asking import pairs_of, read_search_asked
@@ -264,8 +264,8 @@ _PATH_STEPS: Final = (
 
 
 def _path_patched(raw: bytes) -> object:
-    patch = _values(raw)
-    return is_path_patch(patch) and path_patched(json.loads(observation(2)), patch)
+    patch = parse(raw, "document")
+    return is_path_patch(patch) and path_patched(parse(observation(2), "Observation"), patch)
 
 
 def _subscription(n: int) -> bytes:
