@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
@@ -103,3 +104,35 @@ async def test_booking_and_prescribing_name_no_patient(opened_at: Any, meet: Any
     assert len(north.patients.entries(patient)) == named
     assert len(north.reads.of(patient)) > told
     assert any("Other places" in each for each in booked.check)
+
+
+async def test_secret_letters_and_answers_stay_with_the_device_that_asked(
+    opened_at: Any, meet: Any
+) -> None:
+    """Also a secret in the answer to an open letter; its facility's other device sees it closed."""
+    clinic, second = await opened_at("clinic"), await opened_at("second")
+    north = await opened_at("north", place="shan/north")
+    await meet(clinic, second, north)
+    await clinic.consent.renew()
+    who = Demographics(patient=clinic.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
+    patient, _ = await clinic.patients.register(who)
+    closed = (await clinic.referrals.send(patient, "shan/north", reason="B20")).receipt.id
+    sent = (await clinic.referrals.send(patient, "shan/north", reason="Cough")).receipt.id
+    asked = await clinic.consultations.ask(patient, north.keys.box_public, "What is this rash?")
+    await meet(clinic, second, north)
+    await north.referrals.accept(sent)
+    for text in ("Syphilis", "Eczema"):
+        await north.consultations.reply(asked.id, f"{text} it is")
+        found = {"resourceType": "Condition", "code": {"text": f"{text} found"}}
+        subject = {"reference": f"Patient/{patient.hex()}"}
+        await north.referrals.return_result(sent, json.dumps(found | {"subject": subject}).encode())
+    await meet(clinic, second, north)
+    for node, told in ((clinic, 2), (north, 2), (second, 0)):
+        text = await read(node, patient)
+        assert (text.count("Syphilis it") + text.count("Syphilis found")) == told
+        assert "Eczema it" in text
+        assert "Eczema found" in text
+    assert sum(each.resource is None for each in await second.timelines.of(patient)) >= 2
+    assert (await second.referrals.letter(sent)).reason == "Cough"
+    with pytest.raises(Denied):
+        await second.referrals.letter(closed)

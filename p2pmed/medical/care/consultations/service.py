@@ -51,6 +51,7 @@ from p2pmed.medical.care.consultations.rules import (
 )
 from p2pmed.medical.care.consultations.teaching import without_identifiers
 from p2pmed.medical.care.consultations.words import listed
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import (
     Islands,
     is_of_this_place,
@@ -345,9 +346,9 @@ class Consultations:
         await self._island.announce(patient, here, under=(consult,))
         if here is not own:
             self._refuse_stranger(patient, consult)  # it may have been closed meanwhile
-        return [opened for at in here if (opened := self._opened(at, case)) is not None]
+        return list(filter(None, (self._opened(at, case, entry.author) for at in here)))
 
-    def _opened(self, entry: Entry, case: CaseKeys) -> Answered | None:
+    def _opened(self, entry: Entry, case: CaseKeys, asker: bytes) -> Answered | None:
         body = self._node.body(entry)
         if not isinstance(body, ConsultReply):
             return None
@@ -355,6 +356,9 @@ class Consultations:
             opened = self._island.open(entry, body.sealed, case.key)
             reply = codec.decode(opened.resource, Reply, limit=RECORD_BYTES_MAX)
         except (Denied, DecodeError, LocalProtocolError):
+            return None
+        words = "; ".join([reply.words, *(each.name for each in reply.attachments)])
+        if self._island.withholds(entry, asker, lambda: hints_at(words)):
             return None
         return Answered(id=entry.id, author=entry.author, reply=reply)
 

@@ -78,8 +78,9 @@ from p2pmed.medical.record.case_keys import (
     wrap_case,
 )
 from p2pmed.medical.record.consent import grants
-from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.patients import PatientRegister
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAdd, RecordAmend
 from p2pmed.medical.record.referrals import (
     REFERRAL_PURPOSE,
@@ -115,6 +116,11 @@ class Referral(Discreet, kw_only=True):
 def _referral(desk: Desk, text: str) -> bytes:
     known = (key[16:] for key, _ in REFERRALS.scan(desk.state()))
     return find_one(known, text, "referral", "see `p2pmed refer list`")
+
+
+def _secret_of(raw: bytes) -> Category | None:
+    category = read_resource(raw).category
+    return category if category in SENSITIVE else None
 
 
 def _window(desk: Desk, text: str) -> tuple[str, int]:
@@ -252,7 +258,7 @@ class Referrals:
             if self._has_ended(each):
                 here = [at for at in here if is_of_this_place(self._node.desk, at.author)]
             await self._island.announce(patient, here, under=(each.id,))
-            found += [opened for at in here if (opened := self._returned(at, case)) is not None]
+            found += filter(None, (self._returned(at, case, each.row.author) for at in here))
         return found
 
     def _has_ended(self, referral: Referral) -> bool:
@@ -262,13 +268,15 @@ class Referrals:
             return False
         return bool(row.closed or (row.until and self._node.opener.now_ms() >= row.until))
 
-    def _returned(self, entry: Entry, case: CaseKeys) -> Result | None:
+    def _returned(self, entry: Entry, case: CaseKeys, sender: bytes) -> Result | None:
         body = self._node.body(entry)
         if not isinstance(body, ResultReturn):
             return None
         try:
             opened = self._island.open(entry, body.sealed, case.key)
             resource = reread_resource(opened.resource)
+            if self._island.withholds(entry, sender, lambda: _secret_of(opened.resource)):
+                return None
         except (Denied, DecodeError, LocalProtocolError, InvalidTransaction):
             return None
         return Result(

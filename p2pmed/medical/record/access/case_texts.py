@@ -17,6 +17,7 @@ from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.case_keys import CaseKeys, open_case
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.facilities import current_facility_key
@@ -124,6 +125,17 @@ class Islands:
         """Whether a case names a secret, or brings a closed record along."""
         kept = (self._node.patients.category_of(self._node.find(each)) for each in records)
         return bool(hints_at(words)) or not SENSITIVE.isdisjoint(kept)
+
+    def withholds(self, answer: Entry, asker: bytes, secret: Callable[[], Category | None]) -> bool:
+        """Whether an answer names a ``secret`` that this colleague of the ``asker`` may not read.
+
+        The key of an open case went to all the facility's devices before the answer was known.
+        """
+        node, desk = self._node, self._node.desk
+        is_colleague = asker != node.key and is_of_this_place(desk, asker)
+        if not is_colleague or is_of_this_place(desk, answer.author) or not (found := secret()):
+            return False
+        return next(open_keys(node, answer.envelope.subject, found), None) is None
 
     def seal(self, content: bytes, *, kind: str, key: CategoryKey, patient: bytes) -> SealedDraft:
         """``content`` under the case's key, for a transaction of this device."""
