@@ -16,6 +16,7 @@ from p2pmed.medical.oversight.reports.answers import Register, Report, Totals
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, Told, add_room, told_of
 
+PATIENCE_S: Final = 5.0
 CHART_PERIODS: Final = 12
 LINES_AT_ONCE: Final = 100
 
@@ -30,7 +31,7 @@ def add_reports(site: Site) -> None:
     async def report(request: web.Request) -> dict[str, Any]:
         if not site.node.reports.treats:
             raise web.HTTPSeeOther("/totals")
-        found = await site.node.reports.show(request.query.get("period", ""))
+        found = await site.node.reports.show(request.query.get("period", ""), patience_s=PATIENCE_S)
         notes = words.cautions(plain(found))
         return {"report": found, "notes": notes, "seen": tally.mark(found), **choices()}
 
@@ -41,7 +42,7 @@ def add_reports(site: Site) -> None:
         row = rows[_number(query["row"], len(rows))] if "row" in query else None
         part = query.get("part", "")
         cell = f"{row.row}:{part}".rstrip(":") if row else ""
-        found = await reports.register(span.name, cell=cell)
+        found = await reports.register(span.name, cell=cell, patience_s=PATIENCE_S)
         if "as" in query:
             return _file(found, "register", query["as"])
         count = None if "all" in query else LINES_AT_ONCE

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
 AT_ONCE: Final = 16
 """People who are counted before other tasks get their turn."""
-PATIENCE_S: Final = 5.0
 HIDDEN: Final = "***"
 """Stands in a register for a closed entry: a register is printed, and lies about."""
 _FACT: Final = msgspec.msgpack.Decoder(Fact)
@@ -33,10 +32,10 @@ _PERSON: Final = msgspec.msgpack.Decoder(Person)
 _OF_PERSON: Final = "FROM registration CROSS JOIN {} USING (patient) WHERE person = ?"
 
 
-async def not_counted(node: Records, period: Period) -> NotCounted:
+async def not_counted(node: Records, period: Period, patience_s: float | None) -> NotCounted:
     """Bring the view up to date, and say what it lacks."""
     await node.catch_up()
-    unread = await node.views.refresh(FACTS, patience_s=PATIENCE_S)
+    unread = await node.views.refresh(FACTS, patience_s=patience_s)
     since, until = _begins_ms(node, period, 0), _begins_ms(node, period, 1)
     sql = """SELECT count(DISTINCT record) FROM report_fact
         WHERE here = 1 AND day = 0 AND written_ms >= ?"""

@@ -63,6 +63,8 @@ When: TypeAlias = Annotated[
     str, Says(help="a month as 2027-03, a week as 2027W9; else the last month", limit=10)
 ]
 File: TypeAlias = Annotated[Path, Says(help="ends in .csv or .xlsx", form="new", find=local_path)]
+Patience: TypeAlias = Annotated[float | None, Says(hidden=True)]
+"""How long a page waits for records that are still being read; ``None``: until all are."""
 IdTable: TypeAlias = Annotated[
     str, Says(help="the ministry's ids", form="table", sheet=dhis2.IDS, limit=500_000)
 ]
@@ -146,10 +148,13 @@ class Reports:
         if not self._node.desk.reads_records():
             raise Denied(say("this needs one of these roles: {0}", "nurse, prescriber"))
 
-    async def _count(self, period: Period, definition: ReportDefine) -> tuple[Report, Sums]:
+    async def _count(
+        self, period: Period, definition: ReportDefine, patience_s: float | None = None
+    ) -> tuple[Report, Sums]:
         self._must_read_records()
         node, vaccines = self._node, self._vaccines
-        gaps, cells = await reading.not_counted(node, period), tally.zeros(definition)
+        gaps = await reading.not_counted(node, period, patience_s)
+        cells = tally.zeros(definition)
         async for history in reading.histories(node, period, definition.lines):
             for cell, _ in tally.counted(definition, period, history, vaccines):
                 cells[cell] = (cells[cell] or 0) + 1
@@ -203,9 +208,9 @@ class Reports:
         return open_sums(row.report, self._node.desk.secrets(), self._node.network, place)
 
     @act(example="2027-03", words=words.report)
-    async def show(self, period: When = "") -> Report:
+    async def show(self, period: When = "", *, patience_s: Patience = None) -> Report:
         """This facility's report, and what has changed since it was signed."""
-        return (await self._count(*self.period(period)))[0]
+        return (await self._count(*self.period(period), patience_s))[0]
 
     @act(example="2027-03 --cell malaria", words=words.register)
     async def register(
@@ -213,13 +218,14 @@ class Reports:
         period: When = "",
         *,
         cell: Annotated[str, Says(help="only the visits behind this number", limit=80)] = "",
+        patience_s: Patience = None,
     ) -> Register:
         """The outpatient register: a line for each visit."""
         self._must_read_records()
         node, vaccines, (span, definition) = self._node, self._vaccines, self.period(period)
         if cell and cell not in tally.zeros(definition):
             raise ConfigError(say("{0}: {1} cannot be {2}", span.name, "cell", repr(cell)))
-        gaps, found = await reading.not_counted(node, span), []
+        gaps, found = await reading.not_counted(node, span, patience_s), []
         async for history in reading.histories(node, span, definition.lines):
             counted = tally.counted(definition, span, history, vaccines)
             for event in (

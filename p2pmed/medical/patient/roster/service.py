@@ -107,17 +107,17 @@ class Roster:
     async def _read(
         self, table: str, how: Reading, report: Progress, *, writes: bool
     ) -> RosterRead:
-        node, pairs = self._node, (each.partition("=") for each in how.get("columns", ()))
+        node, pairs = self._node, (each.partition("=") for each in how.get("columns") or ())
         chosen = {field.strip(): head.strip() for field, _, head in pairs}
         sheets = await asyncio.to_thread(lines.read_sheets, table, chosen)
-        sexes, day = lines.sexes_of(sheets, how.get("sexes", "")), how.get("ages_on")
+        sexes, day = lines.sexes_of(sheets, how.get("sexes") or ""), how.get("ages_on")
         days = node.desk.days.calendar, today(node), None if day is None else EPOCH + timedelta(day)
         if days[2] and days[2] > days[1]:
             raise ConfigError(say("say on which day the ages held"))
         await node.catch_up()
         await node.views.refresh(lines.MARKS)
         await node.search.read_names()
-        found, earlier, different = list[RosterLine](), _Earlier(), set(how.get("different", ()))
+        found, earlier, different = list[RosterLine](), _Earlier(), set(how.get("different") or ())
         for where, row in sheets.lines:
             line = RosterLine(line=where, state="new", name=lines.name_in(row))
             try:

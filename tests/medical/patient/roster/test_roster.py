@@ -104,3 +104,9 @@ async def test_the_page_registers_what_it_has_shown(clinic, monkeypatch):
     monkeypatch.setattr(pages, "WAIT_S", None)
     assert "registered: 3" in await clinic.get("/roster")
     assert "Wang Mei" in await clinic.get("/roster/patients.csv")
+
+
+async def test_a_command_needs_only_the_file(opened_at, ask):
+    """All that says how it is read may be left out."""
+    answer = await ask(await opened_at("Mu"), "roster.add", table="name,born\nAna,1990\n")
+    assert answer["counts"] == {"registered": 1}
