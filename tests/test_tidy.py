@@ -112,6 +112,7 @@ def package_of(path: Path) -> str:
 
 
 HANDED = {
+    "p2pmed.medical.oversight.reports.dhis2": "it asks a ministry's server for the service",
     "p2pmed.medical.patient.attachments.fragments": "it is handed the engine of files",
     "p2pmed.medical.patient.attachments.streams": "it is handed a shelf of files",
     "p2pmed.medical.patient.search.index_table": "it is handed logs and a disk",

@@ -129,9 +129,7 @@ async def _asked(
         ),
     ]
     results += await _chart_and_gate(node, patient, floor.body_ms * LONG_LIFE + floor.unwrap_ms)
-    await node.views.refresh(FACTS)
-    months = [partial(node.reports.show, f"2020-{month:02}") for month in range(2, 7)]
-    results += await _timed(node, "a month's report", months, limit=floor.body_ms, goal=1_000)
+    results += await _month(node, floor.body_ms)
     summary = getattr(node, "summaries", None)
     if summary is not None:
         results += await _timed(
@@ -142,6 +140,13 @@ async def _asked(
             goal=300,
         )
     return results
+
+
+async def _month(node: Node, least: float) -> list[Result]:
+    """Monthly reports, once their view is built."""
+    await node.views.refresh(FACTS)
+    months = [partial(node.reports.show, f"2020-{month:02}") for month in range(2, 7)]
+    return await _timed(node, "a month's report", months, limit=least, goal=1_000)
 
 
 async def _chart_and_gate(node: Node, patient: bytes, least: float) -> list[Result]:
