@@ -31,7 +31,7 @@ from collections.abc import Sequence
 from errno import ENOSPC
 from typing import Final
 
-from p2pmed.sentences import Sentence, error_text, say
+from p2pmed.sentences import error_text, say
 
 __all__ = [
     "CommandFailed",
@@ -70,7 +70,7 @@ class P2pmedError(Exception):
     def __init__(self, message: str, *, hint: str = "", patients: Sequence[bytes] = ()) -> None:
         super().__init__(str(message))
         self.sentence = error_text(message)
-        self.hint = error_text(hint) if isinstance(hint, Sentence) else hint
+        self.hint = error_text(hint)
         self.patients = patients
 
     @property

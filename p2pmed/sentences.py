@@ -127,7 +127,10 @@ def error_text(text: str) -> str:
 def to_parts(text: object) -> Any:
     """A sentence as JSON: a list of its template and its values. Other text stays a string."""
     if isinstance(text, ErrorText):
-        return to_parts(text.values[0])
+        inner = to_parts(text.values[0])
+        return [inner] if isinstance(inner, str) else inner  # words of ours, and no typed value
+    if isinstance(text, _Counted):
+        return [text.english if text.values[0] == 1 else text.several, str(text.values[0])]
     if isinstance(text, _Joined):
         return [text.english.join(f"{{{n}}}" for n in range(len(text.values))), *_parts(text)]
     if type(text) is Sentence and (text.values or text.english == text):

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from functools import cache
 from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeGuard
 
 from p2pmed.cli import DESCRIPTION, OTHERS, START
 from p2pmed.cli.table import read_names
@@ -23,7 +23,7 @@ from p2pmed.kinds.reasons import Rejection
 from p2pmed.medical import kinds
 from p2pmed.medical.care.prescriptions.service import OTHER_UNIT
 from p2pmed.medical.patient.cards.words import scanned
-from p2pmed.medical.supply.medicines.checks import ASK, DIED, ON_THE_CARD
+from p2pmed.medical.supply.medicines.checks import ASK, COMPARE, DIED, ON_THE_CARD
 from p2pmed.medical.supply.medicines.fhir import WARNED
 from p2pmed.medical.supply.medicines.gate import ASK_OTHERS, CONSIDERED
 from p2pmed.medical.supply.medicines.service import NO_COUNT, NO_LOT
@@ -39,6 +39,8 @@ TELLING = (
     *("/stockbook/moving.py", "/prescriptions/sentences.py", "/medical/clinic_time.py"),
 )
 """Files whose functions return sentences."""
+WARNING = ("/medicines/checks.py", "/medicines/booking.py", "/doubts.py")
+"""Files whose sentences are collected as warnings, and so not as answers."""
 OURS = re.compile(r"\b(?:[A-Z]\w*Error|Denied|Locked|InvalidTransaction|FieldFault)\b")
 PROGRAMS = frozenset({"KeyError", "RuntimeError", "TypeError", "ValueError", "NotImplementedError"})
 """What people never read."""
@@ -85,7 +87,12 @@ def _said_in(tree: ast.Module, *, is_telling: bool) -> Iterator[ast.expr]:
     }
     for each in ast.walk(tree):
         for said in _told(each, is_telling):
-            yield named.get(said.id, said) if isinstance(said, ast.Name) else said
+            for one in (said.body, said.orelse) if isinstance(said, ast.IfExp) else (said,):
+                yield named.get(one.id, one) if isinstance(one, ast.Name) else one
+
+
+def _has_values(said: ast.AST) -> TypeGuard[ast.expr]:
+    return isinstance(said, ast.JoinedStr) or _is_say(said)
 
 
 def _is_say(said: ast.AST) -> bool:
@@ -146,7 +153,7 @@ def answers() -> Iterator[str | tuple[str, str]]:
     """What answers say (``p2pmed/sentences.py``); a pair where a number decides."""
     for path in sorted(PACKAGE.rglob("*.py")):
         text = path.read_text(encoding="utf-8")
-        if "from p2pmed.sentences import" not in text:
+        if "from p2pmed.sentences import" not in text or path.as_posix().endswith(WARNING):
             continue
         tree = ast.parse(text)
         raised = {part for said in _said_in(tree, is_telling=False) for part in ast.walk(said)}
@@ -211,7 +218,7 @@ def warnings() -> Iterator[str]:
     yield "{0}: no table of medicines is published here"
     files = ("medicines/checks.py", "medicines/booking.py", "stockbook/keeping.py")
     trees = (ast.parse((PACKAGE / "medical/supply" / name).read_text("utf-8")) for name in files)
-    told = [each for tree in trees for each in ast.walk(tree) if isinstance(each, ast.JoinedStr)]
+    told = [each for tree in trees for each in ast.walk(tree) if _has_values(each)]
     texts = [ASK, ASK_OTHERS, CONSIDERED, "Weigh the child first.", DIED, ON_THE_CARD, WARNED]
     texts += [
         NO_LOT,
@@ -219,6 +226,8 @@ def warnings() -> Iterator[str]:
         OTHER_UNIT,
         "The book has too few. Count them.",
         "DO NOT GIVE IT ALONE",
+        "Look at the decimal point.",
+        COMPARE,
     ]
     texts += ["pregnancy: nobody has asked. Could the patient be pregnant?"]
     texts += filter(None, map(_sentence, told))

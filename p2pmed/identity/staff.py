@@ -160,7 +160,7 @@ def _opened(way: _Way, spelled: Iterable[str], pepper: bytes, person: bytes, by_
         key = _key(words, way, pepper, _label(by_pin, person))
         with contextlib.suppress(DecodeError):
             return sealing.open_sealed(key, way.sealed[:24], way.sealed[24:], person)
-    raise Locked(say("wrong {0}", "PIN" if by_pin else "passphrase"))
+    raise Locked("wrong PIN" if by_pin else "wrong passphrase")
 
 
 def with_words(

@@ -27,14 +27,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.hardening import slept_s
-from p2pmed.errors import ConfigError, Locked, counted
+from p2pmed.errors import ConfigError, Locked
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.recovery import were_told
-from p2pmed.sentences import say, sentence_of
+from p2pmed.sentences import say, say_count, sentence_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -393,7 +393,7 @@ class Sessions:
         except Locked as locked:
             if by_pin:
                 raise Locked(
-                    sentence_of(locked), hint=say("{0} left", counted(left, "try", "tries"))
+                    sentence_of(locked), hint=say("{0} left", say_count(left, "try", "tries"))
                 ) from None
             raise
         files.forget_tries(home, file.person)

@@ -5,8 +5,9 @@ that is marked ``fuzzy`` was translated by a machine, and nobody has confirmed i
 names a value has numbered blanks there, ``{0}``: what stands in them stays as it is, but for names
 that are ours, as a vaccine's or a role's.
 
-An error carries its template and values, and is looked up by the template. Only finished text, such
-as a line that a record has stored, is matched against templates; never against an error's.
+An error and its hint carry their templates and values, and are only looked up, by ``error``.
+``told`` also matches finished English against templates. It has to: records keep warnings, slips
+and certificates as English text, those of earlier versions too, and cannot be rewritten.
 """
 
 from __future__ import annotations
@@ -45,6 +46,8 @@ ERROR: Final = "error"
 """The flag of templates that only errors use."""
 BLANK: Final = re.compile(r"\\{\d\\}")
 """As ``re.escape`` spells it."""
+NUMBERED: Final = re.compile(r"\{\d\}")
+SENTENCE_END: Final = re.compile(r"(?<=[.?;]) ")
 LINE: Final = re.compile(r'(?:(msg\w+)(?:\[(\d)\])? )?(".*")')
 """Of a catalogue: what is said, or how it goes on."""
 
@@ -54,6 +57,7 @@ class _Words(gettext.GNUTranslations):
 
     def _parse(self, fp: Any) -> None:
         self.confirmed, self.sentences = set[str](), list[str]()
+        self.singulars: dict[str, str] = {}
         self._catalog: dict[str | tuple[str, int], str] = {}
         for flags, entry in _entries(fp.read()):
             english = entry["msgid", 0]
@@ -63,6 +67,8 @@ class _Words(gettext.GNUTranslations):
                 continue
             if "fuzzy" not in flags:
                 self.confirmed.add(english)
+            if ("msgid_plural", 0) in entry:
+                self.singulars |= dict.fromkeys((english, entry["msgid_plural", 0]), english)
             if ("msgctxt", 0) in entry:
                 english = f"{entry['msgctxt', 0]}\x04{english}"
             elif "{0}" in english and ERROR not in flags:
@@ -102,21 +108,20 @@ class Catalogue:
         self.confirmed: frozenset[str] = frozenset()
         """Sentences that a person has confirmed."""
         self._sentences: tuple[str, ...] = ()
+        self._singulars: dict[str, str] = {}
         path = LOCALE / code / "LC_MESSAGES" / "p2pmed.po"
         if path.exists():
             with path.open(encoding="utf-8") as file:
                 self.words = read = _Words(file)  # type: ignore[arg-type]
             self.confirmed = frozenset(read.confirmed)
             self._sentences = tuple(read.sentences)
+            self._singulars = read.singulars
 
     def error(self, text: str) -> str:
         """Translate an error's message or hint by the template that it carries."""
         text = from_parts(to_parts(text))  # templates and plain values only
-        if not isinstance(text, Sentence):
-            return self.told(text)
-        if not text.values:
-            return self.sentence(text)
-        template = self._template(text.english)
+        if not isinstance(text, Sentence) or not text.values:
+            return self._template(str(text))
         values = [
             self.error(each) if isinstance(each, Sentence) else self._named(each)
             for each in text.values
@@ -124,17 +129,50 @@ class Catalogue:
         if text.english.startswith("{0}: ") and not isinstance(text.values[0], Sentence):
             values[0] = self._called(text.values[0])
         if text.english.endswith(f": {{{len(values) - 1}}}") and values[-1] == text.values[-1]:
-            # After a colon an error may quote a stored line, or the warnings about a medicine.
-            values[-1] = self.told(values[-1]) if " " in values[-1] else values[-1]
-        return template.format(*values)
+            # After a colon may stand a fixed sentence of ours, such as a refusal's meaning.
+            values[-1] = self._template(values[-1]) if " " in values[-1] else values[-1]
+        if len(values) == 1 and text.values[0].isdecimal() and (counted := self._counted(text)):
+            return counted
+        return self._template(text.english).format(*values)
+
+    def _counted(self, text: Sentence) -> str:
+        """What ``say_count`` made, such as ``2 patients``; empty for any other sentence."""
+        if (one := self._singulars.get(text.english)) is None:
+            return ""
+        return self.sentences(one, text.english, int(text.values[0])).format(*text.values)
 
     def _template(self, english: str) -> str:
-        """An error's template in this language; the name of a field before it is translated too."""
-        for said in (self.words.gettext(english), self.words.pgettext(ANSWER, english)):
-            if said != english:
+        """A template in this language: whole, else by its sentences, else around a field's name."""
+        if (said := self._exactly(english)) != english:
+            return said
+        if len(parts := SENTENCE_END.split(english)) > 1:
+            return " ".join(map(self._template, parts))
+        name, colon, rest = english.rpartition(": ")
+        if not (name and colon and rest):
+            return english
+        if self._exactly(rest) == rest:
+            name, _, rest = english.partition(": ")
+        return f"{self._called(name)}: {self._exactly(rest)}"
+
+    def _exactly(self, english: str) -> str:
+        """Look one template up. Its last mark may differ, and its blanks may begin above 0."""
+        blanks = list(dict.fromkeys(NUMBERED.findall(english)))
+        own = NUMBERED.sub(lambda found: f"{{{blanks.index(found[0])}}}", english)
+        for text in dict.fromkeys((english, own, own.rstrip(".;"))):
+            said = self._entry(text)
+            if said != text and text == english:
                 return said
-        name, colon, rest = english.partition(": ")
-        return f"{self._called(name)}: {self._template(rest)}" if colon and rest else english
+            if said != text:
+                return (
+                    NUMBERED.sub(lambda found: blanks[int(found[0][1:-1])], said) + own[len(text) :]
+                )
+        return english
+
+    def _entry(self, english: str) -> str:
+        said = self.words.gettext(english) if english else ""
+        for context in (ANSWER, FIELD, CHOICE):
+            said = self.words.pgettext(context, english) if said == english else said
+        return said
 
     def told(self, english: str) -> str:
         """Translate finished text of ours; it stays English where nobody has translated it."""

@@ -87,11 +87,16 @@ class Language:
         """A finished sentence, such as an error or how an act is explained."""
         if isinstance(english, BaseException):
             english = sentence_of(english)
-        return self.said(english) if isinstance(english, Sentence) else self.error(str(english))
+        if isinstance(english, Sentence):
+            return self.said(english)
+        return self._for_page(str(english), self._catalogue.told(str(english)))
 
     def error(self, english: str) -> str:
         """An error's message or hint, without the flags that only a terminal needs."""
-        said = FLAG.sub("", self._catalogue.error(english))
+        return self._for_page(english, self._catalogue.error(english))
+
+    def _for_page(self, english: str, translated: str) -> str:
+        said = FLAG.sub("", translated)
         return self._turned(said if said == english else amounts_in(self._words, said))
 
     def asked(self, question: str) -> str:

@@ -14,7 +14,10 @@ from babel.messages.pofile import read_po
 from p2pmed.cli import main
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import find_one
-from p2pmed.sentences import from_parts, say
+from p2pmed.medical.care.prescriptions.questions import accepted
+from p2pmed.medical.supply.medicines.checks import Checked, Finding
+from p2pmed.medical.supply.medicines.tables import Level
+from p2pmed.sentences import from_parts, say, say_count
 from p2pmed.web import catalogues
 from p2pmed.web.control import _failed
 from p2pmed.web.pages import languages
@@ -142,6 +145,26 @@ def test_an_error_is_translated_by_the_sentence_that_it_carries(monkeypatch: Any
         assert french.told(each.sentence) == template.format(0, "ffff")
         assert not re.search("birth|not a", french.told(each.hint))
         assert str(each.with_hint) == f"{error}. birth_date: not a date"
+
+
+def test_no_error_or_hint_reaches_the_matcher(monkeypatch: Any) -> None:
+    """Not an untranslated hint either, nor the warnings that an error quotes."""
+    monkeypatch.delattr(catalogues.Catalogue, "_patterns")
+    french = catalogues.Catalogue("fr")
+    unknown = ConfigError("nobody translated {this}. Nor: this", hint="or this; or that")
+    assert french.told(unknown.with_hint) == unknown.with_hint
+    assert french.told(unknown.hint) == unknown.hint
+    texts = (
+        say("{0}. This contains it.", say("Allergic to {0}", "Save")),
+        say("Lot {0} of {1} is recalled. Is it this one?", "L1", "amox"),
+        say("{0}: {1}", "L1", say_count(2, "patient")),
+    )
+    with pytest.raises(ConfigError) as raised:
+        accepted(Checked(found=tuple(Finding(level=Level.ASK, text=e) for e in texts)), "", ())
+    said = french.told(raised.value.with_hint)
+    assert not re.search("CHECK|Allergic|contains|recalled|this one|something else", said)
+    assert re.search("Save.*L1.*amox.*2 patients", said)
+    assert "patient" not in catalogues.Catalogue("zh").error(texts[2])
 
 
 def test_commands_are_explained_in_the_language_of_the_machine(

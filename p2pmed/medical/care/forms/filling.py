@@ -344,9 +344,9 @@ def _missing(asked: Asked) -> str:
         return "this needs an answer"
     least, most = item.says("questionnaire-minOccurs"), item.says("questionnaire-maxOccurs")
     if item.is_question and asked.answers and least and len(asked.answers) < least:
-        return f"at least {least} answers are needed"
+        return say("at least {0} answers are needed", least)
     if item.is_question and most and len(asked.answers) > most:
-        return f"at most {most} answers"
+        return say("at most {0} answers", most)
     return ""
 
 

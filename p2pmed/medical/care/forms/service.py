@@ -58,7 +58,7 @@ from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import reference
 from p2pmed.medical.supply.medicines.wishes import Wish
-from p2pmed.sentences import joined, say, sentence_of
+from p2pmed.sentences import error_text, joined, say, sentence_of
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -238,7 +238,9 @@ class Forms:
         them where the form says so.
         """
         filled = await self.filled(await self.form(form), answers, patient)
-        faults = [say("{0}: {1}", each.item.link_id, each.fault) for each in filled.faults()]
+        faults = [
+            say("{0}: {1}", each.item.link_id, error_text(each.fault)) for each in filled.faults()
+        ]
         if faults:
             raise ConfigError(joined("; ", faults[:20]), hint="nothing was kept: put these right")
         return await self.keep(filled, patient)

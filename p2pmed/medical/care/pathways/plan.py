@@ -417,7 +417,7 @@ def _amount(quantity: _Quantity) -> tuple[float, int]:
         return _amount(_Quantity(value=quantity.value / IN_A_DAY[unit], code="d"))
     size = UNITS.get(unit)
     if size is None or quantity.value is None or not 0 <= quantity.value <= 10_000:
-        raise ConfigError(f"a time is not understood: {quantity.value} {unit}"[:200])
+        raise ConfigError(say("a time is not understood: {0}", f"{quantity.value} {unit}"[:170]))
     if quantity.value * (size if size >= 0 else -31 * size) > DAYS_MAX:
         raise ConfigError(say("a time is longer than a life: {0} {1}", f"{quantity.value:g}", unit))
     return quantity.value, size

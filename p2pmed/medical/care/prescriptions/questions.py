@@ -17,7 +17,14 @@ from p2pmed.medical.care.prescriptions.finding import Found, place_of
 from p2pmed.medical.care.prescriptions.rules import refused
 from p2pmed.medical.care.prescriptions.substitutes import Substitute
 from p2pmed.medical.supply.medicines.checks import ASK, Checked, Finding, named_in
-from p2pmed.medical.supply.medicines.gate import CONSIDERED, REASON, Against, Judged, sentences
+from p2pmed.medical.supply.medicines.gate import (
+    CONSIDERED,
+    REASON,
+    Against,
+    Judged,
+    quoted,
+    sentences,
+)
 from p2pmed.medical.supply.medicines.listing import tables_at
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.sentences import say
@@ -85,7 +92,7 @@ def accepted(checked: Checked, because: str, second: Sequence[Signer]) -> tuple[
     Raises ``Against`` with all findings if nobody has given one, or if a second person is needed.
     """
     found = sentences(checked.found)
-    told, grave = " ".join(found), any(each.level is Level.STOP for each in checked.found)
+    told, grave = quoted(checked.found), any(each.level is Level.STOP for each in checked.found)
     if found and not because.strip():
         hint = "prescribe something else, or say why it is right (--because)"
         raise Against(say("CHECK FIRST: {0}", told), hint=hint, grave=grave)
@@ -118,7 +125,7 @@ def ask_about_findings(new: Sequence[Finding], because: str) -> bool:
     Raises ``Against`` unless somebody says why it is given all the same. What is grave takes two
     people, so it needs a new prescription.
     """
-    told = " ".join(each.text for each in new)
+    told = quoted(new)
     if any(each.level is Level.STOP for each in new):
         hint = "the prescriber has not answered for this: ask for a new prescription"
         raise Against(say("DO NOT GIVE IT: {0}", told), hint=hint, grave=True)

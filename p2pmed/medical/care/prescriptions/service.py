@@ -92,7 +92,7 @@ from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
 from p2pmed.medical.supply.medicines.checks import ASK, Finding, Order
-from p2pmed.medical.supply.medicines.gate import Against, sentences
+from p2pmed.medical.supply.medicines.gate import Against, quoted
 from p2pmed.medical.supply.medicines.quantities import Unit, exact, spelled, strength_of, unit_for
 from p2pmed.medical.supply.medicines.table_file import SHEET, example, read_table, undefined
 from p2pmed.medical.supply.medicines.tables import substances
@@ -651,7 +651,7 @@ class Prescriptions:
         lots, against = medicines.loose.pick(
             row.code, count, lot=typed_code(lot), source=store, day=day, days=0
         )
-        if told := " ".join(sentences(against)):
+        if told := quoted(against):
             raise Against(say("DO NOT GIVE IT: {0}", told), hint="take another one", grave=True)
         if row.unit is Unit.PIECE is not said.unit:  # bottles, say, for millilitres
             return [], (OTHER_UNIT,)

@@ -35,7 +35,7 @@ class CheckFirst(ConfigError):
     def __init__(self, doubts: Sequence[str]) -> None:
         hint = "if it was given all the same, say why (--because)"
         super().__init__(say("CHECK FIRST: {0}", joined(" ", map(error_text, doubts))), hint=hint)
-        self.doubts = tuple(doubts)
+        self.doubts = tuple(map(str, doubts))
 
 
 def judged(
@@ -68,12 +68,12 @@ def against(
         yield "Td is for children from four years on: it does not protect against whooping cough."
     for each in given_in(child.doses):
         if each.is_ahead and accepts(vaccine, each.products):
-            yield f"A dose of {vaccine.name} is dated {each.day}: ask when it was given."
+            yield say("A dose of {0} is dated {1}: ask when it was given.", vaccine.name, each.day)
     dose, following = judged(vaccines, product, child, day)
     if dose is None:
         return
     if _may_not_fit(vaccines, product, child, day):
-        yield f"No exact birth date: ask whether the age is right for {vaccine.name}."
+        yield say("No exact birth date: ask whether the age is right for {0}.", vaccine.name)
     own = [
         each
         for each in given_in(child.doses)
@@ -83,20 +83,20 @@ def against(
     where = f" at {last.place}" if last and last.place else ""
     match dose.verdict:
         case Verdict.TOO_YOUNG | Verdict.ZERO:
-            yield f"Too young for {vaccine.name}: this dose will not count."
+            yield say("Too young for {0}: this dose will not count.", vaccine.name)
         case Verdict.TOO_SOON if last:
-            yield f"{vaccine.name} was given on {last.day}{where}: too soon."
+            yield say("{0} was given on {1}{2}: too soon.", vaccine.name, last.day, where)
         case Verdict.LIVE:
-            yield f"Another live vaccine was given less than {LIVE_DAYS} days ago."
+            yield say("Another live vaccine was given less than {0} days ago.", LIVE_DAYS)
         case Verdict.EXTRA if last and last.day == day:
-            yield f"{vaccine.name} was given on {day}{where} already."
+            yield say("{0} was given on {1}{2} already.", vaccine.name, day, where)
         case Verdict.EXTRA:
-            yield f"{vaccine.name} is complete: this dose is not needed."
+            yield say("{0} is complete: this dose is not needed.", vaccine.name)
     if following is not None and dose.verdict in TOO_EARLY:
-        yield f"It is possible from {following.earliest}."
+        yield say("It is possible from {0}.", following.earliest)
     if following is not None and following.is_over(day) and following.until is not None:
         last_day = following.until - timedelta(days=1)
-        yield f"{vaccine.name} is given until {last_day} at this age."
+        yield say("{0} is given until {1} at this age.", vaccine.name, last_day)
 
 
 def _may_not_fit(vaccines: Sequence[Vaccine], product: Product, child: Child, day: date) -> bool:

@@ -473,7 +473,7 @@ class Vaccines:
         gate = await self._node.medicines.screen(patient, product.order, day=day, found=own)
         doubts = gate.against
         if doubts and not (because.strip() or happened):
-            raise CheckFirst(doubts)
+            raise CheckFirst([each.text for each in gate.whole.found if each.level > Level.NOTE])
         dose, _ = judged(self.schedule, product, child, day)
         note = " ".join(filter(None, (*sentences(gate.shared.found), because.strip())))
         made = self._made(patient, product, day, lot=lot, site=site, note=note)

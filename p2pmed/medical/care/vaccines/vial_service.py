@@ -48,6 +48,7 @@ from p2pmed.medical.supply.stockbook import (
     shelves,
     which_lot,
 )
+from p2pmed.sentences import error_text, say
 
 OPEN_HOURS: Final = 6
 """For what is in no schedule."""
@@ -179,12 +180,12 @@ class VialDesk:
         if vaccine and item == vaccine.code:
             named += [each.item for each in items(state) if self.vaccine_in(each.item) == vaccine]
         if vaccine and held_by_event(state, vaccine.code, lot, place):
-            yield f"Lot {lot} is held here: somebody fell ill after it."
+            yield error_text(say("Lot {0} is held here: somebody fell ill after it.", lot))
         elif held := next(filter(None, (is_held(desk, each, lot, place) for each in named)), ""):
-            yield f"Lot {lot} is set aside here: {held}."
+            yield error_text(say("Lot {0} is set aside here: {1}.", lot, held))
         last = min(filter(None, (expiry_of(state, each, lot) for each in named)), default=0)
         if last and last < day:
-            yield f"Lot {lot} expired on {day_text(last)}."
+            yield error_text(say("Lot {0} expired on {1}.", lot, day_text(last)))
 
     @act(words=words.vials)
     async def vials(self) -> OpenVials:

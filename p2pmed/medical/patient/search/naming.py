@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import ConfigError, DecodeError, counted
+from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import DIGITS_MIN
 from p2pmed.medical.clinic_time import today
@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.search.names import NAMES, joined, names_in, words_of
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.patients import PATIENTS
-from p2pmed.sentences import say
+from p2pmed.sentences import say, say_count
 from p2pmed.values import Discreet
 from p2pmed.wire.typed_codes import read_digits, read_hex
 
@@ -90,15 +90,12 @@ async def named_patient(node: Records, text: str) -> bytes:
     if found:
         several = [patient.hex()[:12] for patient in found]
         more = ", ..." if len(several) > SHOWN_MAX else ""
+        count, shown = say_count(len(found), "patient"), ", ".join(several[:SHOWN_MAX]) + more
         raise ConfigError(
-            say(
-                "that {0} {1}: {2}{3}",
-                "names" if is_whole else "is part of the name of",
-                counted(len(found), "patient"),
-                ", ".join(several[:SHOWN_MAX]),
-                more,
-            ),
-            hint=say("give the first digits of the one you mean; {0}", HINT),
+            say("that names {0}: {1}", count, shown)
+            if is_whole
+            else say("that is part of the name of {0}: {1}", count, shown),
+            hint=say("give the first digits of the one you mean; {0}", say(HINT)),
             patients=found[:LISTED_MAX],
         )
     if len(digits) < DIGITS_MIN and set(digits) <= HEX:

@@ -134,7 +134,9 @@ class RecallCalls:
             which = {by: name for by, name in which.items() if name.hex().startswith(digits)}
         if not which:
             raise ConfigError(
-                f"this place gave no pack {pack!r} of this lot" + (f" to {who!r}" if who else ""),
+                say("this place gave no pack {0} of this lot to {1}", repr(pack), repr(who))
+                if who
+                else say("this place gave no pack {0} of this lot", repr(pack)),
                 hint="see `p2pmed drugs patients`",
             )
         if (people := len(set(which.values()))) > 1:

@@ -86,8 +86,12 @@ class Shelves:
         expected = len(book) - len(away) + len(back)
         if packs != expected:
             raise ConfigError(
-                f"the ledger has {len(book)} packs of this lot here, and you counted {packs}: "
-                + ("which are missing?" if packs < expected else "which are new?"),
+                say(
+                    "the ledger has {0} packs of this lot here, and you counted {1}: {2}",
+                    len(book),
+                    packs,
+                    say("which are missing?") if packs < expected else say("which are new?"),
+                ),
                 hint="name them with --missing or --found, and say why (--reason); packs that "
                 "nobody has taken in yet are taken in first",
             )

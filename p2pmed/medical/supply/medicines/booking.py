@@ -37,6 +37,7 @@ from p2pmed.medical.supply.stockbook.bodies import AnyLot, Quantity
 from p2pmed.medical.supply.stockbook.keeping import unfit
 from p2pmed.medical.supply.stockbook.patients import had_before, tell_place, told_patient
 from p2pmed.medical.supply.stockbook.rows import COUNTS, goods_key
+from p2pmed.sentences import error_text, say
 from p2pmed.wire import codec
 from p2pmed.wire.codec import OptionalId, Wire
 from p2pmed.world import Space, rows_under
@@ -124,7 +125,7 @@ class LooseGoods:
         good = [name for name in names if not barred[name]]
         level = Level.NOTE if good else Level.STOP
         found = [
-            Finding(level=level, text=f"Lot {name or '-'}. {why}")
+            Finding(level=level, text=say("Lot {0}. {1}", name or "-", error_text(why)))
             for name, why in barred.items()
             if why
         ]
@@ -132,12 +133,12 @@ class LooseGoods:
         for name in taken:
             left, last = there.get(name, (0, NEVER))
             if name in good and last < day + days - 1:
-                text = f"Lot {name or '-'} ends before the treatment does."
+                text = say("Lot {0} ends before the treatment does.", name or "-")
                 found.append(Finding(level=Level.ASK, text=text))
             # The overseer's code for this medicine may not be the one that the book has.
             for code in recalled_as(desk.state(), name):
                 if code != item and code not in lying:
-                    text = f"Lot {name} of {code} is recalled. Is it this one?"
+                    text = say("Lot {0} of {1} is recalled. Is it this one?", name, code)
                     found.append(Finding(level=Level.ASK, text=text))
             if taken[name] > left:
                 found.append(Finding(level=Level.NOTE, text="The book has too few. Count them."))

@@ -19,6 +19,7 @@ from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, 
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
 from p2pmed.medical.supply.medicines.wishes import read_dose
+from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import Discreet, replace
 
 NEAR_WEEKS: Final = 4
@@ -89,7 +90,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     tables = {**starter.substances(), **tables} if order.is_vaccine else tables
     own = tuple(_found_in(order.words, tables))
     allergic, uncompared = _against_allergies(order, own, known, tables)
-    unchecked = list(uncompared)
+    unchecked = list(map(str, uncompared))
     found = [*_never(order, known, own, tables), *allergic, *_to_ask(uncompared)]
     found += [Finding(level=Level.STOP, text=DIED)] if known.died else []
     unchecked += [CLOSED] if known.closed else []
@@ -151,7 +152,7 @@ def _too_young(own: Sequence[Substance], known: Known) -> Iterator[Finding]:
         months = starter.caution_of(each).months_from
         if known.months is not None and known.months < months:
             age = f"{months // 12} years" if months > 12 else f"{months} month{'s' * (months > 1)}"
-            text = f"{each.code} is not usually given under {age} of age."
+            text = say("{0} is not usually given under {1} of age.", each.code, age)
             yield Finding(level=Level.ASK, text=text)
 
 
@@ -161,7 +162,9 @@ def _of_vaccine(order: Order, known: Known, found: list[Finding], unchecked: lis
     if not known.asked:
         unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
     if order.is_live and known.likely_pregnant:
-        text = f"{order.medicine} is a live vaccine, and the record says that she may be pregnant."
+        text = say(
+            "{0} is a live vaccine, and the record says that she may be pregnant.", order.medicine
+        )
         found.append(Finding(level=Level.ASK, text=text))
     elif order.is_live and known.pregnant is None:
         unchecked.append("pregnancy: nobody has asked. Could the patient be pregnant?")
@@ -206,7 +209,7 @@ def _like(order: Order, taken: Taken) -> bool:
 
 def _twice(taken: Taken, *, asks: bool) -> Finding:
     last = f" for {taken.days} days" if taken.days else ""
-    text = f"{taken.words[0]} is there already{last}. Instead of it, or on top?"
+    text = say("{0} is there already{1}. Instead of it, or on top?", taken.words[0], last)
     return Finding(level=Level.ASK if asks else Level.NOTE, text=text)
 
 
@@ -218,7 +221,7 @@ def _never(
     for taken in known.taken:
         same = any(each.code in codes for each in _found_in(taken.words, tables))
         if taken.never and (same or _like(order, taken)):
-            text = f"The record says of {taken.words[0]}: not to be given."
+            text = say("The record says of {0}: not to be given.", taken.words[0])
             yield Finding(level=Level.STOP, text=text)
 
 
@@ -246,7 +249,7 @@ def _against_allergies(
         elif (order.is_vaccine and _is_in_vaccines(allergy)) or (
             allergy.to_medicine and not ((own or order.is_vaccine) and to)
         ):
-            uncompared.append(f"{_allergic(allergy)}: {COMPARE}")
+            uncompared.append(say("{0}: {1}", _allergic(allergy), COMPARE))
     return tuple(found), tuple(uncompared)
 
 
@@ -257,7 +260,9 @@ def _is_in_vaccines(allergy: Allergy) -> bool:
 
 def _to_ask(uncompared: Iterable[str]) -> tuple[Finding, ...]:
     """An allergy that no table can compare with a medicine is compared by a person, beforehand."""
-    return tuple(Finding(level=Level.ASK, text=f"{each}.", is_allergy=True) for each in uncompared)
+    return tuple(
+        Finding(level=Level.ASK, text=say("{0}.", each), is_allergy=True) for each in uncompared
+    )
 
 
 def bars(allergy: str, medicine: str) -> bool:
@@ -278,9 +283,9 @@ def _against(
     """``to`` is what the tables know of the allergy, ``own`` what they know of the medicine."""
     codes, same = {each.code for each in to}, Level.ASK if allergy.mild else Level.STOP
     if codes & _with_groups(own) or _is_named(allergy, own):
-        return Finding(level=same, text=f"{_had(allergy)}. This contains it.")
+        return Finding(level=same, text=say("{0}. This contains it.", _had(allergy)))
     if share_a_word(allergy.words[0], medicine):
-        return Finding(level=same, text=f"{_had(allergy)}. By its name, this contains it.")
+        return Finding(level=same, text=say("{0}. By its name, this contains it.", _had(allergy)))
     wider = _with_groups(to)
     related = [each.level for one in own for each in one.related if each.to in wider]
     if any(group in wider for one in own for group in one.groups):
@@ -288,8 +293,13 @@ def _against(
     if not related:
         return None
     level = Level.STOP if allergy.grave else max(related)
-    text = f"{_had(allergy)}, which is related. What happened then?"
+    text = say("{0}, which is related. What happened then?", _had(allergy))
     return Finding(level=level, text=text)
+
+
+def _then(*sentences: str) -> str:
+    """Several sentences as one text, of which each is translated by itself."""
+    return joined(" ", (error_text(each) for each in sentences if each))
 
 
 def _with_groups(substances: Sequence[Substance]) -> set[str]:
@@ -304,15 +314,17 @@ def _is_named(allergy: Allergy, own: Sequence[Substance]) -> bool:
 def _had(allergy: Allergy) -> str:
     if not allergy.reaction:
         return _allergic(allergy)
-    year = f" in {allergy.year}" if allergy.year else ""
-    return f"The patient had {allergy.reaction}{year} from {allergy.words[0]}"
+    reaction, cause = allergy.reaction, allergy.words[0]
+    if allergy.year:
+        return say("The patient had {0} in {1} from {2}", reaction, allergy.year, cause)
+    return say("The patient had {0} from {1}", reaction, cause)
 
 
 def _allergic(allergy: Allergy) -> str:
     """In words that may say so themselves: "Allergy to nut"."""
     what = allergy.words[0]
     says_so = any(word in what.casefold() for word in ("allerg", "intoleran"))
-    return what if says_so else f"Allergic to {what}"
+    return what if says_so else say("Allergic to {0}", what)
 
 
 def _together(own: Sequence[Substance], others: Sequence[Substance]) -> Iterator[Finding]:
@@ -323,8 +335,8 @@ def _together(own: Sequence[Substance], others: Sequence[Substance]) -> Iterator
             pair = frozenset({one.code, other.code})
             graver = pair not in found or row.level > found[pair].level
             if row.other in (other.code, *other.groups) and graver:
-                text = f"{one.code} with {other.code} can cause {row.effect}. {row.instead}"
-                found[pair] = Finding(level=row.level, text=text.strip())
+                text = say("{0} with {1} can cause {2}.", one.code, other.code, row.effect)
+                found[pair] = Finding(level=row.level, text=_then(text, row.instead))
     yield from found.values()
 
 
@@ -405,8 +417,8 @@ def _weigh_first(known: Known) -> Finding | None:
         return Finding(level=Level.ASK, text="Weigh the child first.")
     if not known.weigh_again:
         return None
-    last = f"Last weight: {_round(known.weight.value / 1_000)} kg, {known.weight.day}."
-    return Finding(level=Level.ASK, text=f"Weigh the child first. {last}")
+    last = say("Last weight: {0} kg, {1}.", _round(known.weight.value / 1000), known.weight.day)
+    return Finding(level=Level.ASK, text=_then("Weigh the child first.", last))
 
 
 def _fits(row: Dose, known: Known) -> bool:
@@ -432,10 +444,10 @@ def _for_whom(known: Known) -> str:
 def _over(much: Fraction, most: Fraction | None, when: str, known: Known) -> Iterator[Finding]:
     amount, who = f"{_round(much / 1_000)} mg {when}", _for_whom(known)
     if most and much >= 2 * most:
-        text = f"{amount} is {_round(much / most)} times the most{who}."
-        yield Finding(level=Level.STOP, text=f"{text} Look at the decimal point.")
+        text = say("{0} is {1} times the most{2}.", amount, _round(much / most), who)
+        yield Finding(level=Level.STOP, text=_then(text, "Look at the decimal point."))
     elif most and much > most:
-        text = f"{amount} is more than the most{who}: {_round(most / 1_000)} mg."
+        text = say("{0} is more than the most{1}: {2} mg.", amount, who, _round(most / 1_000))
         yield Finding(level=Level.ASK, text=text)
 
 
@@ -445,8 +457,12 @@ def _beyond(rows: Sequence[Dose], daily: Fraction, known: Known) -> Iterator[Fin
     grams = known.weight.value if known.weight else Fraction(0)
     least = max((row.least_kg_day for row in rows), default=0) * grams / 1_000
     if daily * 2 < least:
-        text = f"{_round(daily / 1_000)} mg a day is less than half of the least{_for_whom(known)}"
-        yield Finding(level=Level.ASK, text=f"{text}: {_round(least / 1_000)} mg.")
+        text = say(
+            "{0} mg a day is less than half of the least{1}",
+            _round(daily / 1_000),
+            _for_whom(known),
+        )
+        yield Finding(level=Level.ASK, text=say("{0}: {1} mg.", text, _round(least / 1_000)))
 
 
 def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
@@ -459,8 +475,8 @@ def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
         if known.pregnant and 0 < starter.caution_of(each).weeks_to <= (known.weeks or 0):
             continue
         weeks = f" from week {row.weeks_from} on" if row.weeks_from else ""
-        asked = "" if known.pregnant else "Could the patient be pregnant? "
-        text = f"{each.code} can harm an unborn child{weeks}. {asked}{row.instead}".strip()
+        asked = "" if known.pregnant else "Could the patient be pregnant?"
+        text = _then(say("{0} can harm an unborn child{1}.", each.code, weeks), asked, row.instead)
         level = row.level if known.pregnant else Level.ASK
         if known.pregnant and known.weeks is not None and known.weeks < row.weeks_from:
             near = known.weeks + NEAR_WEEKS >= row.weeks_from
@@ -476,7 +492,9 @@ def _kidneys(own: Sequence[Substance], known: Known) -> list[Finding]:
     return [
         Finding(
             level=row.level,
-            text=f"Kidney value {_round(measured.value)} on {measured.day}: {row.what}",
+            text=say(
+                "Kidney value {0} on {1}: {2}", _round(measured.value), measured.day, row.what
+            ),
         )
         for _, row in rows
         if measured is not None and measured.value < row.under

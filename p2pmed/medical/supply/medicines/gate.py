@@ -18,6 +18,7 @@ from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.medical.supply.medicines.rules import Medicine
 from p2pmed.medical.supply.medicines.tables import Level
 from p2pmed.medical.supply.medicines.wishes import Amounts, Wish
+from p2pmed.sentences import error_text, joined, say
 from p2pmed.values import Discreet
 
 CONSIDERED: Final = "Something else in the record was considered."
@@ -66,7 +67,7 @@ class Judged(Discreet, kw_only=True):
     @property
     def notes(self) -> tuple[str, ...]:
         """What interrupts nobody."""
-        return tuple(each.text for each in self.whole.found if each.level is Level.NOTE)
+        return tuple(str(each.text) for each in self.whole.found if each.level is Level.NOTE)
 
     @property
     def unchecked(self) -> tuple[str, ...]:
@@ -79,12 +80,12 @@ class Judged(Discreet, kw_only=True):
 
     def refusal(self, because: str = "") -> Against:
         """The error for a medicine that does not pass."""
-        told = " ".join(self.against)
+        told = quoted(self.whole.found)
         if not because.strip():
             hint = "give another medicine, or say why it is right (--because)"
-            return Against(f"CHECK FIRST: {told}", hint=hint, grave=self.grave)
+            return Against(say("CHECK FIRST: {0}", told), hint=hint, grave=self.grave)
         hint = "give another medicine, or let a second person who may prescribe sign too (--person)"
-        return Against(f"DO NOT GIVE IT ALONE: {told}", hint=hint, grave=True)
+        return Against(say("DO NOT GIVE IT ALONE: {0}", told), hint=hint, grave=True)
 
 
 class Giving(Discreet, kw_only=True):
@@ -107,7 +108,12 @@ class Giving(Discreet, kw_only=True):
 
 def sentences(found: Iterable[Finding]) -> tuple[str, ...]:
     """Of the findings that need an answer."""
-    return tuple(each.text for each in found if each.level > Level.NOTE)
+    return tuple(str(each.text) for each in found if each.level > Level.NOTE)
+
+
+def quoted(found: Iterable[Finding]) -> str:
+    """The findings that need an answer, as one translatable text for an error."""
+    return joined(" ", (error_text(each.text) for each in found if each.level > Level.NOTE))
 
 
 def is_delicate(words: str, members: Mapping[str, Any]) -> bool:
