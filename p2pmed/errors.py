@@ -104,7 +104,7 @@ class Locked(LocalProtocolError):
 class CommandFailed(LocalProtocolError):
     """A command of a ``Machine`` raised, and changed nothing.
 
-    Raise it in a command to give the caller a reason; of other errors only the class is told.
+    Raise it in a command to give the caller a reason; of other errors only the class is passed on.
     """
 
 

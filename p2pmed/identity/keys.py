@@ -214,7 +214,7 @@ class DeviceKeys:
         )
 
     def sign_raw(self, message: bytes) -> bytes:
-        """The bare Ed25519 signature (64 bytes); ``message`` names its own purpose."""
+        """Sign with plain Ed25519 (64 bytes); ``message`` must include its own domain separator."""
         signed = bindings.crypto_sign(message, self.signing_seed + self.node_id)
         return bytes(signed[:64])
 

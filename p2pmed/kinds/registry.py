@@ -176,7 +176,7 @@ class Registry:
     def body(self, entry: Entry) -> Wire | None:
         """The typed body of ``entry``; ``None`` if unknown or malformed.
 
-        Of an entry whose loose key was destroyed, what was erasable is noise.
+        If the transaction was erased, its erasable fields hold meaningless bytes.
         """
         kind = self.find(entry.envelope.kind, entry.envelope.kind_version)
         if kind is None:

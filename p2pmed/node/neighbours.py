@@ -174,7 +174,7 @@ class Neighbours:
         """Peers that come, go, fall behind and catch up, and alarms; ends with the node.
 
         It begins with a ``PeerUp`` for everybody who is connected. A peer that was gone and back
-        between two looks is told as both. Raises what stopped the node.
+        between two iterations yields both events. Raises what stopped the node.
         """
         told: dict[bytes, _Told] = {}
         alarms: deque[Alarm] = deque(maxlen=ALARMS_WAITING_MAX)

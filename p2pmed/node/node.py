@@ -374,9 +374,9 @@ class Node(MedicalServices):
     ) -> list[Receipt]:
         """Write several transactions in order, all or none; durable on return.
 
-        ``local`` makes, from their ids, rows of ``Space.LOCAL`` that are durable with them.
-        Raises ``InvalidTransaction`` if a field of the last cannot be, or two of any cannot be
-        beside each other: it would stand in the ledger as malformed permanently.
+        ``local`` makes, from their ids, rows of ``Space.LOCAL`` that are durable with them. Raises
+        ``InvalidTransaction`` if a field of the last is invalid, or the fields of any contradict
+        each other: it would stay in the ledger as malformed permanently.
         """
         if not 0 < len(drafts) <= SUBMIT_MAX:
             raise LocalProtocolError(
@@ -498,11 +498,11 @@ class Node(MedicalServices):
     ) -> bytes:
         """Create a ledger with the connected devices ``members``, or alone; returns its id.
 
-        The others sign by their policy (``mesh.auto``) or their operator's word
-        (``accept_mesh``), for which ``patience_s`` leaves time.
-        With ``successor`` it follows the home ledger, whose quorum is gone for good: everybody
-        needs an operator's word, and what it spends stays provisional until a county anchors it.
-        Raises ``LocalProtocolError`` if somebody is not in sight or does not sign in time.
+        The others sign by their policy (``mesh.auto``) or by their operator's approval
+        (``accept_mesh``), for which ``patience_s`` leaves time. With ``successor`` it follows the
+        home ledger, whose quorum is gone for good: everybody needs an operator's approval, and what
+        it spends stays provisional until a county anchors it. Raises ``LocalProtocolError`` if
+        somebody is not connected or does not sign in time.
         """
         propose = Propose(
             members=tuple(members),
@@ -523,7 +523,7 @@ class Node(MedicalServices):
         """Accept the invitation of ``proposer`` (a device key) to found a ledger; returns the
         ledger's id.
 
-        Raises ``LocalProtocolError`` if no such offer stands, or not all of them sign in time.
+        Raises ``LocalProtocolError`` if no such offer is open, or not all of them sign in time.
         """
         founded = await self.inner.ask(lambda request: node_events.AcceptOffer(request, proposer))
         return founded.ledger
@@ -581,9 +581,9 @@ class Node(MedicalServices):
         """Delete transactions older than the ``retention`` setting from this disk; returns their
         number and bytes.
 
-        Each stays on the disks that keep it, and its id here. With ``dry`` nothing goes, and the
-        answer is what might. Cancelled, the pass goes on by itself.
-        Raises ``LocalProtocolError`` if there is no ledger, or a pass is under way.
+        Other nodes keep copies, and this one keeps the ids. With ``dry`` nothing is deleted, and
+        the result is an estimate. If the call is cancelled, pruning continues. Raises
+        ``LocalProtocolError`` if there is no ledger, or a pass is under way.
         """
         rules = self.inner.shell.config.retention
         reply = await self.inner.ask(
@@ -788,10 +788,10 @@ class Node(MedicalServices):
     ) -> AsyncGenerator[Happening, None]:
         """Iterate over events from now on, or after ``cursor``; ends when the node closes.
 
-        ``kinds`` keeps transactions of those bodies (alarms always come). *Stored* is told of each
-        transaction once, however slow the reader, and after a restart from its cursor; *final* and
-        alarms are told from now on, and a reader that is ``QUEUE_MAX`` of them behind is told only
-        that it missed some. Raises what stopped the node.
+        ``kinds`` keeps transactions of those bodies (alarms always come). *Stored* is reported for
+        each transaction once, however slow the reader, and after a restart from its cursor; *final*
+        and alarms are reported from now on, and a reader that is ``QUEUE_MAX`` of them behind is
+        told only that it missed some. Raises what stopped the node.
         """
         return self.inner.news.events(kinds, cursor)
 

@@ -112,7 +112,7 @@ class AccessGrant(Wire):
 
     @property
     def fault(self) -> str:
-        """The field that is invalid beside the others, and why; empty if all are valid."""
+        """Check the fields against each other: the invalid one and why, or empty."""
         return period_fault(self.since, self.until)
 
 
@@ -133,7 +133,7 @@ class AccessRevoke(Wire):
 
     @property
     def fault(self) -> str:
-        """The field that is invalid beside the others, and why; empty if all are valid."""
+        """Check the fields against each other: the invalid one and why, or empty."""
         return readers_fault(self.wraps)
 
 
@@ -155,7 +155,7 @@ class AccessRotate(Wire):
 
     @property
     def fault(self) -> str:
-        """The field that is invalid beside the others, and why; empty if all are valid."""
+        """Check the fields against each other: the invalid one and why, or empty."""
         return readers_fault(self.wraps)
 
 

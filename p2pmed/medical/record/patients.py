@@ -53,7 +53,7 @@ class PatientRegister(Wire):
 
     @property
     def fault(self) -> str:
-        """The field that is invalid beside the others, and why; empty if all are valid."""
+        """Check the fields against each other: the invalid one and why, or empty."""
         if not self.sealed.whole:
             return "sealed: neither inline nor in parts"
         if self.holding.generation or not self.holding.sound:

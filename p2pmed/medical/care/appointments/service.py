@@ -177,7 +177,7 @@ class Appointments:
     def day(self, day: Day | None = None) -> Visits:
         """Who comes to this place on a day; else today.
 
-        Whoever came on another day than theirs is among them.
+        It includes patients who came on this day although booked for another.
         """
         here, days = place_of(self._desk), self._desk.days
         wanted = days.this_day() if day is None else day

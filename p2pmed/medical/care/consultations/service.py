@@ -180,7 +180,7 @@ class Consultations:
     async def close(self, consult: ConsultationId, *, actor: Hidden = b"") -> Receipt:
         """Close a consultation: the specialist reads it no longer.
 
-        Whoever asked, and the patient, still do.
+        The asking facility and the patient can still read it.
         """
         self._island.must_treat()
         return await self._about(consult, ConsultClose(consult=consult), actor)
@@ -195,8 +195,8 @@ class Consultations:
     ) -> Receipt:
         """Record the patient's permission to use a consultation for teaching.
 
-        The patient's own card gives it, and a moment in the past takes it back.
-        Raises ``Denied`` if the card is another's.
+        It needs the patient's card; an end time in the past withdraws the permission. Raises
+        ``Denied`` if the card is another's.
         """
         patient = self._asked(consult)[0].envelope.subject
         if by.patient != patient or not by.owner:
@@ -329,7 +329,7 @@ class Consultations:
     async def answers(self, consult: bytes) -> list[Answered]:
         """Decrypt a consultation's replies; one that cannot be decrypted is left out.
 
-        Once it is closed, who was asked reads only what this place answered.
+        After it is closed, the consulted facility can read only its own replies.
         """
         entry, body = self._asked(consult)
         patient = entry.envelope.subject
@@ -377,7 +377,7 @@ class Consultations:
         """Export a case as a de-identified FHIR Bundle in JSON, without free text or pictures.
 
         The pseudonym is new at each call, and so is the shift of all dates. Raises ``Denied``
-        unless the patient's leave stands now.
+        unless the patient's permission is valid now.
         """
         entry, _ = self._asked(consult)
         patient = entry.envelope.subject

@@ -103,8 +103,8 @@ class Forms:
     ) -> LoadedForms:
         """Load forms from a file.
 
-        What of a form does not work here is named. Code systems and value sets in the same package
-        are loaded too.
+        The result lists unsupported features of a form. Code systems and value sets in the same
+        package are loaded too.
         """
         name = file.rpartition("/")[2]
         return await self.take(await self._node.desk.file(file, FILE_BYTES_MAX), name)

@@ -72,7 +72,7 @@ class Pathways:
     ) -> AllPathways:
         """Load care pathways from a file.
 
-        What of one is not understood here is named.
+        The result lists unsupported features of a pathway.
         """
         name = file.rpartition("/")[2]
         package = open_package(await self._node.desk.file(file, FILE_BYTES_MAX), name)

@@ -375,7 +375,7 @@ class Referrals:
         """For how many days an examination's result makes a repeat unnecessary: by LOINC code, and
         a default.
 
-        By the nearest ``exam.windows`` of this device's place or one around it.
+        From the ``exam.windows`` of this facility, or of the nearest area that contains it.
         """
         return windows_here(self._node.desk)
 
@@ -403,7 +403,7 @@ class Referrals:
     ) -> AgreedWindows | ChangedWindows:
         """Set for how many days a result makes a repeat examination unnecessary.
 
-        What is given changes the table of this device's place, and the rest of it stays.
+        Only the given values of this facility's table change.
         """
         table, rest = self.windows()
         if not days and others is None:
@@ -416,9 +416,9 @@ class Referrals:
     ) -> list[Warned]:
         """Which of the ordered examinations (LOINC) already have a result that is readable here.
 
-        ``within`` days instead of the agreed windows. Records that came with a referral and
-        results that came back by one count like others. Reading is announced as any. None found
-        does not say that there is none: ``examinations`` tells what is closed here.
+        ``within`` days instead of the agreed windows. Records that came with a referral and results
+        that came back by one count like others. The read is audited. An empty result does not prove
+        that there is none: ``examinations`` tells what is closed here.
         """
         found = await self.examinations(patient, orders, within=within)
         return list(found.warnings)
@@ -457,7 +457,7 @@ class Referrals:
 
         That holds here and on every honest node that hears of it. The grants that came along end
         first: what is cut short here can be closed again. Where this device does not manage the
-        patient's consent, it ends its own leave only.
+        patient's consent, it ends its own access only.
         """
         self._island.must_treat()
         entry, body = self._sent(referral)

@@ -364,8 +364,8 @@ class Surgery:
     ) -> Receipt:
         """Record one phase of the WHO checklist, with all answers and the team's signatures.
 
-        Whether all who must have signed, and are qualified, is the ledger's verdict.
-        Raises ``InvalidTransaction`` for too few answers or the wrong role.
+        The ledger's verdict says whether all required and qualified people have signed. Raises
+        ``InvalidTransaction`` for too few answers or the wrong role.
         """
         if len(answers) != len(ITEMS[phase]):
             raise InvalidTransaction(
@@ -432,8 +432,8 @@ class Surgery:
     ) -> Receipt:
         """Note a step of an operation.
 
-        It is one of ``checklist.STEPS``. Raises ``InvalidTransaction`` for a word that is no step:
-        words stand in clear.
+        It is one of ``checklist.STEPS``. Raises ``InvalidTransaction`` for any other text, because
+        this field is not encrypted.
         """
         if step not in STEPS:
             raise InvalidTransaction(
@@ -461,7 +461,7 @@ class Surgery:
     ) -> Receipt:
         """Write an encrypted note about an operation.
 
-        Of ``media`` (whole files) salted commitments are written, their salts sealed too.
+        For each file in ``media`` a salted hash is written, with its salt encrypted.
         """
         salts = [self._node.desk.entropy.token(32) for _ in media]
         committed = tuple(commitment(salt, each) for salt, each in zip(salts, media, strict=True))

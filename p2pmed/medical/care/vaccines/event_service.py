@@ -90,8 +90,8 @@ class EventDesk:
     ) -> Receipt:
         """Report an adverse event to this facility and its county; a serious one holds the lot.
 
-        ``under`` is a name that the patient's keys gave, by which an erasure finds the report.
-        ``secret`` is its key and the name in its body, by which the patient's timeline finds it.
+        ``under`` is a tag derived from the patient's keys, which lets an erasure find the report.
+        ``secret`` holds the report's encryption key, and the tag by which the timeline finds it.
         """
         desk = self._desk
         under = under if desk.knows("vaccine.event", 2) else b""

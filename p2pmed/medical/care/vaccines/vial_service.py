@@ -152,7 +152,7 @@ class VialDesk:
     ) -> TakenOut:
         """Let a team keep its vials outside the cold chain, for as long as their label allows.
 
-        Once, at up to 40 °C: look at the heat mark of each vial before it is opened.
+        Only once, and at up to 40 °C: check each vial's heat indicator before it is opened.
         """
         goods, holder = find_goods(self._desk, item, lot), _holder(own_place(self._desk), team)
         lot = which_lot(self._desk, goods, holder)
@@ -244,7 +244,7 @@ class VialDesk:
     async def evening(self, *, team: Team = "") -> Evening:
         """End the session: what may not be kept is thrown away, all else goes back to the store.
 
-        What comes back unopened is what the book has: count it.
+        Unopened vials are returned in the number that the stock book has, so count them.
         """
         place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")

@@ -531,12 +531,13 @@ class Visits:
     ) -> Recorded:
         """Record a visit.
 
-        A number that cannot be, or is unusual, becomes a question; all else is saved. So does
-        a medicine that something speaks against: it is not written until that is answered. Raises
+        An impossible or unusual number becomes a question; all else is saved. So does a medicine
+        that something speaks against: it is not written until that is answered. Raises
         ``ConfigError`` if nothing was said, or the next visit is no later day.
 
         ``wishes`` are further medicines with their dose in fields. Given ``seen``, a medicine is
-        also held if the gate cannot check something of it that is not among these sentences.
+        also held if the safety checks cannot check something of it that is not among these
+        sentences.
         """
         must_be_few(reasons, diagnoses, signs, tests, closed, gives, takes)
         now = await self._standing(patient, self._undoubted(at))

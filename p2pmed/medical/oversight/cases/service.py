@@ -182,7 +182,7 @@ class Cases:
     async def export(self, case: bytes, *, reveal: bool = False) -> bytes:
         """Export a review case as one file, encrypted for its reviewers.
 
-        ``reveal`` adds the contents that this device may open, announced as any reading. Raises
+        ``reveal`` adds the contents that this device may open, with the usual audit entry. Raises
         ``LocalProtocolError`` if a piece is not here, or the case is none; ``CredentialError`` if
         what is here does not hold together.
         """

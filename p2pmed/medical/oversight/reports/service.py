@@ -80,7 +80,7 @@ class Reports:
     # --- what is counted, and when ------------------------------------------------------------
 
     def period(self, text: str = "") -> tuple[Period, ReportDefine]:
-        """A period with the definition that holds for it. Raises ``ConfigError`` if it is ahead."""
+        """Find a reporting period and its report definition; ``ConfigError`` for a future one."""
         text = text or self.periods(weekly=False)[1].name
         day, weekly = today(self._node), "W" in text.upper()
         for definition in self._definitions(weekly):
@@ -245,7 +245,7 @@ class Reports:
     ) -> Signed:
         """Sign a report, or its next revision, for the county.
 
-        Given ``seen``, the ``tally.mark`` of a report that was shown, no other is signed.
+        Pass the ``tally.mark`` of the report that was shown as ``seen``, to refuse a changed one.
         """
         async with self._signing:
             desk, (span, definition) = self._node.desk, self.period(period)

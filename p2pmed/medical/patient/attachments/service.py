@@ -224,8 +224,8 @@ class Attachments:
         """Store a file (``options`` as in ``add``) and write the record of ``patient`` about it.
 
         A ``Media`` for pictures, films and sounds, a ``DocumentReference`` for all else, or
-        wherever ``kind`` (LOINC) says what it is. If its title, name or kind tells a secret, it
-        is kept under that category. Raises as ``add`` and ``node.patients.add``.
+        wherever ``kind`` (LOINC) says what it is. If its title, name or kind reveals a confidential
+        condition, it is kept under that category. Raises as ``add`` and ``node.patients.add``.
         """
         ring = self._node.patients.ring(patient)  # before anything is stored
         name = Path(source).name if isinstance(source, Path | str) else ""
@@ -285,7 +285,7 @@ class Attachments:
     async def of(self, patient: bytes) -> list[tuple[bytes, Attached]]:
         """The attachments of a patient's records that this device may read, with the records.
 
-        Reading is told of, as in ``node.patients.timeline``.
+        The read is audited, as in ``node.patients.timeline``.
         """
         if next(FILES.scan(self._node.state()), None) is None:
             return []  # nothing need be read, and told of, to know that
@@ -408,7 +408,7 @@ class Attachments:
     def outlook(self, link: Link) -> dict[str, int]:
         """For an erasure-coded attachment: how many fragments exist now, and for how many nodes.
 
-        ``nodes_that_may_be_lost`` holds when each node has its fragments, whichever are lost.
+        ``nodes_that_may_be_lost`` assumes that every node has received its fragments.
         """
         layout = link.layout
         nodes = len(self._engine.copies.nodes_for(layout.size))

@@ -118,9 +118,9 @@ class Audit:
     ) -> AsyncIterator[None]:
         """Write audit entries for ``entries``, which may then be decrypted inside the block.
 
-        Those that this device has no key or no leave for are passed over. Raises what a
-        submission raises, and nothing is open then. Cancelling closes the batch; what was
-        announced stays announced.
+        Those that this device has no key or no permission for are skipped. Raises what a submission
+        raises, and nothing is open then. Cancelling closes the batch; audit entries already written
+        stay.
         """
         if purpose is Purpose.TREATMENT and not actor and _is_unnamed():
             async with self.searched(entries):
@@ -157,7 +157,8 @@ class Audit:
         """Within ``unnamed``: the draft audit entries for reading ``records`` that have their own
         keys.
 
-        Empty where the reading must name the patient, or no key of the patient could tell it.
+        Empty if the audit entry must name the patient, or no key of the patient is available for
+        it.
         """
         if not _is_unnamed() or self._node.opener.glass.row(patient) is not None:
             return []
@@ -358,7 +359,7 @@ class Audit:
     def of(self, patient: bytes) -> list[ReadEvent]:
         """Who has read which of ``patient``'s records, in causal order.
 
-        Which records is told where the patient's own key is here: a card, or the device that
+        The records are named only where the patient's own key is here: a card, or the device that
         keeps the key of a patient without one. Looks through every search that is here: a program
         that does other things meanwhile asks ``all_of``.
         """

@@ -361,7 +361,7 @@ class Cards:
         """Replace the patient's key and the record's keys, and issue a new card.
 
         Cards in ``lost`` (ids; ``None``: all) are revoked; the others stay good. ``request`` and
-        ``released`` are the transactions by which custodians agreed, if it was they.
+        ``released`` are the transactions by which custodians agreed, if they did.
         """
         patient, state = hand.patient, self._node.state()
         entropy, network = self._node.desk.entropy, self._node.network
@@ -513,8 +513,8 @@ class Cards:
     ) -> MadeCard:
         """Make a card.
 
-        One more with a ``card`` of the patient; the first for a patient who was registered without
-        one.
+        With an existing ``card`` this issues an additional one; otherwise the first, for a patient
+        who was registered without a card.
         """
         if card is not None:
             return _made(card.patient, await self.issue(card, pin=pin))
@@ -647,7 +647,8 @@ class Cards:
     ) -> EmergencyCode:
         """Print an emergency card.
 
-        Anybody can read it, so a medicine that tells a secret is on it only if it is typed.
+        Anybody can read it, so a medicine that reveals a confidential condition is on it only if it
+        is typed.
         """
         left_out: tuple[str, ...] = ()
         if patient is not None:

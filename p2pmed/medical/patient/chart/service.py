@@ -144,7 +144,7 @@ class Charts:
         """Whether the person has died, as in the chart's ``died``, under any linked registration;
         nothing is decrypted.
 
-        ``unnamed``: the reading is announced as a search is, which names nobody to members.
+        ``unnamed``: the read is audited as a search is, without the patient's pseudonym.
         """
         node = self._node
         announced = node.reads.searched if unnamed else node.reads.announced

@@ -103,7 +103,7 @@ class Closing:
         ] = None,
         card: Card | None = None,
     ) -> Refiled:
-        """Close an entry to all who may not read secrets."""
+        """Make an entry confidential: only readers of confidential categories see it."""
         if category is not None and category not in SENSITIVE:
             raise ConfigError(
                 "category: no such choice", hint=say("one of {0}", ", ".join(sorted(SENSITIVE)))

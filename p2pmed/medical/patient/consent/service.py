@@ -206,9 +206,10 @@ class Consent:
     ) -> Receipt:
         """Let the holder of the X25519 key ``reader`` read ``categories``.
 
-        ``by`` is the patient's hand, or a delegate's, whose signature the grant then carries;
-        without it, it is this device's word. ``since_epoch`` leaves older records closed.
-        ``answers`` is the request that it answers. Raises ``Denied`` if no such key is here.
+        ``by`` holds the unlocked keys of the patient or a delegate, whose signature the grant then
+        carries; without it, this device alone vouches for it. ``since_epoch`` leaves older records
+        closed. ``answers`` is the request that it answers. Raises ``Denied`` if no such key is
+        here.
         """
         draft = self.grant_draft(
             patient,
@@ -272,7 +273,8 @@ class Consent:
         """Let somebody read, and grant in the patient's name: the guardian of a child.
 
         ``delegate_key`` (X25519) and ``sign_key`` (Ed25519) are the guardian's, as on the
-        guardian's own card. ``by`` is the patient's hand, or that of a delegate who may hand on.
+        guardian's own card. ``by`` holds the unlocked keys of the patient, or of a delegate who may
+        delegate further.
         """
         whole = self._node.opener.ring(patient)
         ring = whole.only(categories)
@@ -313,9 +315,9 @@ class Consent:
     async def revoke(self, patient: bytes, grant: bytes) -> Receipt:
         """End a grant, and give new keys to the patient and all other readers.
 
-        A device that does not manage the patient's consent ends what it was given, or gave, without
-        new keys. Raises ``LocalProtocolError`` if no such grant stands, ``Denied`` if it is
-        another's.
+        A device that does not manage the patient's consent can end only grants that it received or
+        gave, and rotates no keys. Raises ``LocalProtocolError`` if no such grant is valid,
+        ``Denied`` if it is another's.
         """
         state = self._node.state()
         found = next((g for g in grants(state, patient) if g.id == grant), None)
@@ -348,8 +350,8 @@ class Consent:
     ) -> Draft:
         """The draft of a key rotation, to be submitted with other drafts.
 
-        ``locks`` are put in the place of those there are; ``renewed`` are the patient's new
-        secrets, if their rekey is submitted just before.
+        ``locks`` replace the current passphrase locks; ``renewed`` are the patient's new secrets,
+        if their rekey is submitted just before.
         """
         patient_key = renewed.patient_key if renewed else b""
         epoch, wraps = self.new_epoch(patient, locks=locks, patient_key=patient_key)
@@ -474,7 +476,7 @@ class Consent:
     ) -> Receipt:
         """Grant read access to another device or facility.
 
-        With ``request``, what was asked for, until when it was asked for, unless told otherwise.
+        With ``request``, the categories and the end date default to those requested.
         """
         chosen = tuple(categories)
         with at_hand(self._node, patient, card) as hand:
@@ -506,8 +508,8 @@ class Consent:
     ) -> Receipt:
         """Revoke access to a patient's record, and rotate its keys.
 
-        Its reader opens nothing here any more, and nothing new anywhere. The last one by which
-        this device reads ends only with ``own``: it could not give it back.
+        The reader can no longer open any record here, or new records anywhere. Revoking this
+        device's own last grant needs ``own``, because the device could not restore it.
         """
         ours = [
             each.grant
@@ -602,7 +604,7 @@ class Consent:
     async def read_by(self, patient: Patient) -> ReadsOf:
         """Who has read what.
 
-        Which categories is told where the patient's own key is here.
+        The categories are named only where the patient's own key is here.
         """
         return self._node.reads.told(await self._node.reads.all_of(patient))
 

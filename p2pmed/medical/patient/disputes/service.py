@@ -142,9 +142,9 @@ class Disputes:
     async def dispute(self, record: bytes, words: str, *, by: Hand) -> Receipt:
         """The patient says that ``record`` (its transaction id) is wrong, and why.
 
-        ``by`` is the patient's hand, or a guardian's: ``node.cards.present``. Raises
-        ``LocalProtocolError`` if no such record of that patient is here, ``Denied`` if it cannot
-        be read here, ``InvalidTransaction`` for no words, or more than ``WORDS_BYTES_MAX``.
+        ``by`` holds the unlocked keys of the patient or a guardian: ``node.cards.present``. Raises
+        ``LocalProtocolError`` if no such record of that patient is here, ``Denied`` if it cannot be
+        read here, ``InvalidTransaction`` for no words, or more than ``WORDS_BYTES_MAX``.
         """
         await self._node.catch_up()
         row = record_row(self._node.state(), record)

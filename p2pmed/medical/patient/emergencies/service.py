@@ -134,7 +134,7 @@ class Emergencies:
         """Publish a new emergency key for this facility, split among ``staff``.
 
         ``staff`` are people's keys (32 bytes) and their X25519 keys (``PersonKeys.box_public``).
-        Patients registered from now on are wrapped to it; for others see ``admit``. Raises
+        Patients registered from now on can be opened with it; for others see ``admit``. Raises
         ``InvalidTransaction`` for fewer people than ``threshold``, ``LocalProtocolError`` if this
         device belongs to no place.
         """
@@ -165,11 +165,10 @@ class Emergencies:
         """Let this facility's emergency key open a patient's record, except the categories
         ``excluded``.
 
-        For who was registered before there was one, and for a patient who wishes to exclude
-        categories, or others: what stood before is ended. Each patient is asked: nothing tells
-        a patient who shut a category out from one who was never asked. Raises
-        ``LocalProtocolError`` if the place has no emergency key, ``Denied`` if this device holds no
-        keys to wrap.
+        Use it for patients registered before the key existed, or to change a patient's exclusions;
+        it replaces the earlier grant. Ask each patient: an excluded category cannot be
+        distinguished from one never offered. Raises ``LocalProtocolError`` if the place has no
+        emergency key, ``Denied`` if this device holds no keys to wrap.
         """
         state = self._node.state()
         key = current_emergency_key(state, self._node.consent.facility.place)
@@ -234,9 +233,9 @@ class Emergencies:
         """Unlock a patient's record for at most four hours, with two people's signatures.
 
         On return the opening is on this disk and the record opens here (``node.patients``), each
-        reading announced. Raises ``InvalidTransaction`` for another number of people or a longer
-        time, ``Denied`` if a rule says no (the same person twice, not qualified) or they hold no
-        shares that open this patient's keys.
+        read audited. Raises ``InvalidTransaction`` for another number of people or a longer time,
+        ``Denied`` if a rule says no (the same person twice, not qualified) or they hold no shares
+        that open this patient's keys.
         """
         if len(staff) != THRESHOLD:
             raise InvalidTransaction("two people open it", hint="or ask a colleague elsewhere")
@@ -493,7 +492,7 @@ class Emergencies:
         """Extend the emergency key to patients who were registered before it.
 
         With ``all``, everybody whose consent this device manages; what a patient excluded before
-        stays excluded. Whoever may have excluded something that cannot be read here is left out.
+        stays excluded. A patient is skipped if this device cannot tell what they excluded.
         """
         kept = self.admitted() if all else {}
         unclear = [each for each, before in kept.items() if before == () and each not in patients]

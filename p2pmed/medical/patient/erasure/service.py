@@ -125,8 +125,8 @@ class Erasure:
     ) -> ErasureRow:
         """Permanently delete everything about a patient.
 
-        The patient's card says it, or a guardian's; else two people do, of whom one may be who is
-        unlocked. Raises as ``shred``, and ``ConfigError`` unless it is ``for_good``.
+        It needs the card of the patient or a guardian, or two staff members, of whom one may be the
+        person who is signed in. Raises as ``shred``, and ``ConfigError`` unless it is ``for_good``.
         """
         return await self._erase(patient, (), reason, for_good, by, people)
 
@@ -205,11 +205,12 @@ class Erasure:
     ) -> Receipt:
         """Erase ``records`` of ``patient`` on every node; the whole record if none are given.
 
-        The patient or a guardian says it (``by``, a card on the table), or two people of ``staff``
-        do, on a device that manages the patient's consent. On return it is done on this node; the
-        others do it when they hear of it, and ``known`` tells who has. Cancelled, it may be done
-        anyhow. It cannot be taken back. Raises ``InvalidTransaction`` for neither or too few,
-        ``LocalProtocolError`` for what is no record of the patient, ``Denied`` if a rule says no.
+        It is authorized by the patient or a guardian (``by``, a presented card), or by two of
+        ``staff``, on a device that manages the patient's consent. On return it is done on this
+        node; the others do it when they hear of it, and ``known`` tells who has. Cancelled, it may
+        be done anyhow. It cannot be taken back. Raises ``InvalidTransaction`` for neither or too
+        few, ``LocalProtocolError`` for what is no record of the patient, ``Denied`` if a rule says
+        no.
         """
         await self._node.catch_up()
         spoken = by is not None and by.patient == patient

@@ -61,7 +61,7 @@ class Linking:
     ) -> Candidates:
         """List registrations that may be the same person.
 
-        Whomever this device may open is made comparable first. Raises as ``candidates``.
+        Missing match encodings of readable patients are written first. Raises as ``candidates``.
         """
         encoded = await self.encode()
         return Candidates(
@@ -200,8 +200,8 @@ class Linking:
     async def candidates(self, *, score_min: int = CANDIDATE_SCORE_MIN) -> list[Match]:
         """Pairs that may be one person and are not linked, the surest first, with reasons.
 
-        Only pseudonyms: whom this device may open it can show. Raises ``Denied`` without the
-        linkage key. Works in a thread; cancelling leaves it to its end.
+        The pairs hold pseudonyms only; names need read access to the records. Raises ``Denied``
+        without the linkage key. Works in a thread; cancelling leaves it to its end.
         """
         _, key = await self._key()
         encodings: dict[bytes, Encoding] = {}

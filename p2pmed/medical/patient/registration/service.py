@@ -562,7 +562,7 @@ class Registration:
     ) -> Found:
         """Patients known here.
 
-        Who they are is told of those whom this device may read.
+        Names are given for those whose record this device may read.
         """
         node, rows = self._node, list[PatientRow]()
         node.sessions.must_be_open()  # a locked device reads nobody, and says why

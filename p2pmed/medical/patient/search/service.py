@@ -134,7 +134,7 @@ class Search:
         """Search for patients whose records this device may read, the best match first.
 
         ``name`` in any script and order, also its first letters unless ``beginnings`` is false;
-        ``birth`` as ``YYYY-MM-DD``, where day and month may be changed over.
+        ``birth`` as ``YYYY-MM-DD``, where day and month may be swapped.
 
         Raises ``ConfigError`` if nothing is asked for or a text is too long, ``Denied`` if this
         device holds no index key. Cancelling changes nothing.
@@ -292,7 +292,7 @@ class Search:
         """Index the readable records that are new or changed; returns how many.
 
         ``again``: also people whom an older program indexed, which found less in a name. Needs the
-        newest keys of the place; what cannot be opened is left to others.
+        facility's newest index keys; what cannot be opened is left to others.
         """
         return await self.indexing.run(count_max, again=again)
 

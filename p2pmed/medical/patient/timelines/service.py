@@ -119,15 +119,13 @@ class Timelines:
         only: Container[bytes] | None = None,
         purpose: Purpose | None = Purpose.TREATMENT,
     ) -> list[TimelineItem]:
-        """A patient's timeline, in causal order; with ``as_of_ms``, only what was recorded up to
-        then.
+        """A patient's records in causal order.
 
-        ``known_ms``: as this device had them then, by when they came; raises ``ConfigError`` for a
-        moment before it noted that.
-        With ``person``, those of all pseudonyms that links in force join to this one. What an
-        import notes beside the records (types with a slash) comes only with ``bundles``. ``only``
-        these records are opened, and announced; without a ``purpose`` the caller announced them.
-        May be cancelled at any time.
+        ``as_of_ms`` keeps those recorded up to that time, and ``known_ms`` those that had arrived
+        at this device by then (``ConfigError`` if arrivals were not yet recorded). ``person`` adds
+        the records of linked registrations, and ``bundles`` an import's own notes (types with a
+        slash). ``only`` limits which records are decrypted and audited. With ``purpose=None`` the
+        caller must have written the audit entry. May be cancelled at any time.
         """
         await self._node.catch_up()
         names = person_of(self._node.state(), patient) if person else (patient,)

@@ -398,7 +398,7 @@ class Opener:
         """Decrypt a record; ``None`` if the transaction is no record.
 
         ``ring`` and ``key`` (``bodies.py``) are for callers that have them already. Raises
-        ``Denied`` (no leave, no key, or no ``node.reads.announced`` tells of it),
+        ``Denied`` (no permission, no key, or outside ``node.reads.announced``),
         ``LocalProtocolError`` (a part is not here yet) or ``DecodeError`` (its author wrote what
         does not open).
         """

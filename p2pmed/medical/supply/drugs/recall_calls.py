@@ -56,7 +56,7 @@ class RecallCalls:
     async def patients(self, gtin: Scanned, lot: str = "") -> LotPatients:
         """To whom this place gave packs of a lot: whom to call after a recall.
 
-        Who they are is read from their records, and so told to them as any reading.
+        Who they are is read from their records, which is audited as any read.
         """
         node = self._node
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))

@@ -141,7 +141,7 @@ class Makers:
             str | None, Says(form="path", help="a record that you were given: is it unchanged?")
         ] = None,
     ) -> LotRecords:
-        """What its maker has committed of a lot, and whether a record is still the same."""
+        """List a lot's production and test records, and check that one is unchanged."""
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         known = records_of(self._desk.state(), code.gtin, code.lot)
         same = ""

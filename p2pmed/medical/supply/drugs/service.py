@@ -178,7 +178,7 @@ class Drugs:
     async def redate(self, gtin: Scanned, lot: str, expiry: Expiry) -> RedatedLot:
         """Correct a lot's expiry date.
 
-        This device took the lot in, and every pack of it still lies here.
+        Allowed only if this device registered the lot, and all its packs are still here.
         """
         needed = ("lot", "expiry")
         code = read_code(self._desk, gtin, lot=lot, expiry=expiry, needed=needed)
@@ -336,7 +336,7 @@ class Drugs:
     ) -> HandedOut:
         """Dispense a pack, or part of one, to a patient.
 
-        Other members learn that it was handed out, and not to whom. It stands in the patient's
+        Other members learn that it was handed out, and not to whom. It is added to the patient's
         record where a key for medicines is here, or the patient's card. Raises ``ConfigError`` if
         somebody has to look first: at the pack's lot, or at an allergy (``Against``).
         """

@@ -198,7 +198,7 @@ class Equipment:
 
     @act(example='HR7K2M "ward 2"', words=words.noted)
     async def take(self, device: DeviceTyped, ward: Ward = "") -> Noted:
-        """Take a device that has come, or stands in another ward now."""
+        """Record that a device has arrived here, or has moved to another ward."""
         return await self._note(device, Event.TAKEN, ward=ward)
 
     @act(example='HR7K2M "beyond repair"', words=words.noted, does="Take out of use")

@@ -341,7 +341,7 @@ class Medicines:
         """Add each medicine that passes the safety checks, and its stock movement, to the batch
         ``written``; the caller submits it.
 
-        ``at`` is a FHIR dateTime: what was on an earlier day has ``happened``.
+        ``at`` is a FHIR dateTime: an earlier day implies ``happened``.
         """
         day, source = date.fromisoformat(at[:10]), source or self.loose.store
         extra = (*written.resources, *extra)
@@ -411,7 +411,8 @@ class Medicines:
         """Run the safety checks for a caller that manages its own stock: a prescription, a pack or
         a vaccine.
 
-        A text is read as a typed line. ``found`` is what the door has against lot or timing.
+        Text is parsed as a typed medicine line. ``found`` adds the caller's own warnings about the
+        lot or the timing.
         """
         if isinstance(order, str):
             order = self._planned(Wish(medicine=order))[1]
@@ -589,7 +590,7 @@ class Medicines:
     async def report(self, patient: bytes, judged: Judged, because: str) -> None:
         """Put medicines that were given despite unreviewed warnings on the day's list.
 
-        Where the patient's medicines are closed, the note beside what was given is all there is.
+        If the patient's medicines are confidential, only the note on the dispensing record is kept.
         """
         at = local_time(self._node.desk.now_ms())
         with suppress(Denied):

@@ -199,7 +199,7 @@ class Stockbook:
     ) -> Moved:
         """Goods went from one place to another, to a patient, or to waste.
 
-        A medicine for a patient is checked first, and stands on the chart.
+        A medicine for a patient is checked first, and appears on the chart.
         """
         place = own_place(self._desk)
         if bool(to) == (patient is not None):
