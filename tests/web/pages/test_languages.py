@@ -156,14 +156,15 @@ def test_no_error_or_hint_reaches_the_matcher(monkeypatch: Any) -> None:
     assert french.told(unknown.hint) == unknown.hint
     texts = (
         say("{0}. This contains it.", say("Allergic to {0}", "Save")),
-        say("Lot {0} of {1} is recalled. Is it this one?", "L1", "amox"),
+        say("{0} is there already{1}. Instead of it, or on top?", "amox", ""),
         say("{0}: {1}", "L1", say_count(2, "patient")),
     )
+    found = tuple(Finding(level=Level.ASK, text=each) for each in texts)
     with pytest.raises(ConfigError) as raised:
-        accepted(Checked(found=tuple(Finding(level=Level.ASK, text=e) for e in texts)), "", ())
+        accepted(Checked(found=found, checked=(), unchecked=()), "", ())
     said = french.told(raised.value.with_hint)
-    assert not re.search("CHECK|Allergic|contains|recalled|this one|something else", said)
-    assert re.search("Save.*L1.*amox.*2 patients", said)
+    assert not re.search("CHECK|Allergic|contains|already|on top|something else", said)
+    assert re.search("Save.*amox.*L1.*2 patients", said)
     assert "patient" not in catalogues.Catalogue("zh").error(texts[2])
 
 
