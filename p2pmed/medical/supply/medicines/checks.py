@@ -391,9 +391,12 @@ def _in_all(
     most = _most(rows, known)
     if most is None or daily <= most:
         return []
-    text = (
-        f"With {'; '.join(names)[:120]} it comes to {_round(daily / 1_000)} mg a day."
-        f" The most{_for_whom(known)} is {_round(most / 1_000)} mg."
+    text = say(
+        "With {0} it comes to {1} mg a day. The most{2} is {3} mg.",
+        "; ".join(names)[:120],
+        _round(daily / 1_000),
+        _for_whom(known),
+        _round(most / 1_000),
     )
     return [Finding(level=Level.ASK, text=text)]
 
@@ -457,12 +460,13 @@ def _beyond(rows: Sequence[Dose], daily: Fraction, known: Known) -> Iterator[Fin
     grams = known.weight.value if known.weight else Fraction(0)
     least = max((row.least_kg_day for row in rows), default=0) * grams / 1_000
     if daily * 2 < least:
-        text = say(
-            "{0} mg a day is less than half of the least{1}",
-            _round(daily / 1_000),
-            _for_whom(known),
+        amount, who = f"{_round(daily / 1_000)} mg a day", _for_whom(known)
+        yield Finding(
+            level=Level.ASK,
+            text=say(
+                "{0} is less than half of the least{1}: {2} mg.", amount, who, _round(least / 1_000)
+            ),
         )
-        yield Finding(level=Level.ASK, text=say("{0}: {1} mg.", text, _round(least / 1_000)))
 
 
 def _unborn(own: Sequence[Substance], known: Known) -> list[Finding] | None:
