@@ -52,6 +52,8 @@ class Order(Discreet, kw_only=True):
     """Codes and further names by which the tables may know it."""
     is_new: bool = True
     """A new treatment; else more of what the patient takes is no surprise."""
+    is_direct: bool = False
+    """Handed out without a prescription."""
     is_vaccine: bool = False
     is_live: bool = False
 
@@ -99,6 +101,8 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
     if not own:
         why = "no table of medicines is published here" if not tables else "it is in no table here"
         unchecked.append(f"{order.medicine}: {why}. {ASK}")
+        if order.is_direct and not known.asked:
+            unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
         same_name = (taken for taken in known.taken if not taken.never and _like(order, taken))
         found += [_twice(taken, asks=order.is_new) for taken in same_name]
         found += [again] if order.daily and (again := _weigh_first(known)) else []

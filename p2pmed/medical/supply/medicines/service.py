@@ -463,6 +463,7 @@ class Medicines:
             once=amounts.once,
             ingredients=known_as,
             is_new=False,
+            is_direct=True,
         )
 
     def lots_for(
