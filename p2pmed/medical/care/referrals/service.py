@@ -245,7 +245,7 @@ class Referrals:
         A closed referral's results stay readable to the sender, to the patient, whose they are,
         and to the place that wrote them.
         """
-        found = []
+        found: list[Result] = []
         for each in self.all(patient=patient):
             if (referral and each.id != referral) or not each.results:
                 continue
