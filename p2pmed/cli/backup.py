@@ -32,6 +32,7 @@ def add(commands: Any) -> None:
 
 def _backup(parsed: argparse.Namespace) -> int:
     from p2pmed.node.home.backup import SUFFIX, back_up_stopped, is_running
+    from p2pmed.storage.files import open_passphrase
 
     home = home_of(parsed)
     running = is_running(home)
@@ -45,7 +46,7 @@ def _backup(parsed: argparse.Namespace) -> int:
         answer = ask_act(parsed, file=str(path))
     else:
         answer = back_up_stopped(home, path, force=parsed.force)
-    answer |= {"same_disk": same_disk, "daily": parsed.daily}
+    answer |= {"same_disk": same_disk, "daily": parsed.daily, "sealed": not open_passphrase(home)}
     return show_act(parsed, answer)
 
 

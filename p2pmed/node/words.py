@@ -271,7 +271,9 @@ def backed_up(answer: Mapping[str, Any]) -> list[str]:
             ["the running node renews it each day that this stick is plugged in"]
             * answer.get("daily", False)
         ),
-        say("keep the passphrase elsewhere: the backup cannot be opened without it"),
+        say("keep the passphrase elsewhere: the backup cannot be opened without it")
+        if answer.get("sealed", True)
+        else say("this home has no passphrase: whoever has the backup has its keys"),
     ]
 
 
