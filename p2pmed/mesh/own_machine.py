@@ -14,11 +14,21 @@ checked against the class's annotations.
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
+import math
 import re
-from collections.abc import Callable, Coroutine, Iterator, Mapping, MutableMapping, Sequence
+from collections.abc import (
+    Callable,
+    Coroutine,
+    Iterable,
+    Iterator,
+    Mapping,
+    MutableMapping,
+    Sequence,
+)
 from functools import cached_property, partial
-from itertools import accumulate
+from itertools import accumulate, pairwise
 from typing import (
     Annotated,
     Any,
@@ -72,6 +82,7 @@ REASON_CHARS_MAX: Final = 1_024
 
 _RETURNED, _REFUSED, _RAISED = b"=", b"-", b"!"
 _ENCODER: Final = msgspec.json.Encoder(order="deterministic")
+_BINARY: Final = (bytes, bytearray, memoryview)
 _STRINGS: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _BRACKETS: Final = re.compile(rb"[\[\]{}]")
 
@@ -247,6 +258,28 @@ class Rules:
     def _apply(self, each: Command[Any, Any], act: Act[Call], view: View) -> None:
         if act.context.provisional:
             return  # nobody reads a machine's rows before they are final
+        try:
+            outcome, layer = self._run(each, act, view, Exception)
+        except Exception:
+            raise
+        except BaseException as stop:
+            # SystemExit or the like. If the command raises it, it does so again, on every node
+            # and after every restart. If a signal handler did, it must not get into the state.
+            outcome, layer = self._run(each, act, view, BaseException)
+            if outcome != _raised(stop):
+                raise
+        if outcome.startswith(_RETURNED):
+            for key, value in layer.writes.items():
+                if value is None:
+                    view.delete(key)
+                else:
+                    view.put(key, value)
+        view.put(self._outcome_key(act.entry, act.body.slot), act.entry.id + outcome)
+
+    def _run(
+        self, each: Command[Any, Any], act: Act[Call], view: View, caught: type[BaseException]
+    ) -> tuple[bytes, Layer]:
+        """The outcome of a command, and what it would write."""
         layer = Layer(view)
         machine = object.__new__(self._machine)
         machine.rows = _Rows(layer, self._prefix, self._value, self._machine.rows_max)
@@ -257,15 +290,9 @@ class Rules:
             raise  # this node's trouble, which the others do not share
         except CommandFailed as error:
             outcome = _REFUSED + str(error)[:REASON_CHARS_MAX].encode(errors="replace")
-        except Exception as error:  # its text may differ between Pythons, and the state must not
-            outcome = _RAISED + type(error).__name__[:REASON_CHARS_MAX].encode()
-        else:
-            for key, value in layer.writes.items():
-                if value is None:
-                    view.delete(key)
-                else:
-                    view.put(key, value)
-        view.put(self._outcome_key(act.entry, act.body.slot), act.entry.id + outcome)
+        except caught as error:
+            outcome = _raised(error)
+        return outcome, layer
 
     def _outcome_key(self, entry: Entry, slot: int) -> bytes:
         return self._prefix + b"o/" + entry.author + bytes([slot])
@@ -339,6 +366,11 @@ class _Rows(MutableMapping[str, Any]):
         return int.from_bytes(self._layer.get(self._count) or b"", "big")
 
 
+def _raised(error: BaseException) -> bytes:
+    """Only its class: the text may differ between Pythons, and the state must not."""
+    return _RAISED + type(error).__name__[:REASON_CHARS_MAX].encode()
+
+
 def _value_type(machine: type) -> Any:
     """The ``V`` that a class gave its ``Machine[V]``."""
     bases = (base for each in machine.__mro__ for base in vars(each).get("__orig_bases__", ()))
@@ -358,7 +390,35 @@ def _encode(value: Any, kind: Any) -> bytes:
     """JSON that reads back as ``kind``."""
     raw = _ENCODER.encode(value)
     _decode(raw, kind)
+    _check_writable(value)
+    # JSON alone takes bytes and their Base64 text for each other.
+    msgspec.convert(msgspec.to_builtins(value, builtin_types=_BINARY), kind, builtin_types=_BINARY)
     return raw
+
+
+def _check_writable(value: Any) -> None:
+    """Refuse NaN, which would become None, and sets of sets, whose order differs between nodes."""
+    if isinstance(value, float) and not math.isfinite(value):
+        raise msgspec.ValidationError("Expected a finite `float`")
+    if isinstance(value, set | frozenset) and not all(a < b for a, b in pairwise(sorted(value))):
+        raise msgspec.ValidationError("Expected a `set` that can be sorted")
+    for part in _parts(value):
+        _check_writable(part)
+
+
+def _parts(value: Any) -> Iterable[Any]:
+    if isinstance(value, dict):
+        return value.values()
+    if isinstance(value, list | tuple | set | frozenset):
+        return value
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.astuple(value)
+    fields = (
+        dataclasses.fields(value)
+        if dataclasses.is_dataclass(value)
+        else getattr(value, "__attrs_attrs__", ())
+    )
+    return [getattr(value, field.name, None) for field in fields]
 
 
 def _decode(raw: bytes, kind: Any) -> Any:

@@ -157,6 +157,7 @@ class News:
                 self._tell(Happening(what="founded", ids=(ledger,)))
             case node_events.Halted(ledger, reason):
                 self._tell(Happening(what="alarm", text=f"halted: {reason}", ids=(ledger,)))
+                self._waiters.moved_all()
         self.heard.set()
         self.heard = asyncio.Event()
 

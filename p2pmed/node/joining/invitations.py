@@ -87,7 +87,7 @@ def _check(raw: bytes) -> bytes:
 
 def read_invitation(text: str) -> Invitation:
     """The invitation in ``text``, which may be wrapped in lines. Raises ``ConfigError``."""
-    line = "".join(text[:TEXT_CHARS_MAX].split())
+    line = "".join(text[:TEXT_CHARS_MAX].split()) if isinstance(text, str) else ""
     if not line.startswith(LABEL):
         raise ConfigError("this is not an invitation", hint=say("it begins with {0}:", LABEL[:-1]))
     try:

@@ -74,6 +74,10 @@ async def join(
     _check_range("keep_days", keep_days, DAYS_MAX)
     if engine not in (None, "bft", "raft"):
         raise ConfigError('engine is "bft" or "raft"')
+    for machine in machines:
+        if not hasattr(machine, "kinds"):
+            given = getattr(machine, "__name__", type(machine).__name__)
+            raise ConfigError(say("{0} is no state machine", given))
     kinds = [kind for machine in machines for kind in machine.kinds()]
     await in_thread(_prepare, home, invited, name, passphrase)
     try:

@@ -59,7 +59,7 @@ class _Caller:
     async def current(self) -> Readable:
         """The state, with all that was final anywhere before this call."""
         node = self._node
-        while (home := node.inner.replica.home) and home.engine is not None:
+        while (home := node.inner.replica.home) and home.engine is not None and not home.halted:
             try:
                 with suppress(TimeoutError):
                     await node.read_barrier(timeout=BARRIER_S)
@@ -74,13 +74,26 @@ class _Caller:
         while True:  # a ledger takes new commands once all its seats have them
             heard, home = node.heard, node.inner.replica.home
             node.inner.refuse_if_stopped()
-            if home and home.halted and not node.inner.replica.snapshots.is_placing:
-                raise LocalProtocolError(say("its ledger is halted: {0}", home.halted))
+            self._refuse_if_halted()
             if home and node.desk.knows(kind.name, kind.version):
                 break
             await node.news(heard)
         receipt = await node.submit(kind.body(slot, arguments))
+        await node.inner.waiters.until(
+            receipt.entry.lane, lambda: bool(receipt.final_place or self._halted()), None
+        )
+        if receipt.final_place is None:
+            self._refuse_if_halted()
         verdict = (await receipt.final()).verdict
         if not verdict.applied:
             raise CommandFailed(node.meaning(verdict.code) or verdict.code)
         return receipt
+
+    def _halted(self) -> str:
+        """Why nothing will become final here; empty if it may."""
+        replica = self._node.inner.replica
+        return replica.home.halted if replica.home and not replica.snapshots.is_placing else ""
+
+    def _refuse_if_halted(self) -> None:
+        if reason := self._halted():
+            raise LocalProtocolError(say("its ledger is halted: {0}", reason))

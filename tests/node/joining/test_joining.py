@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
+import math
 import subprocess
 import sys
 from pathlib import Path
@@ -29,6 +31,28 @@ class Counter(p2pmed.Machine[int]):
         if amount < 0:
             raise p2pmed.CommandFailed("only upwards")
         return self.rows[key] * amount // amount
+
+
+class Odd(p2pmed.Machine[float | None]):
+    runs = itertools.count()
+
+    @p2pmed.command
+    def square(self, number: float | None, text: str = "", data: bytes = b"") -> bytes:
+        self.rows["n"] = number and number * number
+        return data
+
+    @p2pmed.command
+    def groups(self, names: list[str]) -> set[frozenset[str]]:
+        return {frozenset([name]) for name in names}
+
+    @p2pmed.command
+    def stop(self, cancel: bool) -> None:
+        self.rows["stop"] = 1
+        raise asyncio.CancelledError if cancel else SystemExit
+
+    @p2pmed.command
+    def differ(self) -> int:
+        return next(self.runs)
 
 
 def joined(folder: Path, text: str, *machines: Any, near: Any = (), **options: Any) -> Any:
@@ -86,6 +110,52 @@ async def test_a_command_that_raises_changes_nothing(tmp_path: Path) -> None:
         assert await counter.read() == {"m": 1, "n": 1}
 
 
+async def test_json_changes_no_value_in_silence(tmp_path: Path) -> None:
+    """NaN and infinity do not become None, nor bytes text, nor text bytes; no order is random."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Odd) as node:
+        odd = node.machine(Odd)
+        for arguments in ((math.nan,), (math.inf,), (1, b"abc"), (1, "", "abcd")):
+            with pytest.raises(p2pmed.InvalidTransaction):
+                await odd.square(*arguments)
+        assert await odd.square(2, data=b"abcd") == b"abcd"
+        with pytest.raises(p2pmed.CommandFailed):
+            await odd.square(1e200)
+        with pytest.raises(p2pmed.CommandFailed):
+            await odd.groups(["a", "b"])
+        assert await odd.read() == {"n": 4}
+
+
+async def test_a_command_that_exits_stops_no_node(tmp_path: Path) -> None:
+    """SystemExit and CancelledError fail the command like any other exception."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a"), Odd) as node:
+        for cancel, why in ((True, "CancelledError"), (False, "SystemExit")):
+            with pytest.raises(p2pmed.CommandFailed, match=why):
+                await asyncio.wait_for(node.machine(Odd).stop(cancel), 60)
+        assert await node.machine(Odd).read() == {}
+
+
+async def test_a_call_ends_when_its_ledger_halts(tmp_path: Path) -> None:
+    """The caller of a command that is not deterministic does not wait for ever."""
+    text = p2pmed.invite(tmp_path / "a")
+    async with (
+        joined(tmp_path / "a", text, Odd, engine="raft") as a,
+        joined(tmp_path / "b", text, Odd, near=[a]) as b,
+    ):
+        for call in (b.machine(Odd).differ, b.machine(Odd).read):
+            with pytest.raises(p2pmed.LocalProtocolError, match="halted"):
+                await asyncio.wait_for(call(), 60)
+
+
+async def test_a_backup_without_a_passphrase_is_not_called_safe(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Anybody can open it, and the command says so."""
+    async with joined(tmp_path / "a", p2pmed.invite(tmp_path / "a")):
+        words = ["backup", "--home", str(tmp_path / "a"), str(tmp_path / "copy")]
+        assert await asyncio.to_thread(main, words) == 0
+    assert "whoever has the backup has its keys" in capsys.readouterr().out
+
+
 async def test_a_machine_can_be_added_but_not_left_out(tmp_path: Path) -> None:
     """A network that began without it takes it in; after that a program without it is refused."""
     home = tmp_path / "a"
@@ -99,6 +169,7 @@ async def test_a_machine_can_be_added_but_not_left_out(tmp_path: Path) -> None:
     for machines, engine, why in (
         ([], None, "other state machines"),
         ([Counter], "raft", "is bft"),
+        ([int], None, "no state machine"),
     ):
         with pytest.raises(p2pmed.ConfigError, match=why):
             async with joined(home, text, *machines, engine=engine):
@@ -163,6 +234,7 @@ async def test_a_bad_invitation_is_named_and_changes_nothing(tmp_path: Path) -> 
     flipped = text[:20] + "AB"[text[20] == "A"] + text[21:]
     for folder, given, why in (
         ("b", "hello", "not an invitation"),
+        ("b", None, "not an invitation"),
         ("b", text[:-9], "damaged"),
         ("b", flipped, "damaged"),
         ("a", other, "another network"),
