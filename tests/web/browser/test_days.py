@@ -65,7 +65,7 @@ async def test_a_day_in_the_village(browser, tmp_path, monkeypatch, size, langua
     assert person.wrong == []
     templates = HERE.parents[1].glob("**/templates/*.html")
     pages = {each.name for each in templates if "{% extends" in each.read_text("utf-8")}
-    assert not pages - shown
+    assert sorted(pages - shown) == []
 
 
 @pytest.fixture(scope="module")
