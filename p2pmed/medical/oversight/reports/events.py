@@ -16,7 +16,7 @@ from p2pmed.medical.care.vaccines.engine import Shot, Verdict, accepts, standing
 from p2pmed.medical.care.vaccines.schedule import Vaccine
 from p2pmed.medical.care.visits.typed_words import without_doubt
 from p2pmed.medical.oversight.reports.definitions import has_illness
-from p2pmed.medical.oversight.reports.facts import Fact, Person, ordinal
+from p2pmed.medical.oversight.reports.facts import Fact, Person
 from p2pmed.medical.oversight.reports.periods import Period
 from p2pmed.medical.oversight.reports.rules import Line
 from p2pmed.medical.patient.chart import Pregnancy, age_of, days_of
@@ -30,6 +30,8 @@ BACK_DAYS: Final = 28
 EARLY_WEEKS: Final = 12
 CONTROLLED: Final = (140, 90)
 """Both numbers of a pressure are under these."""
+_ONE: Final = (("A15", "A19"), ("B50", "B54"), ("E10", "E14"))
+"""Tuberculosis, malaria, diabetes: a more exact code at a later visit is no second case."""
 
 
 class Event(Discreet, kw_only=True):
@@ -59,7 +61,9 @@ class History:
         return [each for each in self.facts if each.what in whats]
 
     def months(self, day: int) -> int | None:
-        """The age on a day; the middle of an uncertain one."""
+        """The age on a day; the middle of an uncertain one, and unknown before the birth."""
+        if (born := days_of(self.person.birth)) and day < born[0].toordinal():
+            return None
         return age_of(self.person.birth, date.fromordinal(day)).middle
 
     def events(self, period: Period, vaccines: Sequence[Vaccine]) -> Iterator[Event]:
@@ -76,8 +80,9 @@ class History:
                 yield Event(count="given", day=fact.day, fact=fact, marks=self._pregnant(fact.day))
             elif fact.what == "referral":
                 yield Event(count="referrals", day=fact.day, fact=fact)
-        if period.has(died := ordinal(self.person.died)):
-            yield Event(count="deaths", day=died)
+        died = [day.toordinal() for day in days_of(self.person.died) or ()]
+        if died and all(map(period.has, died)):
+            yield Event(count="deaths", day=sum(died) // 2)
 
     def visits(self, period: Period) -> Iterator[Event]:
         """With the codes of their reasons and diagnoses."""
@@ -224,6 +229,7 @@ def _name(fact: Fact) -> str:
 
 
 def illness_of(fact: Fact) -> str:
-    """What two records of one illness share: the category of ICD-10, and all malaria is one."""
+    """What two records of one illness share: the category of ICD-10, or its range in ``_ONE``."""
     icd = next((code[:3] for code in fact.codes if code[0].isalpha()), "")
-    return "B54" if "B50" <= icd <= "B54" else icd or next(iter(fact.codes), _name(fact))
+    icd = next((last for first, last in _ONE if first <= icd <= last), icd)
+    return icd or next(iter(fact.codes), _name(fact))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from datetime import date
 from typing import Any, Final
 
 import msgspec
@@ -11,8 +12,6 @@ import msgspec
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.care.vaccines.doses import dose_of
 from p2pmed.medical.care.visits.facts import LABORATORY, What, facts_of, is_ours
-from p2pmed.medical.care.visits.resources import codes_of
-from p2pmed.medical.care.visits.typed_words import without_doubt
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
@@ -20,6 +19,7 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.oversight.reports.diagnoses import codes_named, is_clinical, is_denied
 from p2pmed.medical.patient.chart.pregnancy_clues import REASON, TOLD_IN, Says, clues_in
 from p2pmed.medical.patient.chart.problems import is_cure
 from p2pmed.medical.patient.chart.sources import UNSURE, days_of, moment_of
@@ -33,8 +33,8 @@ _GIVEN: Final = ("MedicationDispense", "MedicationAdministration")
 _TYPES: Final = frozenset({*TOLD_IN, *_GIVEN, "Immunization"})
 _OF_EPISODES: Final = ("clinicalStatus", "recordedDate", "onsetDateTime", "abatementDateTime")
 _RESULTS: Final = {
-    "positive": r"pos|positi[fv][eo]?|reactive|detected|\++|阳性|إيجابي",
-    "negative": r"neg|n[eé]gati[fv][eo]?|non?[- ]?reactive|not detected|-|阴性|سلبي",
+    "positive": r"pos|positi[fv][eo]?|reactive|detected|\++|\+ve|阳性|إيجابي",
+    "negative": r"neg|n[eé]gati[fv][eo]?|non?[- ]?reactive|not detected|-|-ve|阴性|سلبي",
 }
 _PRESSURES: Final = frozenset({"8480-6", "8462-4", "85354-9", "55284-4"})
 
@@ -43,8 +43,8 @@ class Fact(Discreet, kw_only=True):
     """One thing that a record says."""
 
     what: str
-    """``visit``, ``reason``, ``illness``, ``cure``, ``test``, ``upper``, ``lower``, ``dose``,
-    ``given``, ``clue`` (of a pregnancy), or ``referral``."""
+    """``visit``, ``reason``, ``illness``, ``denial``, ``cure``, ``test``, ``upper``, ``lower``,
+    ``dose``, ``given``, ``clue`` (of a pregnancy), or ``referral``."""
     day: int
     """The day of care, as an ordinal; 0 if the record does not say which."""
     record: bytes
@@ -141,13 +141,14 @@ def _said(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[dict[str
         at = moment_of({"effectiveDateTime": start})
         yield {"what": "visit", "visit": visit, "codes": tuple(codes), "at": at}
     elif record.type == "Condition":
+        text = concept_text(members.get("code"))
         is_sure = UNSURE.isdisjoint(codes_in(members.get("verificationStatus")))
         dates = {name: members[name] for name in _OF_EPISODES if name in members}
         yield {
-            "what": "cure" if is_cure(members) else "illness",
+            "what": "cure" if is_cure(members) else "denial" if is_denied(text) else "illness",
             "codes": _codes(members.get("code")),
-            "text": concept_text(members.get("code")),
-            "mark": "confirmed" if is_sure else "suspected",
+            "text": text,
+            "mark": "confirmed" if is_sure and not is_clinical(text) else "suspected",
             "dates": msgspec.json.encode(dates, enc_hook=str),
         }
     elif record.type == "Observation":
@@ -189,26 +190,27 @@ def _codes(concept: Any) -> tuple[str, ...]:
         for each in codings_of(concept)
         if re.search("^$|icd-10|snomed", plain(each.get("system")).lower()) and each.get("code")
     ]
-    if not codes and (words := without_doubt(concept_text(concept))):
-        codes = codes_of(words)
+    codes = codes or codes_named(concept_text(concept))
     return tuple(code.upper().replace(".", "") for code in codes)
 
 
 def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type == "Patient":
         person = person_in(record)
-        yield "report_person", ordinal(person.died), msgspec.msgpack.encode(person)
+        first, last = (day.toordinal() for day in days_of(person.died) or (date.min, date.min))
+        yield "report_person", first, last, msgspec.msgpack.encode(person)
     for fact in facts_in(record):
         yield "report_fact", fact.day, fact.here, fact.written_ms, msgspec.msgpack.encode(fact)
 
 
 FACTS: Final = View(
     name="reports",
+    version=2,
     tables={
-        "report_person": "died INT, who BLOB",
+        "report_person": "died INT, died_by INT, who BLOB",
         "report_fact": "day INT, here INT, written_ms INT, fact BLOB",
     },
-    indexes=("report_person (died)", "report_fact (here, day, patient)"),
+    indexes=("report_person (died_by)", "report_fact (here, day, patient)"),
     record=_rows,
     ours_only=True,
 )

@@ -13,6 +13,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.referrals.views import SENT
 from p2pmed.medical.oversight.reports.answers import NotCounted, RegisterLine
+from p2pmed.medical.oversight.reports.definitions import has_illness
 from p2pmed.medical.oversight.reports.events import Event, History
 from p2pmed.medical.oversight.reports.facts import FACTS, Fact, Person
 from p2pmed.medical.oversight.reports.periods import Period
@@ -40,11 +41,21 @@ async def not_counted(node: Records, period: Period, patience_s: float | None) -
     sql = """SELECT count(DISTINCT record) FROM report_fact
         WHERE here = 1 AND day = 0 AND written_ms >= ?"""
     [(undated,)] = node.views.query(FACTS, sql, (since,))
+    undated += _vague_deaths(node, period)
     lists = (each for each in node.phones.lists().lists if each.state in ("taken", "over"))
     out = sum(each.made < until and each.until >= since for each in lists)
     waiting = sum(since <= each.at < until for each in (await node.phones.waiting()).waiting)
     closed = node.views.closed(FACTS, since_ms=since, ours=True)
     return NotCounted(closed=closed, undated=undated, unread=unread, phones=out + waiting)
+
+
+def _vague_deaths(node: Records, period: Period) -> int:
+    """People who died in a month or year that lies only partly in the period."""
+    sql = """SELECT count(*) FROM (SELECT died, died_by, min(died_by - died)
+        FROM report_person CROSS JOIN registration USING (patient)
+        WHERE died_by >= ?1 GROUP BY person) WHERE died <= ?2 AND (died < ?1 OR died_by > ?2)"""
+    days = period.first.toordinal(), period.last.toordinal()
+    return int(node.views.query(FACTS, sql, days)[0][0])
 
 
 def _begins_ms(node: Records, period: Period, after: int) -> int:
@@ -59,7 +70,7 @@ async def histories(node: Records, period: Period, lines: Sequence[Line]) -> Asy
     sql = """SELECT person FROM report_fact CROSS JOIN registration USING (patient)
         WHERE here = 1 AND day BETWEEN ?1 AND ?2 UNION
         SELECT person FROM report_person CROSS JOIN registration USING (patient)
-        WHERE died BETWEEN ?1 AND ?2"""
+        WHERE died_by BETWEEN ?1 AND ?2"""
     people: dict[bytes, list[Fact]] = {person: [] for (person,) in query(FACTS, sql, (first, last))}
     for patient, fact in _referrals(node, period):
         found = query(FACTS, "SELECT person FROM registration WHERE patient = ?", (patient,))
@@ -98,8 +109,14 @@ def _referrals(node: Records, period: Period) -> Iterator[tuple[bytes, Fact]]:
             yield entry.envelope.subject, fact
 
 
-def register_line(history: History, event: Event) -> tuple[RegisterLine, list[Fact]]:
-    """The visit at which something happened, and the facts that the line shows."""
+def register_line(
+    history: History, event: Event, row: Line | None = None
+) -> tuple[RegisterLine, list[Fact]]:
+    """The visit at which something happened, and the facts that the line shows.
+
+    A line that is behind the number of ``row`` because of a closed entry has no name: the row's
+    label would tell the secret.
+    """
     fact, who = event.fact, history.person
     visits = [each for each in history.of("visit") if each.here and each.day == event.day]
     visit = next((e for e in visits if fact is e or fact in history.beside(e)), None)
@@ -109,22 +126,26 @@ def register_line(history: History, event: Event) -> tuple[RegisterLine, list[Fa
         texts = (_shown(each) for each in said if each.what in whats)
         return ", ".join(dict.fromkeys(texts))
 
+    why = [fact] if fact else []
+    if row and row.codes and event.count == "visits":
+        why = [each for each in (*why, *said) if has_illness(row.codes, each.codes)]
+    is_secret = row is not None and bool(why) and all(each.is_closed for each in why)
     line = RegisterLine(
         number=0,
         day=date.fromordinal(event.day).isoformat(),
         patient=who.patient,
-        name=who.name,
-        village=who.village,
+        name=HIDDEN if is_secret else who.name,
+        village="" if is_secret else who.village,
         months=history.months(event.day),
         sex=who.gender,
         attendance=history.attendance(visit) if visit else "",
         tests=words("test"),
-        diagnoses=words("illness"),
+        diagnoses=words("illness", "denial"),
         treatment=words("given", "dose"),
         referred=any(each.what == "referral" for each in said),
     )
     shown = [each for each in said if each.what != "referral" and not each.is_closed]
-    return line, [*filter(None, [visit]), *shown]
+    return line, [*filter(None, [visit]), *shown, *(why if is_secret else ())]
 
 
 def _shown(fact: Fact) -> str:

@@ -225,6 +225,7 @@ class Reports:
         node, vaccines, (span, definition) = self._node, self._vaccines, self.period(period)
         if cell and cell not in tally.zeros(definition):
             raise ConfigError(say("{0}: {1} cannot be {2}", span.name, "cell", repr(cell)))
+        row = next((e for e in rows_of(definition) if e.row == cell.partition(":")[0]), None)
         gaps, found = await reading.not_counted(node, span, patience_s), []
         async for history in reading.histories(node, span, definition.lines):
             counted = tally.counted(definition, span, history, vaccines)
@@ -232,7 +233,7 @@ class Reports:
                 (e for name, e in counted if name == cell) if cell else history.visits(span)
             ):
                 order = event.day, event.fact.at if event.fact else 0
-                found.append((order, *reading.register_line(history, event)))
+                found.append((order, *reading.register_line(history, event, row)))
         found.sort(key=lambda each: each[0])
         records = dict.fromkeys(fact.record for _, _, facts in found for fact in facts)
         async with node.reads.searched(list(filter(None, map(node.find, records)))):
@@ -414,8 +415,10 @@ def _signature(row: rules.SignedRow, sums: Sums | None) -> Signature:
 def _changes(before: Sums, now: Sums) -> Iterator[Changed]:
     earlier, cells, names = _cells_of(before), _cells_of(now), dict(now.names)
     labels = {line.row: line.label for line in rows_of(now.definition)}
+    is_same = before.definition.lines == now.definition.lines
     for cell in earlier | cells:
-        if earlier.get(cell) != cells.get(cell):
+        is_in_both = cell in earlier and cell in cells
+        if (is_same or is_in_both) and earlier.get(cell) != cells.get(cell):
             row, *parts = cell.split(":")
             label = " ".join([labels.get(row, row), *(names.get(each, each) for each in parts)])
             yield Changed(cell=cell, label=label, signed=earlier.get(cell), now=cells.get(cell))

@@ -179,6 +179,8 @@ def _several(cell: str) -> tuple[str, ...]:
 def _born(cells: Mapping[str, str], calendar: Calendar, today: date, ages_on: date | None) -> str:
     born = cells["birth_date"] and lived_date(cells["birth_date"], calendar, today, "birth date")
     if not cells["age"] or (born and ages_on is None):
+        if cells["age"].isdecimal() and int(cells["age"][:9]) > today.year - int(born[:4]) + 1:
+            raise ConfigError(say("the age does not fit the birth date"))  # on no day so far
         return born
     if ages_on is None:
         raise ConfigError(say("say on which day the ages held"))

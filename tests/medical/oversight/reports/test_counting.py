@@ -10,14 +10,18 @@ from datetime import date
 from fractions import Fraction
 
 import pytest
+from msgspec.structs import replace
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.calendars import EPOCH, Calendar
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.medical import Demographics, Immunization, PatientName
 from p2pmed.medical.oversight.reports import sheets
-from p2pmed.medical.oversight.reports.definitions import read_lines
+from p2pmed.medical.oversight.reports.definitions import read_lines, starter
+from p2pmed.medical.oversight.reports.diagnoses import codes_named, is_denied
 from p2pmed.medical.oversight.reports.periods import period_named, period_on
+from p2pmed.medical.oversight.reports.sealing import Cell, Sums
+from p2pmed.medical.oversight.reports.service import _changes
 from p2pmed.medical.oversight.reports.stock import Change, measures
 from p2pmed.medical.record.person import Correction
 
@@ -251,3 +255,84 @@ async def test_referrals_deaths_medicines_and_packs_are_counted(opened_at, meet)
     [line] = (await node.reports.register(month.name)).lines
     assert line.referred
     assert "Iron" in line.treatment
+
+
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        ("Severe malaria", "B5"),
+        ("Malaria, uncomplicated.", "B5"),
+        ("P. falciparum malaria", "B5"),
+        ("suspicion de paludisme", "B5"),
+        ("Paludisme simple", "B5"),
+        ("重症疟疾", "B5"),
+        ("Very severe pneumonia", "J18"),
+        ("Acute watery diarrhea", "A09"),
+        ("Bloody diarrhoea", "A03"),
+        ("Pulmonary TB", "A1"),
+        ("Type 2 diabetes", "E11"),
+        ("Severe acute malnutrition", "E4"),
+        *((text, "") for text in ("Pulmonary hypertension", "Diabetes insipidus", "Severe", "")),
+        *((text, "") for text in ("Malaria contact", "History of malaria", "No malaria")),
+    ],
+)
+def test_a_diagnosis_in_words_names_its_illness(text, code):
+    """A degree or a short name leaves the illness the same; other words name nothing."""
+    assert [each[: len(code) or None] for each in codes_named(text)] == ([code] if code else [])
+
+
+async def test_typed_diagnoses_reach_their_rows(node):
+    """Severe malaria is malaria, clinical malaria is suspected, and a denied illness is no case."""
+    for text in ("Severe malaria", "Clinical malaria", "No malaria", "Measles ruled out"):
+        await visit(node, await person(node), "2025-03-10", text, tests=("Malaria test: +ve",))
+    names = "malaria", "malaria_s", "measles", "other", "positive"
+    assert await totals(node, *names) == (1, 1, 0, 0, 4)
+    assert "No malaria" in [each.diagnoses for each in (await node.reports.register(MONTH)).lines]
+    assert not any(map(is_denied, ("Malaria not ruled out", "TB to be excluded", "No urine")))
+
+
+async def test_a_more_exact_name_is_no_second_case(node):
+    """Diabetes and tuberculosis are one illness each, whichever of their codes a visit has."""
+    mei = await person(node)
+    await visit(node, mei, "2025-03-03", "Diabetes mellitus", "TB")
+    await visit(node, mei, "2025-03-20", "Type 2 diabetes", "Tuberculosis (A15.0)")
+    assert await totals(node, "diabetes", "tb", "repeat") == (1, 1, 1)
+
+
+async def test_a_death_without_its_day_is_counted_or_named(node):
+    """A month of death counts in that month; a year of death, or a month in a week, is named."""
+    for died in ("2025-03", "2025", "2024"):
+        await node.patients.correct(await person(node), Correction(died=died))
+    for period, deaths, undated in ((MONTH, 1, 1), ("2025-04", 0, 1), ("2026-01", 0, 0)):
+        assert await totals(node, "deaths", period=period) == (deaths,)
+        assert (await node.reports.show(period)).not_counted.undated == undated
+    assert (await node.reports.show("2025W11")).not_counted.undated == 2
+
+
+async def test_a_number_does_not_name_who_has_a_closed_illness(node, monkeypatch):
+    """Under the label of a row, a name would tell what ``***`` hides."""
+    table = "row,count,codes\nhiv,cases,B20-B24\nseen,visits,B20-B24\nague,cases,B54\nall,visits,"
+    own = replace(starter(weekly=False), lines=read_lines(table, {"doses": [], "stock": []})[0])
+    monkeypatch.setattr(node.reports, "_definitions", lambda weekly: [own])
+    await visit(node, await person(node), "2025-03-10", "HIV (B20)", "Malaria")
+    for cell, name in (("hiv", "***"), ("seen", "***"), ("ague", "Wang"), ("all", "Wang")):
+        [line] = (await node.reports.register(MONTH, cell=cell)).lines
+        assert line.name == name, cell
+
+
+async def test_a_visit_before_the_birth_has_no_age(node):
+    """One of the two dates is wrong, so the patient is not counted as a baby."""
+    patient = await person(node)
+    await visit(node, patient, "2025-03-10", "Malaria")
+    await node.patients.correct(patient, Correction(birth_date="2025-04-01"))
+    assert (await rows(node))["malaria"].parts["?:f"] == 1
+
+
+def test_another_definition_lists_only_numbers_that_both_have():
+    """Rows that a county dropped or added are not hundreds of changed numbers."""
+    usual = starter(weekly=False)
+    lines = read_lines("row,count,codes\nmalaria,cases,B54", {"doses": [], "stock": []})[0]
+    rest = {"names": (), "not_counted": (0, 0, 0), "by": "", "at": 0, "read": ()}
+    before = Sums(definition=usual, cells=(Cell("malaria", 2, True),), **rest)
+    now = Sums(definition=replace(usual, lines=lines), cells=(), **rest)
+    assert [each.cell for each in _changes(before, now)] == ["malaria"]

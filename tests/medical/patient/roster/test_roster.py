@@ -110,3 +110,9 @@ async def test_a_command_needs_only_the_file(opened_at, ask):
     """All that says how it is read may be left out."""
     answer = await ask(await opened_at("Mu"), "roster.add", table="name,born\nAna,1990\n")
     assert answer["counts"] == {"registered": 1}
+
+
+async def test_an_age_that_was_never_reached_is_refused(opened_at):
+    """Without the day of the ages a low age may be an old entry, but a high one cannot be true."""
+    node, sheet = await opened_at("Mu"), "name,age,birth_date\nAna,5,1980-01-01\nBo,95,2020-01-01"
+    assert states(await node.roster.preview(sheet)) == ["new", "refused"]
