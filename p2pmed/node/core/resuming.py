@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.engine import Instant, earliest
-from p2pmed.errors import LocalProtocolError
+from p2pmed.errors import LocalProtocolError, RottenRow
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.logs import Logs
@@ -191,9 +191,11 @@ class Resuming:
         if self._sought == now and (self._waiting or not self._is_full):
             return
         self._sought, self._waiting, self._is_full = now, {}, False
-        for name, verdict in rows_under(self._disk, Space.VERDICT, home.ledger):
-            if verdict == _UNKNOWN and (entry := self._logs.find(name)) is not None:
-                self._note(home, entry)
+        # The scrub tells of a rotten row, and the search is made anew after its repair.
+        with suppress(RottenRow):
+            for name, verdict in rows_under(self._disk, Space.VERDICT, home.ledger):
+                if verdict == _UNKNOWN and (entry := self._logs.find(name)) is not None:
+                    self._note(home, entry)
         for ledger in closed:
             for entry in self._written_for(home, ledger):
                 if self._is_late(home, entry):
