@@ -30,7 +30,7 @@ from p2pmed.medical import (
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.record.keyring import Category
-from p2pmed.node.staff_roles import StaffRole, keep_roles
+from p2pmed.node.staff_roles import StaffRole
 from p2pmed.testing.homes import until
 
 GTIN = "09506000134352"
@@ -462,10 +462,9 @@ async def volunteer(day: Day) -> None:
 
 async def receptionist(day: Day) -> None:
     """Finds a patient, and is shown no record."""
-    home = day.clinic.sessions.folder
-    keep_roles(home, "keeper", [StaffRole.RECEPTION])
-    await day.person.find("0005550119", "a patient at reception")
-    keep_roles(home, "keeper", [])
+    async with day.working_as(day.village.clinic, "Daw Nu", StaffRole.RECEPTION, "reception"):
+        await day.person.find("0005550119", "a patient at reception")
+        assert "Amlodipine" not in await day.person.browser.text("body")
 
 
 async def storekeeper_with_a_shipment(day: Day) -> None:
