@@ -62,7 +62,8 @@ class Erased(Discreet, kw_only=True):
     """Tells a function what of a patient is being erased, so that it deletes its own copies.
 
     The device signs its receipt only after every hook has returned. A hook may be called again for
-    the same erasure, and is if it raised. It runs on the node's loop, so it must be quick.
+    the same erasure: if it raised, and an application's hook at every start of the node. It runs
+    on the node's loop, so it must be quick.
     """
 
     patient: bytes

@@ -48,7 +48,22 @@ def checked(declared: Iterable[Function], *, medicine: bool) -> tuple[Function, 
         for name in sorted(names & owners.keys()):
             # No refusal: a later p2pmed may take a name that an application already has.
             log.warning("%s: p2pmed has the name %r too; rename yours", owners[name].service, name)
+    if any(each.views for each in functions):
+        _check_view_names((*all_functions(medicine=medicine), *functions))
     return tuple(functions)
+
+
+def _check_view_names(functions: Iterable[Function]) -> None:
+    """Raise ``ConfigError`` if two views in one database share their name, or that of a table."""
+    owners: dict[tuple[bool, str], tuple[View, str]] = {}
+    for function in functions:
+        for hook in function.views:
+            view = load(hook)
+            tables = (*view.tables, *dict(view.derived), *dict(view.terms))
+            for name in (f"view {view.name!r}", *(f"table {each.lower()!r}" for each in tables)):
+                first, where = owners.setdefault((view.is_public, name), (view, hook))
+                if first is not view:
+                    raise _wrong(function, "views", f"{where} has the {name} too")
 
 
 def check_timeline_types(functions: Iterable[Function], is_known: Callable[[str], bool]) -> None:

@@ -160,6 +160,7 @@ def _medical_rules(
     return medical_rules(
         partial(forget, (*all_functions(), *functions)),
         lambda patient: all(erase(patient) for erase in views),
+        partial(forget, functions) if any(each.erase for each in functions) else None,
     )
 
 

@@ -69,10 +69,11 @@ HEARD_MAX: Final = 1_000_000
 def medical_rules(
     forget: Callable[[Erased], bool] = lambda erased: True,
     views: Callable[[bytes], bool] = lambda patient: True,
+    remind: Callable[[Erased], bool] | None = None,
 ) -> RecordRules:
     """For the replica of a medical node; the arguments are those of ``Shredding``."""
     return RecordRules(
-        erasures=partial(Shredding, forget=forget, views=views),
+        erasures=partial(Shredding, forget=forget, views=views, remind=remind),
         must_keep=leads_on,
         facility_of=facility_of,
         cursors=(CURSOR, VIEWED),
@@ -83,7 +84,9 @@ class Shredding(Erasures):
     """Carries out erasures on one node.
 
     ``forget`` runs the functions' erasure hooks, and says whether all of them succeeded. ``views``
-    deletes a patient from the node's views, and says whether it could.
+    deletes a patient from the node's views, and says whether it could. ``remind`` runs the
+    applications' hooks at each start, for erasures that were finished before: the node may have
+    run without an application then.
     """
 
     def __init__(
@@ -92,8 +95,10 @@ class Shredding(Erasures):
         *,
         forget: Callable[[Erased], bool],
         views: Callable[[bytes], bool] = lambda patient: True,
+        remind: Callable[[Erased], bool] | None = None,
     ) -> None:
         super().__init__(context)
+        self._remind = remind
         self._erase_views = views
         self._forget_copies = forget
         self._disk = context.disk
@@ -187,18 +192,20 @@ class Shredding(Erasures):
 
     def resume(self, turn: Turn) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
-        self._look(turn, list(self._heard))
+        self._look(turn, list(self._heard), at_start=True)
 
     # --- erasing ------------------------------------------------------------------------------
 
-    def _look(self, turn: Turn, patients: Iterable[bytes]) -> None:
+    def _look(self, turn: Turn, patients: Iterable[bytes], *, at_start: bool = False) -> None:
         for patient in patients:
             rows = shreds(self._state(), patient)
             self._erased.pop(patient, None)  # a block may have refused what was provisional
             if rows:
-                self._erase(turn, patient, rows)
+                self._erase(turn, patient, rows, at_start)
 
-    def _erase(self, turn: Turn, patient: bytes, rows: dict[bytes, ShredRow]) -> None:
+    def _erase(
+        self, turn: Turn, patient: bytes, rows: dict[bytes, ShredRow], at_start: bool
+    ) -> None:
         """Destroy what ``rows`` cover, and answer for those that were not answered."""
         state = self._state()
         if is_erased(state, patient):
@@ -209,16 +216,20 @@ class Shredding(Erasures):
         left = sum(self._has_no_key(entry) for entry in gone.values())
         registration = patient_row(state, patient)
         unanswered = [shred for shred in rows if not self._heard[patient].get(shred, False)]
-        forgotten = not (keyed or unanswered) or self._forget_copies(
-            Erased(
-                patient=patient,
-                wholly=patient in self._erased,
-                records=frozenset(gone),
-                losing_keys=tuple(keyed),
-                registration=b"" if registration is None else registration.entry,
-                disk=self._disk,
-            )
+        told = Erased(
+            patient=patient,
+            wholly=patient in self._erased,
+            records=frozenset(gone),
+            losing_keys=tuple(keyed),
+            registration=b"" if registration is None else registration.entry,
+            disk=self._disk,
         )
+        forgotten = True
+        if keyed or unanswered:
+            forgotten = self._forget_copies(told)
+        elif at_start and self._remind:
+            self._remind(told)
+            turn.staged = True  # a hook may have staged something
         for entry, _ in keyed:
             self._logs.blank(entry)
         if keyed:

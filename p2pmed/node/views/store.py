@@ -124,8 +124,12 @@ class Store:
             return False
         shape, before = _shape(view), self.shapes.get(view.name)
         if shape != before:
+            replaced = self._replaced_by(view.name, shape)
             self.sql.execute("SAVEPOINT declaring")
             try:
+                for name in replaced:
+                    self._drop(self.shapes[name])
+                    self.sql.execute("DELETE FROM view WHERE name = ?", (name,))
                 self._make(view.name, shape, before)
             except ERRORS as error:
                 if is_damage(error):
@@ -135,16 +139,31 @@ class Store:
                     say("the view {0} cannot be made: {1}", view.name, error)
                 ) from None
             self.sql.execute("RELEASE declaring")
+            for name in replaced:
+                del self.shapes[name]
             self.shapes[view.name] = shape
             self._checked = {each for each in self._checked if each.name != view.name}
         self._checked.add(view)
         return shape != before
 
-    def _make(self, name: str, shape: Shape, before: Shape | None) -> None:
-        for table in (*before.tables, *dict(before.terms)) if before else ():
+    def _replaced_by(self, name: str, shape: Shape) -> list[str]:
+        """Stored views that are not in use and hold a table of ``shape``: renamed ones, say."""
+        in_use = {name, *(each.name for each in self._checked)}
+        return [
+            other
+            for other, stored in self.shapes.items()
+            if other not in in_use and stored.tables.keys() & shape.tables.keys()
+        ]
+
+    def _drop(self, shape: Shape) -> None:
+        for table in (*shape.tables, *dict(shape.terms)):
             self.sql.execute(f"DROP TABLE {table}")
-        for table, _ in before.derived if before else ():
+        for table, _ in shape.derived:
             self.sql.execute(f"DROP VIEW {table}")
+
+    def _make(self, name: str, shape: Shape, before: Shape | None) -> None:
+        if before:
+            self._drop(before)
         own, indexed = ", ".join(self._columns), ", ".join(self._columns[: self._indexed])
         for table, columns in shape.tables.items():
             self.sql.execute(f"CREATE TABLE {table} ({own}, {columns})")

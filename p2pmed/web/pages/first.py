@@ -5,6 +5,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from p2pmed.functions.hooks import load
+from p2pmed.node.functions import functions
 from p2pmed.node.node import Node
 from p2pmed.web.pages.acts import add_acts
 from p2pmed.web.pages.allergy import add_allergy
@@ -32,7 +33,7 @@ def add_pages(app: web.Application, node: Node) -> Site:
     add_county(site)
     add_ward(site)
     add_own(site)
-    for function in site.functions:
+    for function in functions():
         for name in function.pages:
             load(name)(site)
     add_acts(site)
@@ -43,4 +44,6 @@ def add_pages(app: web.Application, node: Node) -> Site:
         raise web.HTTPSeeOther(desks_of(node)[0])
 
     site.add("/", first)
+    for function in node.functions:
+        site.add_application(function)
     return site

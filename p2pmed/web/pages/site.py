@@ -6,6 +6,7 @@ something is a POST from a page of ours. No patient stands in an address, a titl
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AbstractContextManager
 from functools import cache, partial
@@ -21,10 +22,12 @@ from p2pmed.errors import ConfigError, Locked, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.calendars import Calendar
 from p2pmed.functions.function import Function
+from p2pmed.functions.hooks import load
 from p2pmed.medical.care.visits.unfinished import NOBODY
 from p2pmed.medical.fhir.display.elements import spaced
 from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.node.functions import functions, not_offered
+from p2pmed.node.home.staff_files import ENVELOPE
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import allowed, has_role, require, require_role
 from p2pmed.web.guard import is_ours
@@ -37,6 +40,8 @@ from p2pmed.web.pages.person import Person, person_of
 from p2pmed.web.pages.rights import desks_of, place_named
 from p2pmed.web.pages.uploads import take_choices
 from p2pmed.web.pages.visitors import Visitors
+
+log = logging.getLogger(__name__)
 
 HERE: Final = Path(__file__).parent
 STATIC: Final = {"style.css": "text/css", "page.js": "text/javascript"}
@@ -100,6 +105,9 @@ class Site:
         self.drafts = Drafts(node, self.handles)
         self.app = app
         self._shared: dict[Callable[[Site], Any], Any] = {}
+        self._adding: Function | None = None
+        self._own_folders: dict[str, tuple[Path, ...]] = {}
+        """For each address of an application, the folders of templates with its own first."""
         app.router.add_get("/static/{name}", self.file)
         app.router.add_get("/signin", self._signin)
         app.router.add_post("/signin", self._sign_in)
@@ -113,6 +121,33 @@ class Site:
             self._shared[make] = make(self)
         found: T = self._shared[make]
         return found
+
+    def add_application(self, function: Function) -> None:
+        """Run an application's ``pages`` hooks, after all built-in pages were added."""
+        before = len(self.app.router.resources())
+        self._adding = function
+        try:
+            for name in function.pages:
+                load(name)(self)
+        finally:
+            self._adding = None
+        folders = (*template_folders([function])[1:], *self._folders)
+        for resource in list(self.app.router.resources())[before:]:
+            self._own_folders[resource.canonical] = folders
+
+    def _is_taken(self, path: str) -> bool:
+        """Whether an application asks for an address that is served already.
+
+        That only warns: a refusal would leave the clinic without any pages.
+        """
+        if self._adding is None:
+            return False
+        who = f"Function {self._adding.name!r}, pages"
+        served = (each.resource for each in self.app.router.routes() if each.method == "GET")
+        if any(each is not None and each.canonical == path for each in served):
+            log.warning("%s: %s is served already; choose another address", who, path)
+            return True
+        return False
 
     def add(
         self,
@@ -129,6 +164,8 @@ class Site:
         Its forms keep their drafts by themselves. With ``shared`` all staff have one draft for a
         patient, under the name that it gives, and the page fills it in from ``visits.unfinished``.
         """
+        if self._is_taken(path):
+            return
         self.app.router.add_get(path, self._for_staff(self._by_role(path, page), of=of))
         if changes is not None:
             changes = self._by_role(path, changes)
@@ -151,6 +188,8 @@ class Site:
 
     def add_for_patients(self, path: str, page: Page, *, changes: Page) -> None:
         """Hang a page at ``path`` for the browser that was handed to patients."""
+        if self._is_taken(path):
+            return
 
         def served(asked: Page) -> Page:
             async def answered(request: web.Request) -> web.StreamResponse:
@@ -244,7 +283,9 @@ class Site:
 
     def _templates(self, request: web.Request) -> Environment:
         code = self.language(request)
-        return _templates(code, self.node.desk.settings.calendar, self._folders)
+        resource = request.match_info.route.resource
+        folders = self._own_folders.get(resource.canonical if resource else "", self._folders)
+        return _templates(code, self.node.desk.settings.calendar, folders)
 
     def _is_public(self, path: str) -> bool:
         """Whether the page's form writes what every member reads."""
@@ -365,6 +406,7 @@ class Site:
         self, request: web.Request, *, to: str, fault: str = "", status: int = 200
     ) -> web.StreamResponse:
         people = [file.name for file in self.node.sessions.staff()]
+        people.sort(key=lambda name: name == ENVELOPE)  # the first is preselected
         kept = "kept" in request.query
         return self.show(
             request, "signin.html", status, people=people, to=to, fault=fault, kept=kept
