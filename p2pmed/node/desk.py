@@ -92,8 +92,10 @@ class NodeDesk:
         return self._node.inner.replica.snapshots.gaps
 
     def ordered_since(self, lane: LaneKey, start: int) -> dict[bytes, Entry]:
-        """The transactions of a forked log, from ``start`` on, that this ledger has
-        ordered, by id.
+        """One device's transactions that are in this ledger's blocks, by id.
+
+        ``lane`` names the device's log, and ``start`` the first sequence number. If the device
+        signed two different histories, only the one that the blocks contain is returned.
         """
         home = self._node.inner.replica.home
         tip = home.chain.ordered_tip(lane) if home is not None else None

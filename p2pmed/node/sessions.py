@@ -207,7 +207,10 @@ class Sessions:
                 await asyncio.wait([ended], timeout=left)
 
     def refuse_another(self) -> None:
-        """Raise ``Locked`` if this task's person has left, and a colleague is signed in."""
+        """Keep a request from going on under a colleague's name after its user signed out.
+
+        Raises ``Locked`` if that user is signed out and somebody else is signed in.
+        """
         served = _served.get()
         if served and self._here and self.is_attended and served.begun.person not in self._here:
             raise Locked("another person has taken over this device", hint="unlock it again")
@@ -280,7 +283,10 @@ class Sessions:
         return self._first.begun.person_box
 
     def countersign(self, purpose: str, digest: bytes) -> Countersignature:
-        """Sign ``digest`` (32 bytes) as the person for whom this task works. Raises ``Locked``."""
+        """Sign ``digest`` (32 bytes) with the personal key of the current staff member.
+
+        That is whoever made the request that is being served. Raises ``Locked``.
+        """
         return self.own_vault.countersign(self._node.network, purpose, digest)
 
     def status(self) -> dict[str, Any]:

@@ -326,7 +326,7 @@ class Simulation:
         return twin
 
     def take_sides(self, node: SimNode, twin: SimNode, side: Sequence[SimNode]) -> None:
-        """Connect ``side`` to a node's clone, and all other nodes to the original."""
+        """Let the nodes in ``side`` reach ``twin`` (a copy of ``node``) instead of ``node``."""
         for other in self.nodes:
             if other is not node and other is not twin:
                 near = other in side

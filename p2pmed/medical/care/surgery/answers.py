@@ -74,7 +74,7 @@ class LateEntry(Value):
 
 
 class OperationRecord(Value, kw_only=True):
-    """An operation with every entry, and what is odd about it."""
+    """An operation's record, with the steps that are missing, late or answered no."""
 
     surgery: bytes
     patient: bytes

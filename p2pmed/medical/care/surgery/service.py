@@ -192,7 +192,7 @@ class Surgery:
 
     @act(example="77c0", words=shown)
     async def show(self, surgery: OperationId) -> OperationRecord:
-        """Show an operation: every entry, and what is odd."""
+        """Show an operation's record, with the steps that are missing, late or answered no."""
         seen = await self.view(surgery)
         opened = await self.words(surgery)
         return OperationRecord(

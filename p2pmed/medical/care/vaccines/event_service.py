@@ -88,10 +88,12 @@ class EventDesk:
         *,
         secret: tuple[bytes, bytes] | None = None,
     ) -> Receipt:
-        """Report an adverse event to this facility and its county; a serious one holds the lot.
+        """Send an encrypted report of an adverse event to this facility and its county.
 
-        ``under`` is a tag derived from the patient's keys, which lets an erasure find the report.
-        ``secret`` holds the report's encryption key, and the tag by which the timeline finds it.
+        A serious event also puts the vaccine's lot on hold. The report does not name the patient:
+        ``under`` is an opaque id, derived from the patient's keys, by which an erasure finds it.
+        ``secret`` is the report's encryption key and the opaque id by which the patient's timeline
+        finds it; both are random if it is left out.
         """
         desk = self._desk
         under = under if desk.knows("vaccine.event", 2) else b""

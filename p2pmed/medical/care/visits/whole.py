@@ -72,7 +72,7 @@ class WholeVisits:
     async def move(self, visit: Record, patient: Patient) -> Undone:
         """Move a visit that was recorded for the wrong person to the right patient.
 
-        Its numbers and medicines are judged again, for that patient.
+        Its measurements and medicines are checked again, for that patient.
         """
         node = self._node
         opened, whole = await self._open(visit)

@@ -538,7 +538,7 @@ class Attachments:
     async def delete(self, patient: Patient, attachment: Digits) -> DeletedFile:
         """Permanently delete an attachment on every node.
 
-        Its record stays, and opens nothing.
+        The entry that lists it stays, but the file can no longer be opened.
         """
         attached = await self._one(patient, attachment)
         await self.drop(attached.link)

@@ -329,7 +329,7 @@ class Registration:
         return (await self._node.submit_drafts([draft]))[-1]
 
     async def grant(self, patient: bytes, reader: bytes, **terms: Any) -> Receipt:
-        """Let the holder of the X25519 key ``reader`` read: ``node.consent.grant``."""
+        """Give the X25519 key ``reader`` access to a patient's record; see ``consent.grant``."""
         return await self._node.consent.grant(patient, reader, **terms)
 
     async def revoke(self, patient: bytes, grant: bytes) -> Receipt:
