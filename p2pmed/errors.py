@@ -62,9 +62,9 @@ class P2pmedError(Exception):
     """Root of all errors that p2pmed raises on purpose.
 
     ``str(error)`` is one sentence for a person; ``hint`` says what to do next, or is empty.
-    ``patients`` are the pseudonyms of those who may be meant: whoever asked may read who they are.
-    ``sentence`` is ``str(error)`` with the template and values that it was made of (``say``), so
-    that pages and commands can translate it. ``hint`` keeps its own likewise.
+    ``patients`` are the pseudonyms of patients that the error may refer to, for the caller to look
+    up. ``sentence`` is ``str(error)`` with the template and values that it was made of (``say``),
+    so that pages and commands can translate it. ``hint`` keeps its own likewise.
     """
 
     def __init__(self, message: str, *, hint: str = "", patients: Sequence[bytes] = ()) -> None:

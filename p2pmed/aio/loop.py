@@ -17,7 +17,7 @@ loaded, and stay, that it takes a third of a node's start."""
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
-    """Run a program on uvloop where it is installed, else on the plain loop."""
+    """Run an asyncio program, on uvloop if it is installed, else on the standard event loop."""
     gc.freeze()  # what is loaded by now stays
     gc.set_threshold(GARBAGE_AFTER)
     try:

@@ -92,7 +92,10 @@ class Waiters:
 
 
 class Receipt:
-    """Tracks a transaction from stored to anchored; made by ``Node.submit``, ``Node.receipt``."""
+    """Tracks a transaction: stored here, replicated, final in the mesh, anchored by the county.
+
+    Returned by ``Node.submit`` and ``Node.receipt``.
+    """
 
     def __init__(self, node: Operator, entry: Entry) -> None:
         self._node = node
@@ -125,7 +128,7 @@ class Receipt:
 
     @property
     def level(self) -> str:
-        """``stored``, ``replicated(k)``, ``final`` or ``anchored``, as known here now."""
+        """Progress as known here: ``stored``, ``replicated(k)``, ``final`` or ``anchored``."""
         if self._node.is_anchored(self._entry):
             return "anchored"
         if self.final_place is not None:
@@ -145,7 +148,7 @@ class Receipt:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict; before it is final, what it would be if it were ordered now."""
+        """Whether the ledger applied or refused the transaction; provisional until it is final."""
         place = self.final_place
         return place.verdict if place else self._node.inner.replica.overlay.verdict_of(self._entry)
 

@@ -27,5 +27,5 @@ LONG_BYTES = 16 * 1024
 
 
 async def by_size(size: int, work: Callable[..., T], *arguments: Any) -> T:
-    """Do pure ``work`` on ``size`` bytes: at once if they are few, else in a thread."""
+    """Run the pure function ``work``: inline if ``size`` (in bytes) is small, else in a thread."""
     return work(*arguments) if size < LONG_BYTES else await in_thread(work, *arguments)

@@ -135,7 +135,7 @@ class Desk(Protocol):
 
     @property
     def days(self) -> Days:
-        """The calendar and time zone of the place where the device stands."""
+        """Date conversions in the clinic's calendar and time zone."""
 
     def state(self) -> Readable:
         """The ledger's current state, including transactions that are not final yet."""
@@ -155,7 +155,7 @@ class Desk(Protocol):
         """
 
     def neighbours_ms(self) -> int | None:
-        """The time of most neighbours, if this machine's clock is more than a day from it."""
+        """Most peers' time, if this machine's clock differs from it by more than a day."""
 
     def is_judged_elsewhere(self, device: bytes) -> bool:
         """Whether a device belongs to another mesh, whose ledger decides its transactions."""
@@ -167,7 +167,7 @@ class Desk(Protocol):
         """The typed body of a transaction."""
 
     def receipt(self, entry_id: bytes) -> Receipt:
-        """The receipt of a transaction that is here."""
+        """The ``Receipt`` that tracks a transaction stored on this node."""
 
     @property
     def network(self) -> bytes:
@@ -203,13 +203,13 @@ class Desk(Protocol):
         """The source of randomness for keys and encryption."""
 
     def readers_at(self, place: str) -> list[bytes]:
-        """X25519 keys of a facility, or of its devices; none if nobody of it is known here."""
+        """The X25519 public keys of a facility, or of its devices; empty if none is known here."""
 
     def reader(self, text: str) -> bytes:
         """Resolve a device's name, or a facility (``place:shan/mu``), to its encryption key."""
 
     def facility(self, text: str) -> str:
-        """Resolve a facility's place, or the name of a device there, to the place."""
+        """Resolve a facility's path (``shan/mu``), or a device's name, to the facility's path."""
 
     def record(self, text: str, patient: bytes = b"") -> bytes:
         """Resolve the first digits of an id to a transaction; of ``patient``, if given."""
@@ -230,10 +230,10 @@ class Desk(Protocol):
         """Explain a refusal code in a sentence for people."""
 
     async def by_size(self, size: int, work: Callable[..., T], *arguments: Any) -> T:
-        """Do pure ``work`` on ``size`` bytes: at once if they are few, else in a thread."""
+        """Run the pure function ``work``: inline if ``size`` bytes are few, else in a thread."""
 
     def reads_records(self) -> bool:
-        """Whether the person who asks has a role that is shown illnesses and results."""
+        """Whether the current user's staff role may see diagnoses and results."""
 
     def staff(self) -> Mapping[bytes, str]:
         """Names of this device's staff, by the person's key."""

@@ -210,7 +210,7 @@ class Act(_Said, kw_only=True):
 
 
 class Function(Value, kw_only=True):
-    """Declares one function of a node: its service, and the hooks by which it joins the rest.
+    """Declares one feature of a node (a "function"): its service class and its hooks.
 
     Code is named as text, ``package.module:name``, so that it loads only when it is needed.
     """
@@ -258,21 +258,24 @@ class Function(Value, kw_only=True):
 
     @property
     def attributes(self) -> tuple[str, ...]:
-        """All names of the service on the node."""
+        """The attribute names under which the node exposes this function's service."""
         return (self.attribute, *self.aliases)
 
     def is_offered(self, roles: Collection[str], chosen: Collection[str]) -> bool:
-        """Whether a facility with ``roles`` offers it, whose settings name ``chosen``."""
+        """Whether this function is enabled for a facility with ``roles``.
+
+        ``chosen`` are the functions that the facility's settings enable by name, or ``all``.
+        """
         named = self.name in chosen or "all" in chosen
         return named or not roles or not self.places or not set(roles).isdisjoint(self.places)
 
     def load(self) -> type[Any]:
-        """The class of its service."""
+        """Import and return the function's service class."""
         found: type[Any] = load(self.service)
         return found
 
     def transaction_types(self) -> Sequence[Kind[Any]]:
-        """Its transaction types."""
+        """The transaction types that this function declares."""
         return [kind for name in self.kinds for kind in import_module(name).KINDS]
 
     def acts(self) -> Sequence[Act]:

@@ -30,7 +30,7 @@ class Link(Value):
 
 
 class Result(Discreet, kw_only=True):
-    """A FHIR resource that stands for one transaction in a patient's timeline."""
+    """A FHIR resource that represents one transaction in a patient's timeline."""
 
     id: bytes
     """The transaction's id."""
@@ -59,11 +59,11 @@ class TimelineSource(Value, kw_only=True):
 
 
 class Erased(Discreet, kw_only=True):
-    """Tells a function what of a patient is being erased, so that it deletes its own copies.
+    """Passed to a function's erasure hook: the patient's data of which it must delete its copies.
 
     The device signs its receipt only after every hook has returned. A hook may be called again for
-    the same erasure: if it raised, and an application's hook at every start of the node. It runs
-    on the node's loop, so it must be quick.
+    the same erasure: if it raised, and an application's hook at every start of the node. It runs on
+    the node's loop, so it must be quick.
     """
 
     patient: bytes

@@ -52,7 +52,7 @@ class Ledger(Protocol):
         """The receipt of any transaction that is here. Raises ``LocalProtocolError`` if not."""
 
     def final_place(self, entry: Entry) -> FinalPlace | None:
-        """Where a transaction became final, with its verdict there; or ``None``."""
+        """The ledger, block and verdict with which a transaction became final, or ``None``."""
 
     def final_height(self, entry: Entry) -> int | None:
         """The block height at which a transaction became final, or ``None``; cheaper than

@@ -26,7 +26,10 @@ LOOK_S_MAX: Final = 3_600.0
 
 
 class Upkeep:
-    """One sort of upkeep; ``kinds`` are beginnings of the names of types that make it due."""
+    """Wakes a background job when transactions of certain types arrive.
+
+    ``kinds`` are prefixes of those types' names.
+    """
 
     def __init__(self, node: Writing, *kinds: str) -> None:
         self._node = node

@@ -74,7 +74,7 @@ class PersonKeys(Value, eq=False):
 
     @property
     def person(self) -> bytes:
-        """The public signing key (32 bytes): the person's name in every transaction."""
+        """The public signing key (32 bytes), which identifies the person in transactions."""
         return public_key(self.signing_seed)
 
     @property

@@ -47,7 +47,7 @@ class Member(Wire):
 
 
 class Act(Discreet, Generic[BodyT], kw_only=True):
-    """What a type's ``check`` and ``apply`` get: the transaction, its body, author and block."""
+    """Passed to a type's ``check`` and ``apply``: the transaction, its body, author and block."""
 
     body: BodyT
     entry: Entry
@@ -192,7 +192,7 @@ class Registry:
 
     @cached_property
     def editions(self) -> Mapping[bytes, Registry]:
-        """By ``rules_hash``, newest first: this registry, and what older programs had."""
+        """This registry and those of older versions, keyed by ``rules_hash``, newest first."""
         found = {self.rules_hash: self}
         for kinds in editions_of(self._all):
             older = Registry(replace(kind, until=0) for kind in kinds)
@@ -200,7 +200,7 @@ class Registry:
         return found
 
     def meaning(self, code: str) -> str:
-        """The sentence of a refusal, for people; empty if no type here names it."""
+        """Explain a refusal code in a sentence; empty if no registered type uses the code."""
         return self._meanings.get(code, "")
 
     @cached_property
@@ -210,17 +210,17 @@ class Registry:
 
     @cached_property
     def scopes(self) -> Mapping[str, str]:
-        """By type, the qualification that its acting person needs."""
+        """The qualification that a transaction's signer needs, by transaction type."""
         return {kind.name: kind.scope for kind in self if kind.scope}
 
     @cached_property
     def contradicting(self) -> frozenset[str]:
-        """Types that may open a discrepancy though they are applied."""
+        """Transaction types that may record a conflict (a discrepancy) even when accepted."""
         return frozenset(kind.name for kind in self if kind.contradicts)
 
     @cached_property
     def alarms(self) -> Mapping[str, str]:
-        """By type, the alarm that a node raises when one comes in."""
+        """The alarm that a node raises when a transaction arrives, by transaction type."""
         return {kind.name: kind.alarm for kind in self if kind.alarm}
 
     @cached_property
@@ -234,14 +234,14 @@ class Registry:
         return frozenset(kind.name for kind in self if kind.ends)
 
     def openings(self, state: Readable, first: bytes, at_ms: int | None) -> Iterator[Opening]:
-        """Who was ever given access to patients whose pseudonym starts with ``first``."""
+        """Iterate over all access ever given to patients with the pseudonym prefix ``first``."""
         for opens in dict.fromkeys(kind.opens for kind in self):
             if opens is not None:
                 yield from opens(state, first, at_ms)
 
     @cached_property
     def prunable(self) -> frozenset[str]:
-        """Types whose old entries may be deleted."""
+        """Transaction types whose old entries may be deleted from the disk."""
         return frozenset(kind.name for kind in self if kind.prunable)
 
     def called(self, entry: Entry) -> str:
@@ -260,7 +260,7 @@ class Registry:
 
     @cached_property
     def rules_hash(self) -> bytes:
-        """Hash of every kind's name, version, edition, fields and flags."""
+        """The hash of every transaction type's name, version, edition, fields and flags."""
         described = [
             [
                 kind.name,

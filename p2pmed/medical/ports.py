@@ -52,7 +52,7 @@ __all__ = ["Ledger", "Records", "Writing"]
 
 
 class Records(Writing, Protocol):
-    """The context of a service that works with patients' records, as far as keys here open them."""
+    """What a service that reads and writes patients' records may use of its node."""
 
     sessions: Sessions
     opener: Opener
@@ -67,7 +67,7 @@ class Records(Writing, Protocol):
         """Whether this is a practice network, in which no patient is real."""
 
     def urgent(self) -> list[Entry]:
-        """Urgent transactions that arrived ahead of their author's log."""
+        """Urgent transactions that were delivered early, before their author's preceding ones."""
 
     if TYPE_CHECKING:  # these are there only for a function that names them in its ``needs``
         arrivals: Arrivals

@@ -69,9 +69,7 @@ class Decision(Wire):
 
 
 class DiscrepancyReport(Wire):
-    """``discrepancy.report``: an overseer reports to a ledger a conflict with another ledger's
-    transaction.
-    """
+    """``discrepancy.report``: an overseer reports a conflict between two ledgers' transactions."""
 
     first: Bytes32
     second: Bytes32

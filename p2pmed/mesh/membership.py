@@ -66,7 +66,7 @@ CHAINS_CACHED_MAX: Final = 1_024
 
 
 class LogOpen(Wire):
-    """``log.open``: the first entry of an author log; it proves who writes."""
+    """``log.open``: the first entry of a device's transaction log; it proves who the device is."""
 
     chain: Annotated[
         tuple[Annotated[bytes, msgspec.Meta(max_length=CREDENTIAL_BYTES_MAX)], ...],
@@ -123,7 +123,7 @@ _INCARNATIONS: Final = Table("incarnation", Incarnation, b"in")
 class CredentialOpener:
     """Verifies a device's credential chain: the ``Member`` that it proves, or ``None``.
 
-    Pure but for a bounded memory of chains already verified. Expiry is not judged here.
+    It keeps a bounded cache of verified chains, and does not check expiry.
     """
 
     def __init__(

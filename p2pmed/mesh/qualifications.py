@@ -35,7 +35,7 @@ Scopes = Annotated[tuple[Code, ...], msgspec.Meta(min_length=1, max_length=SCOPE
 
 
 class QualificationIssue(Wire):
-    """``qual.issue``: this person may do these acts, at this facility, in this period."""
+    """``qual.issue``: qualifies a person for certain tasks, at a facility and for a period."""
 
     holder: Bytes32
     """The person's key, as ``Envelope.actor`` names it."""
@@ -53,7 +53,7 @@ class QualificationIssue(Wire):
 
 
 class QualificationSuspend(Wire):
-    """``qual.suspend``: not valid before ``until``; a moment in the past lifts a suspension."""
+    """``qual.suspend``: suspends a qualification until ``until``; a past time lifts that."""
 
     qualification: Bytes32
     until: TimeMs

@@ -33,7 +33,7 @@ LAST: Final = b"\xff" * 9
 
 
 class Arrivals:
-    """For ``node.timelines``."""
+    """Records when transactions arrived at this node, so timelines can show what was known when."""
 
     def __init__(self, node: Writing) -> None:
         self._node = node

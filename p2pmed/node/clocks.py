@@ -64,7 +64,7 @@ def _day_of(moment_ms: int) -> date:
 
 
 class Clocks:
-    """``node.clock``: the second witness for a clock that has leapt."""
+    """``node.clock``: lets a person confirm the date after the machine's clock has jumped."""
 
     def __init__(self, node: Operator) -> None:
         self._node = node

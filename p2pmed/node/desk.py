@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 
 
 class NodeDesk:
-    """Each method says in ``functions/desk.py`` what it is for."""
+    """``node.desk``: the node's implementation of ``Desk``, the context that services work with."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
@@ -88,7 +88,7 @@ class NodeDesk:
 
     @property
     def gaps(self) -> Gaps:
-        """Transactions that are missing here: not yet received, or pruned."""
+        """The gaps in devices' logs on this node: transactions not yet received, or pruned."""
         return self._node.inner.replica.snapshots.gaps
 
     def ordered_since(self, lane: LaneKey, start: int) -> dict[bytes, Entry]:
@@ -163,7 +163,7 @@ class NodeDesk:
 
     @cached_property
     def days(self) -> ClinicDays:
-        """By this machine's clock and zone."""
+        """Date conversions in the clinic's calendar, by this machine's clock and time zone."""
         from p2pmed.medical.clinic_time import ClinicDays
 
         return ClinicDays(self._node)
@@ -191,7 +191,7 @@ class NodeDesk:
         return home.chain.time_ms if home and home.chain.height else None
 
     def neighbours_ms(self) -> int | None:
-        """The time of most neighbours, if this machine's clock is more than a day from it."""
+        """Most peers' time, if this machine's clock differs from it by more than a day."""
         return self._node.inner.replica.spreading.overruling_wall()
 
     def unconfirmed_since_ms(self) -> int | None:
@@ -222,7 +222,7 @@ class NodeDesk:
         return self._node.body(entry)
 
     def receipt(self, entry_id: bytes) -> Receipt:
-        """The receipt of a transaction that is here."""
+        """The ``Receipt`` that tracks a transaction stored on this node."""
         return self._node.receipt(entry_id)
 
     @property
@@ -291,7 +291,7 @@ class NodeDesk:
         return self._node.inner.world.entropy
 
     def readers_at(self, place: str) -> list[bytes]:
-        """X25519 keys of a facility, or of its devices; none if nobody of it is known here."""
+        """The X25519 public keys of a facility, or of its devices; empty if none is known here."""
         from p2pmed.medical.record.access.case_texts import facility_parties
 
         try:
@@ -304,7 +304,7 @@ class NodeDesk:
         return find_reader(self._node.desk, text)
 
     def facility(self, text: str) -> str:
-        """Resolve a facility's place, or the name of a device there, to the place."""
+        """Resolve a facility's path (``shan/mu``), or a device's name, to the facility's path."""
         return find_place(self._node.desk, text)
 
     def record(self, text: str, patient: bytes = b"") -> bytes:
@@ -337,7 +337,7 @@ class NodeDesk:
     by_size = staticmethod(by_size)
 
     def reads_records(self) -> bool:
-        """Whether the person who asks has a role that is shown illnesses and results."""
+        """Whether the current user's staff role may see diagnoses and results."""
         return has_role(self._node.sessions, CARE)
 
     def staff(self) -> dict[bytes, str]:
@@ -360,7 +360,7 @@ class NodeDesk:
 
     @cached_property
     def library(self) -> Library:
-        """In the node's home."""
+        """The node's store of code systems, value sets, concept maps and forms."""
         from p2pmed.node.library import open_library
 
         return open_library(self._node.sessions.folder)
@@ -372,7 +372,7 @@ class NodeDesk:
         return Prover(self._node)
 
     async def retirements(self) -> tuple[RetirementSigned, ...]:
-        """The retirements of root keys that this node's state has recorded."""
+        """The root keys of the network that have been retired, as recorded in this node's state."""
         from p2pmed.node.known_roots import known_retirements
 
         return await known_retirements(self._node)

@@ -159,7 +159,10 @@ class Evidence:
         ] = None,
         reason: Annotated[str, Says(help="a code; names no patient", limit=64)] = "decided",
     ) -> Receipt:
-        """Decide a case, as a supervisor."""
+        """Decide a case, as a supervisor.
+
+        A case is the evidence that a device violated the protocol.
+        """
         named = _named(self._desk, case)
         if device is None and len(named) > 1:
             raise ConfigError("the case names several devices", hint="say whose: --device")

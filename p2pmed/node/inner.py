@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class Inner:
-    """Of one node."""
+    """Internal: sends a node's commands to its protocol core, and awaits the replies."""
 
     def __init__(
         self, node: Node, shell_of: Callable[[Node], Shell], replica: Replica, world: World
@@ -55,7 +55,7 @@ class Inner:
         return reply
 
     def refuse_if_stopped(self) -> None:
-        """Raises why the node stopped; ``LocalProtocolError`` if it was closed."""
+        """Raise the error that stopped the node, if any; ``LocalProtocolError`` if closed."""
         stopped = self.shell.stopped
         if stopped.cancelled():
             raise LocalProtocolError("the node is closed")

@@ -209,7 +209,10 @@ class Meshes:
 
     @act(words=words.villages)
     def villages(self) -> Villages:
-        """Known ledgers of villages, and how far a county has executed each."""
+        """Known ledgers of villages, and how far a county has executed each.
+
+        Lists each village's ledger with the county's progress in processing its blocks.
+        """
         return Villages(tuple(self._node.inner.replica.anchoring.village_progress()))
 
     @act(name="show", command="status", words=words.status)

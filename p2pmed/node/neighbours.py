@@ -77,13 +77,13 @@ class PeerDown(Value):
 
 
 class PeerBehind(Value):
-    """A peer and this node hold different transactions, and not only for a moment."""
+    """Event: a peer and this node have had different sets of transactions for some time."""
 
     neighbour: Neighbour
 
 
 class PeerEqual(Value):
-    """A peer and this node hold the same transactions."""
+    """Event: a peer and this node are in sync, and have the same transactions."""
 
     neighbour: Neighbour
 
@@ -146,7 +146,7 @@ class Neighbours:
         return found
 
     async def first(self) -> Neighbour:
-        """Wait until a peer is connected and its log is here; the longest connected one."""
+        """Wait until a peer is connected and its log is here; returns the longest connected."""
         node = self._node
         while True:
             node.inner.refuse_if_stopped()

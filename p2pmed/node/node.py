@@ -226,7 +226,7 @@ class Node(MedicalServices):
         return built[key]
 
     def context_of(self, function: Function) -> Any:
-        """Internal: what a function's service and its hooks get in place of this node."""
+        """Internal: the context that a function's service and hooks get instead of the node."""
         from p2pmed.node.contexts import context_class
 
         if function.context == "desk":
@@ -309,7 +309,7 @@ class Node(MedicalServices):
 
     @property
     def is_practice(self) -> bool:
-        """Whether this network is for learning, and nobody in it is real."""
+        """Whether this is a practice network, in which no patient is real."""
         return self.inner.replica.identity.manifest.is_practice
 
     @property
@@ -340,13 +340,13 @@ class Node(MedicalServices):
         """Write one transaction; returns when it is durable on this disk.
 
         ``body`` is a registered body (``Dispense``, ``Recall``, your own), or a clinical fact
-        (``Encounter``, ``Observation``...), which is sealed for its patient.
-        ``patient`` is the pseudonym it is about (16 bytes); ``actor`` is the staff member's key.
-        What its type must come after is named by itself (``Kind.follows``); ``refs`` are further
-        transactions that it follows from.
-        Raises ``InvalidTransaction``, ``ConfigError`` or ``DiskFull`` (nothing was written; with
-        its last reserve a full disk takes revocations only), ``StorageError`` (the disk failed; the
-        node stops). Cancelled: the outcome is unknown.
+        (``Encounter``, ``Observation``...), which is sealed for its patient. ``patient`` is the
+        pseudonym it is about (16 bytes); ``actor`` is the staff member's key. The dependencies that
+        its type declares (``Kind.follows``) are added automatically; ``refs`` are further
+        transactions that it must be ordered after. Raises ``InvalidTransaction``, ``ConfigError``
+        or ``DiskFull`` (nothing was written; with its last reserve a full disk takes revocations
+        only), ``StorageError`` (the disk failed; the node stops). Cancelled: the outcome is
+        unknown.
         """
         if not self.has_medicine and (patient or hasattr(body, "to_fhir")):
             raise no_medicine()
@@ -408,17 +408,17 @@ class Node(MedicalServices):
 
     @cached_property
     def epcis(self) -> Epcis:  # type: ignore[override]
-        """Supply events of makers and wholesalers; loaded when first asked for."""
+        """The service for supply chain events (GS1 EPCIS); loaded on first use."""
         return cast("Epcis", self._service_of(self._built_in["epcis"]))
 
     @cached_property
     def pathways(self) -> Pathways:  # type: ignore[override]
-        """Care pathways, and who is on one; loaded when first asked for."""
+        """The service for care pathways; loaded on first use."""
         return cast("Pathways", self._service_of(self._built_in["pathways"]))
 
     @cached_property
     def resources(self) -> Index:
-        """An index over all records that may be read here; made when first asked for."""
+        """The FHIR search index over all records that this node can read; created on first use."""
         from p2pmed.medical.exchange.resources.index import Index
 
         return Index(self)
@@ -476,7 +476,10 @@ class Node(MedicalServices):
         return cast("M", self._machines[machine])
 
     async def close_invitation(self) -> Receipt:
-        """Let nobody else join; members stay. Raises ``ConfigError`` if this home has none open."""
+        """Close this node's invitation, so that nobody else can join with it; members stay.
+
+        Raises ``ConfigError`` if it has no open invitation.
+        """
         from p2pmed.node.joining.invitations import closed, closing
 
         home = self.sessions.folder
@@ -499,9 +502,9 @@ class Node(MedicalServices):
         """Create a ledger with the connected devices ``members``, or alone; returns its id.
 
         The others sign by their policy (``mesh.auto``) or by their operator's approval
-        (``accept_mesh``), for which ``patience_s`` leaves time. With ``successor`` it follows the
-        home ledger, whose quorum is gone for good: everybody needs an operator's approval, and what
-        it spends stays provisional until a county anchors it. Raises ``LocalProtocolError`` if
+        (``accept_mesh``), for which ``patience_s`` leaves time. With ``successor`` it replaces this
+        node's ledger, whose quorum is permanently lost: everybody needs an operator's approval, and
+        what it spends stays provisional until a county anchors it. Raises ``LocalProtocolError`` if
         somebody is not connected or does not sign in time.
         """
         propose = Propose(
@@ -533,13 +536,13 @@ class Node(MedicalServices):
         await self.inner.ask(lambda request: node_events.FollowLedger(request, ledger))
 
     async def import_entries(self, entries: Sequence[bytes]) -> int:
-        """Take in author-log entries from a file; how many were new, durable on return."""
+        """Import transactions read from a file, durably; returns how many were new."""
         given = tuple(entries)
         reply = await self.inner.ask(lambda request: node_events.ImportEntries(request, given))
         return reply.count
 
     async def import_chain(self, ledger: bytes, founding: bytes, blocks: Sequence[bytes]) -> int:
-        """Take in certified blocks from a file; how many heights were new."""
+        """Import certified blocks that were read from a file; returns how many were new."""
         inner = self.inner
         before = inner.replica.chains.height(ledger)
         await self.inner.ask(
@@ -556,7 +559,7 @@ class Node(MedicalServices):
 
         Returns how many must be imported again.
 
-        ``needed``: entries that its blocks order are not to be had otherwise. Raises
+        Set ``needed`` if the transactions of its blocks cannot be obtained in any other way. Raises
         ``CredentialError`` or ``DecodeError`` if it is not the state that the ledger certified.
         """
         reply = await self.inner.ask(
@@ -571,9 +574,10 @@ class Node(MedicalServices):
     async def resume_voting(self) -> None:
         """Let a node that was restored from a backup vote again.
 
-        A restored home has forgotten what it signed after the backup was made; voting again too
-        early can fork a ledger. Say it only when no other copy of this home runs and the ledger
-        has caught up with the mesh's others. Without effect on a home that is not muted.
+        A restored node has forgotten what it signed after the backup was made; voting again too
+        early can fork a ledger. Call it only when no other copy of this data folder runs and the
+        ledger has caught up with its peers. It has no effect on a node whose voting is not
+        suspended.
         """
         await self.inner.ask(node_events.ResumeVoting)
 
@@ -594,13 +598,12 @@ class Node(MedicalServices):
     async def read_barrier(self, *, timeout: float = 10.0) -> int:  # noqa: ASYNC109
         """Wait until ``state`` and ``final_state`` are linearizable; the height reached.
 
-        What they show then includes everything that any node called final before this was
-        called: a majority of the validators confirmed it, whatever their clocks say. For a
-        decision that must not rest on yesterday's state (is this pack spent?); reading alone
-        needs no barrier.
-        Raises ``TimeoutError`` after ``timeout`` seconds without a quorum in reach, and
-        ``LocalProtocolError`` if this node has no ledger or no seat in it. May be cancelled at
-        any time. ``spec/raft.md``, section 9.
+        What they show then includes everything that any node called final before this was called: a
+        majority of the validators confirmed it, whatever their clocks say. For a decision that must
+        not rest on yesterday's state (is this pack spent?); reading alone needs no barrier. Raises
+        ``TimeoutError`` after ``timeout`` seconds without a quorum in reach, and
+        ``LocalProtocolError`` if this node has no ledger or is not one of its validators. May be
+        cancelled at any time. ``spec/raft.md``, section 9.
         """
         async with asyncio.timeout(timeout):
             while True:
@@ -657,10 +660,10 @@ class Node(MedicalServices):
         return self.inner.replica.logs.find(entry_id)
 
     def urgent(self) -> list[Entry]:
-        """Urgent transactions that arrived ahead of their author's log, and are not verified
-        against it yet.
+        """Urgent transactions that were delivered early, before their author's preceding ones.
 
-        They have no receipt and no verdict; each moves to ``find`` when its log arrives.
+        They are not yet verified against the author's log, and have no receipt and no verdict.
+        ``find`` returns each once that log has arrived.
         """
         return self.inner.replica.admission.urgent.ahead
 
@@ -672,9 +675,9 @@ class Node(MedicalServices):
         return Receipt(self, entry)
 
     def final_place(self, entry: Entry) -> FinalPlace | None:
-        """Where a transaction became final, with its verdict there; or ``None``.
+        """The ledger, block and verdict with which a transaction became final, or ``None``.
 
-        That is the home ledger, or a former one for which the transaction was written.
+        The ledger is this node's own, or a former one for which the transaction was written.
         """
         place = self.inner.replica.ledgers.moving.final_place(entry, self.final_height(entry))
         return FinalPlace(*place) if place else None
@@ -859,23 +862,23 @@ async def open_node(
     medicine: bool | None = None,
     commands: bool = True,
 ) -> AsyncIterator[Node]:
-    """Open the node whose home is the folder ``home``, and run it until the block ends.
+    """Open the node whose data folder is ``home``, and run it until the block ends.
 
     ``kinds`` adds transaction types of your own, ``functions`` services with commands and forms;
-    those of installed applications are found anyway. ``config`` overrides ``p2pmed.toml``.
-    ``app`` is an ``aiohttp.web.Application`` of yours, not yet started, on whose port peers shall
-    connect. ``network=False`` works on the disk only.
+    those of installed applications are found anyway. ``config`` overrides ``p2pmed.toml``. ``app``
+    is an ``aiohttp.web.Application`` of yours, not yet started, on whose port peers shall connect.
+    ``network=False`` works on the disk only.
 
-    ``medicine=False`` at a home's first run leaves out all medical types and services, for good.
+    ``medicine=False`` at a node's first run leaves out all medical types and services, for good.
     With ``commands`` a node that is on the network answers ``p2pmed status`` and the others.
 
     With ``unlock`` records are open from the start if ``passphrase`` also opens the staff member
-    that was made with the home; without it, or where there is none, ``node.sessions.unlock``
-    opens them. ``apart`` keeps what opens records in a process of its own, and ``idle_s`` locks
-    after so many seconds without ``node.sessions.touch``. ``patience_s`` waits so long for a
-    command that has the home open at this moment.
+    that was created with the node; without it, or where there is none, ``node.sessions.unlock``
+    opens them. ``apart`` keeps the decryption keys in a separate process, and ``idle_s`` locks
+    after so many seconds without ``node.sessions.touch``. ``patience_s`` is how long to wait if
+    another command is using the folder.
 
-    Raises ``ConfigError`` (no home, in use, a port taken, a wrong setting), ``Locked`` (the
+    Raises ``ConfigError`` (no data folder, in use, a port taken, a wrong setting), ``Locked`` (the
     passphrase), ``CredentialError``, ``StorageError``. Cancelling closes everything in order.
     """
     folder = Path(home)

@@ -157,7 +157,11 @@ class Pages:
         *,
         forget: Annotated[bool, Says(help="the authority too: no device trusts it")] = False,
     ) -> SharedPages:
-        """Keep the pages to this machine again; shared once more, devices trust them still."""
+        """Keep the pages to this machine again; shared once more, devices trust them still.
+
+        Stops sharing the web pages on the network. Unless ``forget`` is given, the certificate
+        authority is kept, so devices need no new setup if sharing resumes.
+        """
         kept = self._kept()
         await self._set(replace(kept, port=0) if kept and not forget else None)
         if self.server is not None:
@@ -165,7 +169,7 @@ class Pages:
         return self.show()
 
     def shared(self) -> Shared | None:
-        """Where the pages are served beyond this machine; ``None``: nowhere."""
+        """The settings for sharing the web pages on the network; ``None`` if not shared."""
         kept = self._kept()
         return kept if kept and kept.port else None
 
@@ -189,9 +193,7 @@ class Pages:
         return Authority(shared.certificate, key)
 
     def hosts(self, shared: Shared) -> tuple[str, ...]:
-        """This machine's private addresses and names; those from ``localhost`` on work only on the
-        machine itself.
-        """
+        """The addresses and host names of the shared web pages; the last two are loopback only."""
         config = self._node.desk.settings
         links = reachable(config.host, nearby=config.loopback)
         addresses = sorted({ip for link in links for ip, _ in link.ipv4 if is_private(ip)})

@@ -104,7 +104,7 @@ class Sessions:
 
     @property
     def current(self) -> SignedIn | None:
-        """The person for whom this task works, while that person is signed in."""
+        """The signed-in staff member on whose behalf the current asyncio task runs, or ``None``."""
         who = _served.get() or self._terminal
         return who if who and self.is_here(who) else None
 
@@ -132,7 +132,7 @@ class Sessions:
 
     @property
     def person(self) -> bytes:
-        """The key of the person for whom this task works, ``keeper`` included; else empty."""
+        """The key of the staff member this task runs for, even the default user; else empty."""
         return who.begun.person if (who := self.current) else b""
 
     @property
@@ -153,7 +153,7 @@ class Sessions:
     def acting(self, person: bytes) -> Iterator[None]:
         """Attribute what this task does in the block to ``person`` (a key; empty for the device).
 
-        Raises ``Locked`` unless that person, or the home's own keeper, is signed in.
+        Raises ``Locked`` unless that person, or the node's default user, is signed in.
         """
         keeper = next((each for each in self._here.values() if each.begun.anonymous), None)
         who = self._here.get(person) or keeper
@@ -168,10 +168,9 @@ class Sessions:
 
     @contextlib.contextmanager
     def serving(self, who: SignedIn | None = None) -> Iterator[None]:
-        """Make this task, and those that it starts, work for the staff member ``who``, or for the
-        current one.
+        """Run this task and its child tasks on behalf of ``who``, or of the current user.
 
-        Once that person has left, it reads nothing by a colleague's session (``Locked``).
+        After that person signs out, reads raise ``Locked`` even if a colleague is still signed in.
         """
         token = _served.set(who or _served.get() or self._terminal)
         try:
@@ -192,9 +191,7 @@ class Sessions:
             ended.set_result(None)
 
     def patience(self, seconds: float) -> float:
-        """How long this task should wait for background work; zero while that work is yielding to
-        it.
-        """
+        """How long this task may wait for background work: ``seconds``, or 0 in ``hurrying``."""
         return 0 if asyncio.current_task() in self._hurrying else seconds
 
     async def give_way(self) -> None:
@@ -207,9 +204,9 @@ class Sessions:
                 await asyncio.wait([ended], timeout=left)
 
     def refuse_another(self) -> None:
-        """Keep a request from going on under a colleague's name after its user signed out.
+        """Raise ``Locked`` if this task's user has signed out and somebody else is signed in.
 
-        Raises ``Locked`` if that user is signed out and somebody else is signed in.
+        This keeps a request from continuing under a colleague's name.
         """
         served = _served.get()
         if served and self._here and self.is_attended and served.begun.person not in self._here:
@@ -222,7 +219,7 @@ class Sessions:
 
     @property
     def unlocked(self) -> bool:
-        """Whether somebody's session is open."""
+        """Whether the node is unlocked: at least one staff member is signed in."""
         return self._first is not None
 
     @property
@@ -258,7 +255,7 @@ class Sessions:
             raise Locked("the node is closed", hint="open it again")
 
     def must_be_open(self) -> None:
-        """Raises ``Locked`` unless somebody's session is open."""
+        """Raise ``Locked`` unless a staff member is signed in."""
         assert self.vault
 
     def boxes(self) -> dict[bytes, KeptBox]:
@@ -324,11 +321,11 @@ class Sessions:
     # --- beginning and ending ---------------------------------------------------------------
 
     async def unlock(self, words: str, *, name: str = "", by_pin: bool = False) -> dict[str, Any]:
-        """Let commands and programs work as the staff member ``name``, in the place of any other.
+        """Sign in ``name`` as the staff member for commands and programs, replacing any other.
 
-        Whoever works on the pages goes on. Takes 0.1 to 0.5 s. Raises ``Locked`` (other words, or a
-        PIN that is shut or needs the passphrase first), ``ConfigError`` (nobody of that name). A
-        failed or cancelled call changes nothing.
+        Users of the web pages stay signed in. Takes 0.1 to 0.5 s. Raises ``Locked`` (a wrong
+        passphrase, or a PIN that is blocked or needs the passphrase first), ``ConfigError`` (nobody
+        of that name). A failed or cancelled call changes nothing.
         """
         async with self._changing:
             vault, begun = await self._opened(words, name, by_pin=by_pin)
@@ -338,9 +335,9 @@ class Sessions:
         return self._status(self._terminal)
 
     async def sign_in(self, words: str, name: str) -> SignedIn:
-        """Let a person work on the pages beside any others, by PIN or passphrase.
+        """Sign a person in to the web pages by PIN or passphrase; others stay signed in.
 
-        Whoever opens a locked node has its terminal too. Raises as ``unlock``.
+        If the node was locked, commands and programs run as this person too. Raises as ``unlock``.
         """
         async with self._changing:
             vault, begun = await self._opened(words, name, by_pin=self.is_pin(words, name))
@@ -362,7 +359,7 @@ class Sessions:
     def sign_out(self, who: SignedIn, why: str = "", *, heir: SignedIn | None = None) -> None:
         """Sign one person out; the session ends with the last one. Safe to repeat.
 
-        ``heir`` has taken that person's place at a screen, and so gets the terminal if they had it.
+        If commands and programs ran as that person, they run as ``heir`` from now on.
         """
         if not self.is_here(who):
             return
@@ -498,14 +495,14 @@ class Sessions:
     # --- people -----------------------------------------------------------------------------
 
     def staff(self) -> list[StaffFile]:
-        """Who may unlock this device."""
+        """The staff members who may unlock this device."""
         return [file for file, _ in files.every_staff(self.folder)]
 
     async def add(self, name: str, words: str) -> bytes:
-        """Let another person unlock this device; their new key (32 bytes).
+        """Add a staff member who may unlock this device; returns their new key (32 bytes).
 
-        It must be unlocked: an unlocked session hands the device's secret on.
-        Raises ``Locked`` or ``ConfigError``.
+        The node must be unlocked, because the new member needs the device's secret. Raises
+        ``Locked`` or ``ConfigError``.
         """
         home, vault = self.folder, self.own_vault
         raw = await asyncio.to_thread(
@@ -519,11 +516,10 @@ class Sessions:
         return files.keep_staff(home, raw).person
 
     async def reset(self, name: str, words: str) -> bytes:
-        """Give new keys to a person who forgot the passphrase; returns the new public key (32
-        bytes).
+        """Give new keys to a person who forgot the passphrase; returns the public key (32 bytes).
 
-        What the device may read the person may read again. Their own signature is another one:
-        whoever qualified the old key qualifies the new one. Raises ``Locked``, ``ConfigError``.
+        The person can again read what the device can. Their signing key changes, so their
+        qualifications must be issued again. Raises ``Locked``, ``ConfigError``.
         """
         home, vault = self.folder, self.own_vault
         old, _ = files.file_of(home, name)
@@ -546,8 +542,8 @@ class Sessions:
 
         Raises ``Locked`` or ``ConfigError``.
 
-        Anybody who had the device's secret may have copied it: after a quarrel, enrol the device
-        again.
+        Anybody who had the device's secret may have copied it: if they are not trusted, enrol the
+        device again.
         """
         self.must_be_open()
         home = self.folder

@@ -29,7 +29,7 @@ FILE: Final = "roles.json"
 
 
 class StaffRole(StrEnum):
-    """A person's work at a device; one person may have several."""
+    """A staff member's role, such as nurse or pharmacist; one person may have several."""
 
     RECEPTION = "reception"
     NURSE = "nurse"

@@ -236,7 +236,7 @@ class Tokens:
             return False
 
     async def ended(self, token_id: str) -> None:
-        """Return when the token of this ``id`` is no longer valid, for whatever reason."""
+        """Wait until the token with this ``id`` is no longer valid, for whatever reason."""
         while self.holds(token_id):  # noqa: ASYNC110 (a clock and files end it, and tell nobody)
             await asyncio.sleep(LOOK_S)
 

@@ -76,7 +76,7 @@ FormationMessage: TypeAlias = GenesisOffer | GenesisConsent | GenesisDone | Gene
 
 
 class MeshPolicy(Value, kw_only=True):
-    """When a node founds or joins a mesh without being told to."""
+    """The policy by which a node founds or joins a mesh automatically."""
 
     auto: bool = False
     engine: Literal["bft", "raft"] = "bft"

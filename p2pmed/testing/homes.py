@@ -47,7 +47,7 @@ ACCEPTS: Final = MeshPolicy(auto=True, size=VALIDATORS_MAX, roles=(), follow=Fal
 
 
 async def until(question: Callable[[], object], what: str, *, seconds: float = WAIT_S) -> None:
-    """Ask ``question`` until it is answered yes. ``TimeoutError`` names ``what`` was awaited."""
+    """Poll ``question`` until it returns true; else raise ``TimeoutError`` naming ``what``."""
     end = time.monotonic() + seconds
     while not question():
         if time.monotonic() > end:
@@ -122,7 +122,7 @@ class LocalNetwork:
         return node
 
     async def in_sight(self, *nodes: Node) -> None:
-        """Wait until all ``nodes`` (or every node) are connected, and each knows who is who."""
+        """Wait until all ``nodes`` (or every node) are connected and have identified each other."""
         named = nodes or tuple(self.nodes)
         await until(lambda: all(_knows(node, named) for node in named), "everybody in sight")
 

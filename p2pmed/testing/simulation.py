@@ -157,10 +157,10 @@ class SimNode(Mutable, eq=False):
 class Simulation:
     """Runs the nodes of one network in virtual time, deterministically from a seed.
 
-    ``extra_kinds`` are transaction types of the embedder. ``planted`` names a defect of
-    ``planted.py`` to be found. A node that lacks ``blocks_behind`` blocks begins with a snapshot.
-    Without ``medicine`` the nodes have no medical types.
-    Nothing here raises for what a node does wrong: it is written down in ``oracle.violations``.
+    ``extra_kinds`` are your own transaction types. ``planted`` names a defect from ``planted.py``
+    to inject. A node that lacks ``blocks_behind`` blocks begins with a snapshot. Without
+    ``medicine`` the nodes have no medical types. Nothing here raises for what a node does wrong: it
+    is written down in ``oracle.violations``.
     """
 
     def __init__(
@@ -227,7 +227,7 @@ class Simulation:
 
     @property
     def faults(self) -> LinkFaults:
-        """What the network does to messages; may be set."""
+        """The simulated network's message loss, duplication and delay; may be set."""
         return self.network.faults
 
     @faults.setter
@@ -251,9 +251,9 @@ class Simulation:
         clock_offset_ms: int = 0,
         site: int = 0,
     ) -> SimNode:
-        """A new device with a credential of the network, switched on.
+        """Add a simulated device with a credential of the network, and start it.
 
-        Devices of one ``site`` share a LAN, others have the way over the provider's network.
+        Devices of one ``site`` share a LAN; different sites are connected by a wide-area network.
         """
         entropy = SimEntropy(name.encode() + self.seed.to_bytes(8, "big"))
         keys = DeviceKeys.generate(entropy)
@@ -295,7 +295,7 @@ class Simulation:
         return self._liars.setdefault(node.number, Liar(node))
 
     def twin_of(self, node: SimNode) -> SimNode | None:
-        """The other device with this key, if there is one."""
+        """The clone of ``node`` (another simulated device with the same key), or ``None``."""
         return next((each for each in self._by_key[node.key] if each is not node), None)
 
     def clone(self, node: SimNode, side: Sequence[SimNode]) -> SimNode:
@@ -397,7 +397,7 @@ class Simulation:
     # --- faults -----------------------------------------------------------------------------
 
     def crash(self, node: SimNode) -> None:
-        """Cut the power: what was not flushed is lost, torn, or by luck kept."""
+        """Simulate a power cut: writes that were not flushed are lost, torn or kept at random."""
         if node.replica is None:
             return
         self.struck("power cut")
@@ -417,7 +417,7 @@ class Simulation:
         self.network.lose(node.number)
 
     def pause(self, node: SimNode, ms: int) -> None:
-        """Let a device stand still, as a busy or sleeping one does; what happens to it waits."""
+        """Pause a node, as if it were busy or asleep; its events are queued until ``resume``."""
         self.struck("pause")
         node.paused_until = max(node.paused_until, self.now + ms)
         self.agenda.at(ms, lambda: self.resume(node) if self.now >= node.paused_until else None)
@@ -462,7 +462,7 @@ class Simulation:
         self.network.heal()
 
     def jump_clock(self, node: SimNode, by_ms: int) -> None:
-        """Change a wall clock; monotonic time goes on."""
+        """Make a node's wall clock jump; its monotonic clock is not affected."""
         self.struck("clock jump")
         node.clock.offset_ms += by_ms
 
@@ -473,7 +473,7 @@ class Simulation:
     # --- commands ---------------------------------------------------------------------------
 
     def submit(self, node: SimNode, *drafts: Draft) -> int:
-        """Write to a node's log; the request's number, answered in ``replies``."""
+        """Submit a transaction at a node; returns the request's number, its key in ``replies``."""
         self._submitted = self._requests + 1
         return self.command(node, lambda request: events.Submit(request, drafts))
 
@@ -971,9 +971,9 @@ class Simulation:
             self._violated("final is true", f"{node.name}: a root that is not the sum of its rows")
 
     def settled(self) -> bool:
-        """Whether honest nodes that are up hold the same logs, and all is final and equal.
+        """Whether all running honest nodes have the same logs and state, with everything final.
 
-        Logs of suspects are left out: who signs two entries for one place is read differently.
+        The logs of suspect devices are ignored, because nodes may hold different forks of them.
         """
         honest = [node for node in self.nodes if self._honest(node)]
         ups = [node.replica for node in honest if node.replica is not None]

@@ -49,8 +49,8 @@ class Wire(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
     def fault(self) -> str:
         """Validate fields against each other: the invalid one and why, or empty if all are valid.
 
-        Asked when a body is written, and by the rules that refuse it. It is not asked by whoever
-        decodes one: a verdict must not depend on the version of the program that reads.
+        It is called when a body is written, and by the ledger's rules, but not on decoding: a
+        verdict must not depend on the version of the program that reads.
         """
         return ""
 

@@ -44,7 +44,7 @@ class RecordDispute(Wire):
 
     @property
     def words(self) -> list[Any]:
-        """The bytes that are signed; a hash commitment represents the encrypted text."""
+        """The bytes that the patient signs; the encrypted text is included as a hash."""
         return [self.record, self.sealed.commitment, self.under]
 
 

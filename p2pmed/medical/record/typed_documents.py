@@ -70,7 +70,7 @@ class AllergyIntolerance(Resource, kw_only=True):
 
 
 class MedicationStatement(Resource, kw_only=True):
-    """What the patient takes, by the patient's own word or another's (ATC)."""
+    """A medicine (ATC) that the patient takes, as reported by the patient or somebody else."""
 
     STATUS: ClassVar = ("active", "completed", "stopped", "on-hold", "not-taken", "unknown")
 

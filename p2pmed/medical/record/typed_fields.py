@@ -109,7 +109,7 @@ class PatientName(Discreet, kw_only=True):
 
 
 class Identifier(Discreet):
-    """A number that somebody gave to a person; ``system`` says who, as an address (URI)."""
+    """A person's identifier, such as a national id number; ``system`` is the issuer's URI."""
 
     value: str
     system: str = ""
@@ -138,7 +138,7 @@ class Resource(Discreet, kw_only=True):
             self.spelled(field)
 
     def spelled(self, field: str) -> Any:
-        """A field as FHIR writes it; ``None`` if it is left out."""
+        """Convert a field to its FHIR JSON form; ``None`` if it is left out."""
         spelling = _spellings(type(self))[field]
         return spelling(getattr(self, field), f"{type(self).__name__}.{field}")
 

@@ -72,11 +72,10 @@ def create_network(
 ) -> bytes:
     """Create a network's authority, with its encrypted keys, in a folder; returns the network id.
 
-    ``spares`` (0 to 2) more root keys are folders beside it, ``...-spare-1`` and ``-2``, each an
-    authority of its own under the same passphrase: to be taken elsewhere, against loss.
-    ``cheap`` seals with the least cost that is still sound: for demonstrations and tests.
-    Raises ``ConfigError`` if a folder is there already or the passphrase too short, and
-    ``LocalProtocolError`` for more spares.
+    ``spares`` (0 to 2) creates backup root keys in the sibling folders ``...-spare-1`` and ``-2``,
+    each a full authority with the same passphrase; store them elsewhere. ``cheap`` uses the lowest
+    sound key derivation cost, for demonstrations and tests. Raises ``ConfigError`` if a folder is
+    there already or the passphrase too short, and ``LocalProtocolError`` for more spares.
     """
     folder = Path(folder)
     check_passphrase(passphrase)
@@ -112,9 +111,10 @@ def init_home(
     config: Config | None = None,
     cheap: bool = False,
 ) -> str:
-    """Create a node's data folder with new keys; returns its request for the authority, as text.
+    """Create a node's data folder with new keys; returns its credential request, as text.
 
-    Raises ``ConfigError`` if the folder is there already, or a wish cannot be spelled.
+    Pass the request to ``answer_request``. Raises ``ConfigError`` if the folder exists, or the
+    name, a role or the place is invalid.
     """
     folder = Path(folder)
     check_passphrase(passphrase)
@@ -161,9 +161,9 @@ def answer_request(
 ) -> str:
     """Issue a credential for a new node's request; returns it as text for a file or a QR code.
 
-    ``authority`` is an authority's folder, or the home of a device that may delegate. It keeps the
-    roots' statements in the files ``retired``, and each answer carries those it has. Raises
-    ``CredentialError`` if one of them ended this issuer.
+    ``authority`` is an authority's folder, or the data folder of a device that may issue
+    credentials. ``retired`` are files with retirements of root keys; they are stored, and included
+    in each answer. Raises ``CredentialError`` if one of them retires this issuer.
     """
     authority = Path(authority)
     issuer = load_issuer(authority, passphrase)
@@ -279,10 +279,9 @@ def load_keys(folder: Path, passphrase: str) -> DeviceKeys:
 
 
 def enrol(folder: Path | str, answer: str, passphrase: str) -> Credential:
-    """Install the credential from the authority in a node's data folder; the node can run
-    afterwards.
+    """Install the authority's credential in a node's data folder, so that the node can run.
 
-    Raises ``CredentialError`` if it is for another device, or does not hold.
+    Raises ``CredentialError`` if it is for another device, or is invalid.
     """
     folder = Path(folder)
     keys = load_keys(folder, passphrase)

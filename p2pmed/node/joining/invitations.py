@@ -103,12 +103,12 @@ def read_invitation(text: str) -> Invitation:
 def invite(
     folder: str | Path, *, role: str = "device", place: str = "", passphrase: str | None = None
 ) -> str:
-    """The secret with which other programs join the network founded in ``folder``; a new folder
-    starts a new network.
+    """Create an invitation with which other programs ``join`` the network in ``folder``.
 
-    It is a secret: whoever has it can join with ``role``, in ``place``. The role ``device`` runs
-    without medicine, and all others need a ``passphrase``. Asked again, it gives the same text
-    until that is closed. Blocking. Raises ``ConfigError``, ``CredentialError`` or ``Locked``.
+    A new folder starts a new network. Keep the invitation secret: whoever has it can join with
+    ``role``, in ``place``. The role ``device`` runs without the medical features, and all others
+    need a ``passphrase``. Repeated calls return the same text until the invitation is closed.
+    Blocking. Raises ``ConfigError``, ``CredentialError`` or ``Locked``.
     """
     home, (wanted,) = Path(folder), sort_roles([role])
     if wanted in (Role.AUTHORITY, Role.COUNTY):

@@ -58,16 +58,16 @@ async def join(
     """Run a node of the network of ``invitation`` in ``folder``, until the block ends.
 
     A new folder is enrolled under ``name``, or its own name, and waits up to ``patience_s`` for a
-    member. Later runs need nobody. ``machines`` are the same ``Machine`` classes on every node.
-    The first home's first run chooses the ``engine``, by default ``"bft"``. Members get votes until
-    the ledger has ``seats``. Messages and commands may be deleted after ``keep_days``.
+    member. Later runs need no peer. ``machines`` are the same ``Machine`` classes on every node.
+    The founder picks the consensus ``engine`` (default ``"bft"``). Up to ``seats`` members become
+    validators. Messages and commands may be deleted after ``keep_days``.
 
     ``topics`` gives a medical node topics, which changes its rules. ``loopback`` keeps the node on
     this machine. ``config`` overrides ``p2pmed.toml``.
 
     Raises ``ConfigError`` (a damaged invitation, one of another network, nobody in reach),
-    ``CredentialError`` (a closed one) and what ``open_node`` raises. A first join that fails
-    leaves no folder.
+    ``CredentialError`` (a closed one) and what ``open_node`` raises. A first join that fails leaves
+    no folder.
     """
     home, invited = Path(folder), invitations.read_invitation(invitation)
     _check_range("seats", seats, VALIDATORS_MAX)

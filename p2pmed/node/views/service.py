@@ -59,7 +59,7 @@ FEW_RECORDS: Final = 2_048
 
 
 class Views:
-    """The node's read model; ``functions/views.py`` describes the methods that functions use."""
+    """``node.desk.views``: SQL tables that are derived from records and from the ledger's state."""
 
     def __init__(self, node: Viewed) -> None:
         self._node = node
@@ -135,8 +135,9 @@ class Views:
         return [load(name) for function in functions for name in function.views]
 
     def begin(self) -> None:
-        """Start to feed all declared views of records in the background, each record opened once
-        for all of them. Raises ``Locked``.
+        """Start building all declared views of records in the background. Raises ``Locked``.
+
+        Each record is decrypted once for all views.
         """
         sealed = [view for view in self.declared() if not view.is_public]
         with self._guarded():
@@ -144,14 +145,14 @@ class Views:
             self._start(self._opened(*sealed))
 
     def connection(self, *views: View) -> sqlite3.Connection:
-        """Internal: the database of views with ``fill``, after what no longer holds was deleted."""
+        """Internal: the SQLite connection for ``views``, after outdated rows were deleted."""
         with self._guarded():
             follower = self._opened(*views)
             follower.follow()
             return follower.store.sql
 
     def read_again(self, patient: bytes) -> None:
-        """Internal: delete a patient's rows, and queue the patient."""
+        """Internal: delete a patient's rows from the views, and queue them to be rebuilt."""
         self._opened().reset([patient])
 
     # --- feeding ------------------------------------------------------------------------------
@@ -239,7 +240,7 @@ class Views:
         return True
 
     async def finish_erasures(self) -> None:
-        """Internal: carry out the erasures that came while the node was locked, and sign so."""
+        """Internal: carry out erasures that arrived while locked, and sign their receipts."""
         node = self._node
         with node.sessions.unattended(), contextlib.suppress(P2pmedError):  # it is tried again
             for name, raw in list(rows_under(node.desk.disk, Space.LOCAL, IN_VIEWS)):
@@ -348,7 +349,7 @@ class Views:
             follower.store.close()
 
     def close(self) -> None:
-        """Internal: the node has stopped."""
+        """Internal: close the views when the node has stopped."""
         self._close_sealed()
         if self._public is not None:
             with contextlib.suppress(*ERRORS):

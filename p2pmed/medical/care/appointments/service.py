@@ -244,13 +244,19 @@ class Appointments:
 
     @act(example="3f2a91c7")
     async def done(self, booking: Booking) -> Receipt:
-        """Note that somebody was seen."""
+        """Note that somebody was seen.
+
+        Marks the patient's appointment as completed.
+        """
         slot, name = self._at_desk(booking)
         return await self._note(slot.id, Note.DONE, name)
 
     @act(example="3f2a91c7")
     async def missed(self, booking: Booking) -> Receipt:
-        """Somebody did not come. Half an hour after the time somebody else may be taken."""
+        """Somebody did not come. Half an hour after the time somebody else may be taken.
+
+        Marks the appointment as missed; allowed from half an hour after its start.
+        """
         slot, name = self._at_desk(booking)
         row = self._row(slot, booking)
         if self._desk.now_ms() < row.start + LATE_MS:
@@ -302,7 +308,10 @@ class Appointments:
 
     @act(name="pass", command="pass", example="3f2a91c7 'Mu tablet'")
     async def hand_on(self, slot: SlotName, to: DeviceKey) -> Receipt:
-        """Transfer a slot to another device."""
+        """Transfer a slot to another device.
+
+        The other device can then book it.
+        """
         self._refuse(slot)
         return await self._note(slot, Note.PASSED, to)
 
@@ -373,7 +382,10 @@ class Appointments:
 
     @act(example="77c0", words=words.printed)
     def slip(self, booking: Booking) -> OnPaper:
-        """What the patient takes along: when, where, what to bring, and a code."""
+        """What the patient takes along: when, where, what to bring, and a code.
+
+        Returns the appointment slip to print for the patient.
+        """
         slot, name = find_booking(self._desk, booking)
         if slot.row is None:
             raise ConfigError("the hospital's time is not known here yet")

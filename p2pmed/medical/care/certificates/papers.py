@@ -66,7 +66,7 @@ class Paper(StrEnum):
 
 
 class Fitness(StrEnum):
-    """Whether somebody is fit for a purpose, without the findings."""
+    """A certificate's statement of whether somebody is fit for a purpose; it gives no findings."""
 
     FIT = "fit"
     WITH_LIMITS = "with-limits"

@@ -80,13 +80,19 @@ class Certificates:
         result: Fitness = Fitness.FIT,
         limits: Annotated[str, Says(help="what is not possible", limit=60)] = "",
     ) -> Issued:
-        """Say whether somebody is fit for one purpose."""
+        """Say whether somebody is fit for one purpose.
+
+        Issues a signed certificate of fitness.
+        """
         today = self._node.desk.days.this_day()
         return await self.issue(patient, today, fitness(today, purpose, result, limits))
 
     @act(example="77c0", words=words.issued)
     async def vaccinated(self, record: Record) -> Issued:
-        """Certify one vaccination of the record, and no other."""
+        """Certify one vaccination of the record, and no other.
+
+        Issues a signed certificate for a single dose in the patient's record.
+        """
         patient, members = await self._opened(record, "Immunization")
         state = self._node.state()
         row = record_row(state, record)
@@ -166,7 +172,7 @@ class Certificates:
         return person
 
     async def issue(self, patient: bytes, seen: int, told: dict[str, Any]) -> Issued:
-        """Sign a certificate with the content ``told``, and add it to the patient's record."""
+        """Sign a certificate with the fields in ``told``, and add it to the patient's record."""
         node, person = self._node, await self._person(patient)
         staff = node.sessions.status()["staff"]
         whose: dict[str, Any] = {"name": person.name[:100] or "-", "birth": person.birth_date[:10]}
@@ -228,7 +234,10 @@ class Certificates:
 
     @act(example="77c0", does="Withdraw")
     async def withdraw(self, record: Record) -> Receipt:
-        """Withdraw a certificate; its number reaches every member."""
+        """Withdraw a certificate; its number reaches every member.
+
+        The certificate's number is published in the ledger, so that every node knows it is void.
+        """
         if not (reason := await self.withdrawal(record)):
             raise ConfigError("that record is no certificate", hint="`p2pmed patient timeline`")
         return await self._node.patients.retract(record, reason=reason)

@@ -130,8 +130,8 @@ class Consultations:
     ) -> Receipt:
         """Ask a specialist about a patient.
 
-        The receipt's id is the consultation; ``specialist`` is an X25519 key.
-        ``records`` (transaction ids) are copied into the question: their keys stay here.
+        The receipt's id is the consultation; ``specialist`` is an X25519 key. ``records``
+        (transaction ids) are copied into the question: the specialist does not get their keys.
         Raises ``InvalidTransaction`` (a field, or more than 64 MiB), ``Denied``,
         ``LocalProtocolError``.
         """

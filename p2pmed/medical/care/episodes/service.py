@@ -85,7 +85,8 @@ class Episodes:
     ) -> EpisodeEnded:
         """Stop a medicine, and record what is taken instead; nothing is handed out.
 
-        Raises ``Against``, and stops nothing, until what speaks against the new one is answered.
+        Raises ``Against``, and stops nothing, until the new medicine's safety warnings are
+        answered.
         """
         node, moment, to = self._node, self._moment(None), " ".join(to.split())
         opened = await node.charts.open(patient)

@@ -216,8 +216,9 @@ class Forms:
         *,
         seen: Collection[str] | None = None,
     ) -> Filled:
-        """Validate answers and compute a form's calculated fields, without saving; ``seen`` as in
-        ``fill``.
+        """Validate answers and compute a form's calculated fields, without saving anything.
+
+        ``seen`` is as in ``fill``.
         """
         days, now = self._node.desk.days, self._moment()
         today = EPOCH + timedelta(days=days.this_day())

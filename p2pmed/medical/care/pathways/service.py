@@ -190,7 +190,7 @@ class Pathways:
     async def deviations(self) -> Deviations:
         """List all patients whose care went another way than their pathways.
 
-        In a large home the first answer takes minutes, because all records are read.
+        On a node with many patients the first call takes minutes, because all records are read.
         """
         found, seen, missing = [], set[bytes](), set[str]()
         for patient in await self._begun_by():

@@ -82,7 +82,10 @@ class Phones:
         by: Annotated[str, Says(help="who carries the phone; else who is signed in")] = "",
         hours: Annotated[int, Says(help="until the list ends", limit=72)] = HOURS,
     ) -> LentList:
-        """Make a day's list for a phone; left open, of patients who are expected or late."""
+        """Make a day's list for a phone; left open, of patients who are expected or late.
+
+        Without named patients, the list holds those who are expected today or missed a visit.
+        """
         if not (pin.isdecimal() and len(pin) >= PIN_DIGITS_MIN):
             raise ConfigError("pin: four digits or more are needed", hint="six are better")
         node, entropy = self._node, self._node.desk.entropy
@@ -170,7 +173,10 @@ class Phones:
 
     @act(words=words.listed)
     def lists(self) -> PhoneLists:
-        """Lists that phones have, or had in the last days."""
+        """Lists that phones have, or had in the last days.
+
+        Each is a list of patients that was lent to a phone for a round of home visits.
+        """
         now = self._node.desk.now_ms()
         found = []
         for name, lent in self.rows.lists():

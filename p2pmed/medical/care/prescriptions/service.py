@@ -136,7 +136,10 @@ class Prescriptions:
 
     @act(example="3f2a91c7", words=words.held)
     async def hold(self, prescription: Prescription) -> Holding:
-        """Prepare a prescription, so that no other pharmacy gives it."""
+        """Prepare a prescription, so that no other pharmacy gives it.
+
+        Reserves the prescription for this pharmacy, until it is dispensed or released.
+        """
         found = find_prescription(self._desk, prescription)
         self._refuse(found)
         left = found.facts.standing(self._desk.days.this_day()).left
@@ -148,7 +151,10 @@ class Prescriptions:
 
     @act(example="3f2a91c7")
     async def release(self, prescription: Prescription) -> Receipt:
-        """Let another pharmacy prepare a prescription."""
+        """Let another pharmacy prepare a prescription.
+
+        Ends the reservation made by ``hold``.
+        """
         found = find_prescription(self._desk, prescription)
         return await self._write(found.name, PrescriptionRelease(prescription=found.id))
 
@@ -260,7 +266,8 @@ class Prescriptions:
     async def undo(self, prescription: Prescription) -> Receipt:
         """Take back what this place gave last, while it is still on the counter.
 
-        What a patient has had in the house is not taken into stock again.
+        Reverses this facility's last dispensing. Medicine that the patient took home is not
+        restocked.
         """
         found, here = find_prescription(self._desk, prescription), place_of(self._desk)
         own = [entry_id for entry_id, row in found.facts.given if row.place == here]
@@ -394,9 +401,10 @@ class Prescriptions:
     ) -> Issued:
         """Prescribe a medicine.
 
-        Every member sees how much was prescribed, and not of what or for whom. The patient's record
-        has it, and so has the pharmacy that is named, or shown its sheet. Raises ``Denied`` if no
-        key for the patient's medicines is here: the card opens them.
+        The ledger shows other members the quantity, but not the medicine or the patient. Those can
+        be read in the patient's record, and by the pharmacy that is named or is shown the printed
+        sheet. Raises ``Denied`` if this device has no key for the patient's medicines; the
+        patient's card provides one.
         """
         if card is not None and card.patient != patient:
             raise ConfigError("that card is another patient's")
@@ -537,7 +545,10 @@ class Prescriptions:
 
     @act(example="3f2a91c7", words=words.printed)
     def sheet(self, prescription: Prescription) -> OnPaper:
-        """What the patient takes to a pharmacy: the words, and a code that holds them, signed."""
+        """What the patient takes to a pharmacy: the words, and a code that holds them, signed.
+
+        Returns the prescription to print, as text and as a signed code.
+        """
         found = find_prescription(self._desk, prescription)
         if found.key is None or found.prescribed is None:
             raise Denied("what is prescribed is closed to this place", hint="ask the prescriber")
@@ -567,7 +578,10 @@ class Prescriptions:
         ] = None,
         card: Card | None = None,
     ) -> Waiting:
-        """Prescriptions that this place wrote, prepares or alone may fill."""
+        """Prescriptions that this place wrote, prepares or alone may fill.
+
+        Lists those that are still open; with ``patient``, all of that patient's.
+        """
         if patient is None:
             return unfinished(self._desk)
         with with_card(self._node, card):
@@ -588,8 +602,8 @@ class Prescriptions:
     ) -> Published:
         """Publish what prescriptions are checked against: allergies, doses, interactions.
 
-        An authority, a county or a regulator does that, and answers for it. p2pmed has no table of
-        its own but an example, which a network for practice takes and no other.
+        For an authority, a county or a regulator, which is responsible for the content. p2pmed
+        ships only an example table, which only a practice network accepts.
         """
         me = member(self._desk.state(), self._desk.key)
         if me is not None and OVERSEERS.isdisjoint(me.roles):
@@ -627,8 +641,10 @@ class Prescriptions:
     async def against(
         self, found: Found, said: Prescribed
     ) -> tuple[list[Finding], tuple[str, ...]]:
-        """Check a prescription again today: warnings that its prescriber has not overridden, and
-        checks that are impossible because the record is not readable here.
+        """Repeat a prescription's safety checks against the patient's record as it is today.
+
+        Returns the warnings that the prescriber has not overridden, and the checks that could not
+        be made because the record is not readable here.
         """
         patient = await patient_of(self._node, found)
         if patient is None:

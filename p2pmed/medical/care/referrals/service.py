@@ -242,8 +242,8 @@ class Referrals:
     async def results(self, patient: bytes, referral: bytes = b"") -> list[Result]:
         """The readable results that came back from one referral, or from all of a patient's.
 
-        A closed referral's results stay readable to the sender, to the patient, whose they are,
-        and to the place that wrote them.
+        A closed referral's results stay readable to the sender, to the patient and to the facility
+        that wrote them.
         """
         found: list[Result] = []
         for each in self.all(patient=patient):
@@ -310,11 +310,11 @@ class Referrals:
     ) -> Sent:
         """Refer a patient to another facility.
 
-        ``records`` (transaction ids) go along one by one, those without a key of their own as lines
-        of the letter (a prescription, for one); ``categories`` whole, by a grant until
-        ``until_ms`` (0: until the referral is closed). ``orders`` are LOINC codes asked for.
-        Raises ``LocalProtocolError`` (nobody of that place, or no such record, is known here),
-        ``Denied`` (this device cannot open what it would hand over), ``InvalidTransaction``.
+        ``records`` (transaction ids) are shared individually; one without its own key, such as a
+        prescription, is quoted in the letter. ``categories`` are shared whole, by a grant until
+        ``until_ms`` (0: until the referral is closed). ``orders`` are the LOINC codes of requested
+        examinations. Raises ``LocalProtocolError`` (the facility or a record is unknown here),
+        ``Denied`` (this device cannot decrypt what it would share), ``InvalidTransaction``.
         """
         self._island.must_treat()
         node = self._node
@@ -416,9 +416,9 @@ class Referrals:
     ) -> list[Warned]:
         """Which of the ordered examinations (LOINC) already have a result that is readable here.
 
-        ``within`` days instead of the agreed windows. Records that came with a referral and results
-        that came back by one count like others. The read is audited. An empty result does not prove
-        that there is none: ``examinations`` tells what is closed here.
+        ``within`` is the maximum age in days, in place of the published validity periods. Records
+        and results received through referrals count too. The read is audited. An empty result does
+        not prove that there is none: ``examinations`` also reports what this device cannot read.
         """
         found = await self.examinations(patient, orders, within=within)
         return list(found.warnings)
@@ -445,7 +445,8 @@ class Referrals:
     async def accept(self, referral: ReferralId, *, actor: Hidden = b"") -> Receipt:
         """Accept a referred patient.
 
-        Raises ``LocalProtocolError`` if no such referral is here, ``Denied`` where nobody treats.
+        Raises ``LocalProtocolError`` if no such referral is here, ``Denied`` on a device that does
+        not treat patients.
         """
         return await self._about(referral, ReferralAccept(referral=referral), actor)
 
@@ -455,9 +456,9 @@ class Referrals:
     ) -> Receipt:
         """Close a referral, and end the access that it gave.
 
-        That holds here and on every honest node that hears of it. The grants that came along end
-        first: what is cut short here can be closed again. Where this device does not manage the
-        patient's consent, it ends its own access only.
+        Access ends here and on every honest node that receives the transaction. The referral's
+        grants are revoked first, so an interrupted call can be repeated. If this device does not
+        manage the patient's consent, it ends only its own access.
         """
         self._island.must_treat()
         entry, body = self._sent(referral)

@@ -223,9 +223,9 @@ class Surgery:
         )
 
     async def read(self, entry: Entry) -> OpenedBody | None:
-        """Decrypt an operation's plan or note; ``None`` if the transaction seals nothing.
+        """Decrypt a surgical plan or note; ``None`` if nothing in ``entry`` is encrypted.
 
-        Announced as any reading. Raises ``Denied`` or ``DecodeError``.
+        The read is audited. Raises ``Denied`` or ``DecodeError``.
         """
         opened = await self._opened(entry.envelope.subject, [entry])
         return opened.get(entry.id)
@@ -403,7 +403,7 @@ class Surgery:
         """Sign one phase of the WHO checklist, as those who did it.
 
         Every item is answered with *yes*, but those in ``no`` and ``skip``. Raises ``ConfigError``,
-        before anything is written, if somebody forgot to sign, or signed for two.
+        before anything is written, if a signature is missing, or one person signed in two roles.
         """
         unknown = sorted({*no, *skip} - set(ITEMS[phase]))
         if unknown:
@@ -485,7 +485,10 @@ class Surgery:
     async def closing(
         self, surgery: bytes, outcome: str, *, occurred_ms: int | None = None
     ) -> Closing:
-        """The statement to sign for closing an operation, with each device's number of entries."""
+        """The statement that staff sign to close a surgical record.
+
+        It holds each device's number of entries.
+        """
         await self._node.catch_up()
         counts = self._counts(surgery)
         at = self._at(occurred_ms)

@@ -165,9 +165,7 @@ class Terminology:
         )
 
     async def name(self, resources: Iterable[Any]) -> None:
-        """Add the code system's display names to codes that lack one in parsed FHIR resources,
-        marked as added.
-        """
+        """Fill in missing display names of codes in FHIR resources, and mark them as added."""
         if not self._desk.library.is_there:
             return
         bare = [coding for resource in resources for coding in bare_codings(resource)]

@@ -56,7 +56,10 @@ class EventDesk:
 
     @act(words=words.events)
     def events(self) -> AdverseEvents:
-        """Adverse events of this place, and of those that this office oversees."""
+        """Adverse events of this place, and of those that this office oversees.
+
+        These are the reported reactions after vaccinations.
+        """
         place = own_place(self._desk)
         found = [pair for pair in events_in(self._desk.state()) if covers(place, pair[1].place)]
         found.sort(key=lambda pair: (pair[1].day, pair[0]), reverse=True)

@@ -115,7 +115,7 @@ class Vaccines:
 
     @property
     def is_published(self) -> bool:
-        """Whether an overseer has published a schedule that holds today."""
+        """Whether an authority, county or regulator has published a schedule valid today."""
         return bool(schedule_on(self._desk.state(), self._desk.days.this_day()))
 
     find = delegate("_store", VaccineStore.find)
@@ -155,8 +155,9 @@ class Vaccines:
         self.book.forget()
 
     def is_read(self) -> bool:
-        """Whether small children's vaccination status is computed for today; if not, start that in
-        the background.
+        """Whether today's vaccination status of small children has been computed.
+
+        If not, the computation starts in the background.
         """
         reading, now = self._reading, today(self._node)
         if reading is None or (reading.done() and not self._today.holds(self.schedule, now)):
@@ -348,8 +349,8 @@ class Vaccines:
     ) -> Reported:
         """Report an adverse event after a vaccination.
 
-        The county is told at once if it is serious, and nothing of the lot is given here until it
-        was investigated. The record has it too.
+        The event is added to the patient's record. If it is serious, the county is notified at
+        once, and the lot is put on hold here until it has been investigated.
         """
         with self._node.reads.unnamed():
             child, given = await self._dose(dose)
@@ -455,7 +456,7 @@ class Vaccines:
     ) -> Vaccinated:
         """Record a dose that was given here; its lot is that of the open vial.
 
-        Raises ``CheckFirst`` where something speaks against it and no reason was given.
+        Raises ``CheckFirst`` if there is a safety warning and no reason to override it.
         """
         product = self.product(vaccine, unlisted=unlisted)
         child, day, found = await self._child(patient), self._day(on), product.line

@@ -84,7 +84,7 @@ class VaccineSums:
     def use(self, *, since: Day | None = None, until: Day | None = None) -> VaccineUse:
         """Vaccine opened, given and wasted: here, and at each place that this office oversees.
 
-        Sums only, of the last 30 days if no day is given; who was vaccinated is in no ledger.
+        Returns totals without patients, for the last 30 days unless a day is given.
         """
         state, own = self._desk.state(), own_place(self._desk)
         last = self._desk.days.this_day() if until is None else until

@@ -244,7 +244,8 @@ class VialDesk:
     async def evening(self, *, team: Team = "") -> Evening:
         """End the session: what may not be kept is thrown away, all else goes back to the store.
 
-        Unopened vials are returned in the number that the stock book has, so count them.
+        Closes a day's vaccination session. Unopened vials are returned in the number that the stock
+        book has, so count them.
         """
         place, drawn, now = own_place(self._desk), await self._drawn(), self._desk.now_ms()
         holder, store = _holder(place, team), _holder(place, "")
@@ -295,14 +296,17 @@ class VialDesk:
             raise ConfigError(receipt.meaning)
 
     async def recount(self, number: str, change: int) -> None:
-        """Correct the stock after a dose was corrected whose vial had already been counted."""
+        """Adjust the vaccine stock after correcting a dose whose vial was already counted."""
         for vial, row in self.numbered(number):
             if row.count:
                 given = max(0, row.given + change)
                 await self._count(vial, row, given, ended=row.ended, holder=row.holder)
 
     async def rebook(self, vaccine: str, lot: str, day: int, change: int) -> None:
-        """Correct the stock after a dose without an open vial was corrected on a later day."""
+        """Adjust the vaccine stock after a dose was corrected on a later day.
+
+        It is for doses that came from no opened vial.
+        """
         state, place = self._desk.state(), own_place(self._desk)
         booked = booked_singles(state, place, day)
         lots = [key for key, count in booked.items() if count > 0 and key[1] == lot]

@@ -35,7 +35,7 @@ class CallResult(StrEnum):
 
 
 class Ended(StrEnum):
-    """What was done for somebody with a danger sign."""
+    """The action taken for a patient with a danger sign."""
 
     SENT = "sent"
     TREATED = "treated"
@@ -43,7 +43,7 @@ class Ended(StrEnum):
 
     @property
     def words(self) -> str:
-        """As the record says it."""
+        """This action as the text that is written into the patient's record."""
         return _ENDED[self]
 
 

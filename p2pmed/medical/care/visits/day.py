@@ -66,7 +66,10 @@ class DayLists:
         *,
         limit: Annotated[int, Says(help="so many of each list", limit=SHOWN_MAX)] = SHOWN,
     ) -> ClinicDay:
-        """Who waits, who missed a date, and what came back."""
+        """Who waits, who missed a date, and what came back.
+
+        The clinic's work list for today: the waiting room, missed follow-ups and new results.
+        """
         unread = await self.agenda.refresh()
         returned = await self._node.referrals.answered(self._place(), self.agenda.seen())
         today = self._node.desk.days.this_day()

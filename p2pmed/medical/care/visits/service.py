@@ -225,8 +225,9 @@ class Visits:
     async def known_before(
         self, patient: bytes, record: Sequence[Mapping[str, Any]], *, chart: Chart | None = None
     ) -> BeforeVisit:
-        """What to know before a visit, as in ``before``, from today's ``chart`` or from a
-        ``record`` of current FHIR resources.
+        """The pre-visit summary of ``before``, built from data that the caller already has.
+
+        That is today's ``chart``, or a ``record`` of current FHIR resources.
         """
         now = await self._standing(patient, None)
         if chart is None:
@@ -266,7 +267,7 @@ class Visits:
         )
 
     async def dangers(self, patient: bytes) -> tuple[str, ...]:
-        """The danger signs for which somebody is seen first, or was sent to hospital today."""
+        """The danger signs for which a patient is urgent, or was sent to hospital today."""
         records = (await self._node.charts.open(patient)).records
         day = EPOCH + timedelta(days=self._node.desk.days.this_day())
         return danger_signs((members for _, members in records), day)
@@ -383,7 +384,10 @@ class Visits:
 
     @act(example="3f2a 'May I take the tablets before food?'", within=by_hand)
     async def question(self, patient: Patient, words: Words) -> Receipt:
-        """Leave a question of a patient's for the clinic, under Today until somebody answers."""
+        """Leave a question of a patient's for the clinic, under Today until somebody answers.
+
+        Records a patient's question; it stays on the ``today`` list until it is answered.
+        """
         return await self._tell(patient, words)
 
     @act(example="77c0 'Yes, with a glass of water.'", within=by_hand)
@@ -458,7 +462,10 @@ class Visits:
 
     @act(example="3f2a")
     async def leave(self, patient: Patient) -> Receipt:
-        """Somebody left without being seen; of an earlier day, on that day."""
+        """Somebody left without being seen; of an earlier day, on that day.
+
+        Cancels the patient's open check-in. One from an earlier day is closed with that day's date.
+        """
         now = await self._standing(patient, None)
         open_visits = [each for each in now.facts if each.what is What.ARRIVED and each.mine]
         if not open_visits:
@@ -531,13 +538,13 @@ class Visits:
     ) -> Recorded:
         """Record a visit.
 
-        An impossible or unusual number becomes a question; all else is saved. So does a medicine
-        that something speaks against: it is not written until that is answered. Raises
-        ``ConfigError`` if nothing was said, or the next visit is no later day.
+        An impossible or unusual measurement is held back as a question for the user, and so is a
+        medicine with a safety warning; all else is saved. Raises ``ConfigError`` if the visit is
+        empty, or the next visit is not on a later day.
 
-        ``wishes`` are further medicines with their dose in fields. Given ``seen``, a medicine is
-        also held if the safety checks cannot check something of it that is not among these
-        sentences.
+        ``wishes`` are further medicines with their dose in fields. ``seen`` lists the notices about
+        impossible checks that the user has already seen; if it is given, any other such notice
+        holds the medicine back too.
         """
         must_be_few(reasons, diagnoses, signs, tests, closed, gives, takes)
         now = await self._standing(patient, self._undoubted(at))

@@ -81,7 +81,11 @@ class WithheldEntries:
 
     @act(words=words.withheld)
     def withheld(self, *, patient: Patient | None = None) -> AllWithheld:
-        """What visits found that is not in the records yet, because it needs the patient's card."""
+        """What visits found that is not in the records yet, because it needs the patient's card.
+
+        Lists entries of visits that could not be saved because this device lacks their category's
+        key.
+        """
         self._node.sessions.must_be_open()
         entries: list[Withheld] = []
         for owner, form in self.unfinished.forms(WITHHELD, patient or b""):

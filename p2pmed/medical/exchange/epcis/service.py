@@ -126,7 +126,7 @@ class Epcis:
     ) -> Written:
         """Say which location number this device stands at.
 
-        Shipments that name it come here.
+        Sets this device's GS1 Global Location Number (GLN). Shipments that name it come here.
         """
         number = "".join(gln.split())
         return Written(receipt=await self._desk.submit(built(lambda: Location(gln=number))))

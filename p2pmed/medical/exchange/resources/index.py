@@ -46,7 +46,7 @@ PEOPLE: Final = View(
 
 
 class Index:
-    """Resources by their values, for one node. ``node.resources``."""
+    """``node.resources``: the FHIR search index over the records that this node can read."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -71,7 +71,10 @@ class Index:
             return day * 86_400_000
 
     def is_lacking(self, patients: Iterable[bytes] | None) -> bool:
-        """Whether a key to a record is missing: of ``patients``, or of anybody who was read."""
+        """Whether the index is incomplete because a record could not be decrypted.
+
+        It considers ``patients``, or all indexed patients if that is ``None``.
+        """
         return bool(self.table.lacking(patients, most=1))
 
     async def whole(self, patients: Iterable[bytes]) -> None:

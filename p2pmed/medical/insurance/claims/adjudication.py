@@ -44,7 +44,10 @@ this line; whole days since the policy began."""
 
 
 class ClaimCondition(Wire):
-    """A line passes only if ``rule`` gives true; else it is refused for ``reason``."""
+    """A condition of an insurance product, which each line of a claim must meet.
+
+    The line is refused for ``reason`` unless ``rule`` is true.
+    """
 
     reason: Code
     rule: Tree
@@ -73,7 +76,7 @@ class ProductApprove(Wire):
 
 
 class PolicyIssue(Wire):
-    """``policy.issue``: these people are insured, from ``start`` until before ``end``."""
+    """``policy.issue``: insures ``members`` from ``start`` until before ``end``."""
 
     product: Bytes32
     members: Annotated[tuple[Pseudonym, ...], msgspec.Meta(min_length=1, max_length=MEMBERS_MAX)]
@@ -120,7 +123,7 @@ class LineResult(Wire):
 
 
 class ClaimAdjudicate(Wire):
-    """``claim.adjudicate``: the calculated result, signed by a party of the product."""
+    """``claim.adjudicate``: a claim's calculated result, signed by the insurer or the hospital."""
 
     claim: Bytes32
     lines: Annotated[tuple[LineResult, ...], msgspec.Meta(min_length=1, max_length=LINES_MAX)]

@@ -49,7 +49,7 @@ HOUR_MS: Final = 3_600_000
 
 
 class DatedClaim(Wire):
-    """``claim.submit``, version 2: pay for these lines, given on an earlier day."""
+    """``claim.submit``, version 2: an insurance claim for care that was given on an earlier day."""
 
     policy: Bytes32
     encounters: Annotated[

@@ -238,8 +238,8 @@ class Claims:
     def name(self, patient: Patient, insurer: DeviceKey) -> InsuredName:
         """Show the pseudonym by which an insurer knows a patient.
 
-        Say it to the insurer: claims under a policy with this name do not tell other members whose
-        they are.
+        Give it to the insurer: claims under a policy with this pseudonym do not reveal the patient
+        to other members.
         """
         if not self._desk.knows("claim.submit", 3):
             raise ConfigError(
@@ -262,7 +262,7 @@ class Claims:
     ) -> Claimed:
         """Claim what was done for a patient.
 
-        Care of an earlier day is judged by the policy as it was then.
+        Submits an insurance claim. Care of an earlier day is judged by the policy as it was then.
         """
         given: dict[str, Any] = {"policy": policy, "encounters": encounters, "lines": lines}
         today = self._desk.days.this_day()
@@ -288,7 +288,10 @@ class Claims:
 
     @act(example="c4c4", words=words.written)
     async def adjudicate(self, claim: ClaimId) -> Settled:
-        """Settle a claim: sign what its rule gives."""
+        """Settle a claim: sign what its rule gives.
+
+        Calculates the payment by the insurance product's rules, and signs the result.
+        """
         state = self._desk.state()
         right = adjudicate(state, claim)
         row = claim_row(state, claim)
@@ -308,7 +311,7 @@ class Claims:
     async def withdraw(self, claim: ClaimId, reason: ReasonCode) -> Written:
         """Take back a claim that was wrong.
 
-        What was allowed returns to the ceiling.
+        The amount that was allowed no longer counts against the policy's limit.
         """
         row = claim_row(self._desk.state(), claim)
         if row is not None:

@@ -183,8 +183,8 @@ class Cases:
         """Export a review case as one file, encrypted for its reviewers.
 
         ``reveal`` adds the contents that this device may open, with the usual audit entry. Raises
-        ``LocalProtocolError`` if a piece is not here, or the case is none; ``CredentialError`` if
-        what is here does not hold together.
+        ``LocalProtocolError`` if the case is unknown or a part of it has not arrived;
+        ``CredentialError`` if its parts fail verification.
         """
         entry = self._entry(case)
         body = self._node.body(entry)

@@ -87,7 +87,10 @@ class Discrepancies:
 
     @act(command="discrepancies", alone=True, words=words.listed)
     def unresolved(self) -> Unresolved:
-        """Contradictions that people must resolve."""
+        """Contradictions that people must resolve.
+
+        A contradiction (discrepancy) is a pair of transactions that conflict with each other.
+        """
         return Unresolved(tuple(map(self._told, self._desk.discrepancies())))
 
     def _told(self, row: Mapping[str, Any]) -> Contradiction:
@@ -169,7 +172,8 @@ class Discrepancies:
     ) -> Written:
         """Decide which side of a contradiction stands.
 
-        The verdicts of both stay as they are. A decision can be changed by a later one.
+        Records which of two conflicting transactions is right. The verdicts of both stay as they
+        are. A decision can be changed by a later one.
         """
         body = built(
             lambda: DiscrepancyResolve(discrepancy=discrepancy, ruling=ruling, reason=reason)

@@ -96,7 +96,7 @@ class Reports:
         raise ConfigError(say("period: {0} has not begun", text))
 
     def periods(self, *, weekly: bool, count: int = 6) -> list[Period]:
-        """The one that is running, and those before it."""
+        """The last ``count`` weekly or monthly reporting periods, the current one first."""
         day = today(self._node)
         now = next(e for e in self._definitions(weekly) if e.since <= (day - EPOCH).days)
         must_be_understood(now)
@@ -124,7 +124,10 @@ class Reports:
         since: Annotated[Day | None, Says(help="a day of its first period; else today")] = None,
         calendar: Annotated[Calendar, Says(help="whose months are counted")] = Calendar.GREGORIAN,
     ) -> Defined:
-        """Publish what the places of a county count."""
+        """Publish what the places of a county count.
+
+        Publishes the report definition: the indicators that each facility reports.
+        """
         desk = self._node.desk
         goods = [*self._node.medicines.rows(), *(each.item for each in items(desk.state()))]
         known = {"doses": ["td", *(each.code for each in self._vaccines)], "stock": goods}
@@ -140,7 +143,7 @@ class Reports:
 
     @property
     def treats(self) -> bool:
-        """Whether this device is a clinic's or a hospital's."""
+        """Whether this device belongs to a clinic or a hospital."""
         me = member(self._node.state(), self._node.key)
         return me is not None and not TREATING.isdisjoint(me.roles)
 
@@ -286,13 +289,16 @@ class Reports:
 
     @property
     def oversees(self) -> bool:
-        """Whether this device is a county's."""
+        """Whether this device belongs to a county office."""
         me = member(self._node.state(), self._node.key)
         return me is not None and Role.COUNTY.value in me.roles
 
     @act(example="2027-03", words=words.totals)
     def totals(self, period: When = "") -> Totals:
-        """The sums of a county's places, and who is missing."""
+        """The sums of a county's places, and who is missing.
+
+        Adds up the facilities' signed reports, and lists facilities that have not reported.
+        """
         if not self.oversees:
             raise Denied(say("this needs one of these roles: {0}", Role.COUNTY.value))
         state, office = self._node.state(), own_place(self._node.desk)

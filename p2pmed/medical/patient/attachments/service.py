@@ -137,15 +137,15 @@ class Attachments:
         spread: tuple[int, int] | None = None,
         report: Progress = silent,
     ) -> Attached:
-        """Store a file, or what an asynchronous iterator gives; durable here on return.
+        """Store an attachment from a file or an asynchronous iterator; durable here on return.
 
-        The result names it: put ``to_attachment()`` into a FHIR resource of yours, or submit
-        ``document(patient)`` or ``media(patient)``; without such a record nobody can ever open it.
-        ``copies`` overrides how many nodes shall hold it. ``spread=(4, 6)`` makes no copies but 6
-        fragments, each for another node, of which any 4 give the file back.
-        Raises ``InvalidTransaction`` (empty, too long, a wrong field), ``ConfigError`` (no such
-        file, or no ``zfec``), ``LocalProtocolError`` (no room), ``StorageError``. Cancelled or
-        failed before its entries were written, nothing of it is left after the next start.
+        Refer to the result from a record, or nobody can ever open it: put ``to_attachment()`` into
+        a FHIR resource of yours, or submit ``document(patient)`` or ``media(patient)``. ``copies``
+        overrides how many nodes store it. ``spread=(4, 6)`` erasure-codes it instead: 6 fragments
+        on different nodes, of which any 4 restore the file. Raises ``InvalidTransaction`` (empty,
+        too long, a wrong field), ``ConfigError`` (no such file, or no ``zfec``),
+        ``LocalProtocolError`` (no room), ``StorageError``. If it is cancelled or fails before its
+        transactions are written, the next start removes what is left.
         """
         parts, total = Spread.of(spread, copies), 0
         if not isinstance(source, AsyncIterable):
@@ -242,7 +242,7 @@ class Attachments:
         return attached, await self._node.patients.add(record, patient=patient, category=category)
 
     async def drop(self, link: Link) -> None:
-        """Let every node delete the file, the last copy too: nobody needs it any more.
+        """Allow every node to delete an attachment, including its last copy.
 
         Raises ``LocalProtocolError`` if no device of this facility added it.
         """
@@ -301,8 +301,8 @@ class Attachments:
     async def open(self, link: Link) -> AsyncIterator[AttachmentReader]:
         """Read an attachment, from this disk or while it comes from others.
 
-        Raises ``LocalProtocolError`` when reading if nobody in reach holds it. What has come when
-        the block is left stays, and the rest still comes.
+        Raises ``LocalProtocolError`` when reading if no reachable node has it. The download
+        continues after the block is left.
         """
         if link.size > ATTACHMENT_BYTES_MAX:
             raise DecodeError("an attachment longer than any")
@@ -335,7 +335,7 @@ class Attachments:
             report(link.size, link.size)
 
     async def write(self, link: Link, path: Path, *, report: Progress = silent) -> None:
-        """Write an attachment to the new file ``path``: whole and flushed, or not there.
+        """Write an attachment to the new file ``path`` atomically, and flush it to the disk.
 
         Raises as ``AttachmentReader.read`` and ``NewFile``.
         """
@@ -374,7 +374,7 @@ class Attachments:
         return read_chunk(self._shelf, link.layout, index)[:length]
 
     def prefer(self, link: Link, index: int) -> None:
-        """Fetch from chunk ``index`` on first, because a reader waits there."""
+        """Download an attachment from chunk ``index`` onwards first, for a waiting reader."""
         row = link.layout.place(index)[1]
         for file in link.layout.files:
             self._node.desk.tell_files(events.Prefer(file, row))

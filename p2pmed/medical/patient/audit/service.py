@@ -102,7 +102,10 @@ class Audit:
     # --- before reading ---------------------------------------------------------------------
 
     def is_own(self, entry: Entry) -> bool:
-        """Whether the reader wrote the record since the node opened, which is not audited."""
+        """Whether ``entry`` was written by the current user since the node started.
+
+        Reading such a record needs no audit entry.
+        """
         sessions = self._node.sessions
         theirs = entry.envelope.actor == sessions.actor or not sessions.is_attended
         return theirs and self._is_recent(entry)
@@ -118,9 +121,9 @@ class Audit:
     ) -> AsyncIterator[None]:
         """Write audit entries for ``entries``, which may then be decrypted inside the block.
 
-        Those that this device has no key or no permission for are skipped. Raises what a submission
-        raises, and nothing is open then. Cancelling closes the batch; audit entries already written
-        stay.
+        Those that this device has no key or no permission for are skipped. If the audit entries
+        cannot be written, that error is raised and nothing may be decrypted. Cancelling closes the
+        batch; audit entries already written stay.
         """
         if purpose is Purpose.TREATMENT and not actor and _is_unnamed():
             async with self.searched(entries):
@@ -141,9 +144,10 @@ class Audit:
 
     @contextlib.contextmanager
     def unnamed(self) -> Iterator[None]:
-        """Within the block, audit this task's reads without the patient's pseudonym, as for
-        searches. Next to a booking, claim, prescription or pack, the pseudonym would show every
-        member whose it is.
+        """Within the block, write this task's audit entries without the patient's pseudonym.
+
+        Use it beside a booking, claim, prescription or pack, where an audit entry with the
+        pseudonym would show every member which patient that transaction is about.
         """
         token = _UNNAMED.set(asyncio.current_task())
         try:
@@ -154,11 +158,10 @@ class Audit:
     def unnamed_drafts(
         self, patient: bytes, records: Sequence[bytes], purpose: Purpose = Purpose.TREATMENT
     ) -> list[Draft]:
-        """Within ``unnamed``: the draft audit entries for reading ``records`` that have their own
-        keys.
+        """Build the audit entries, without the patient's pseudonym, for reading ``records``.
 
-        Empty if the audit entry must name the patient, or no key of the patient is available for
-        it.
+        For use inside an ``unnamed`` block, with records that have their own keys. Empty if the
+        audit entry must name the patient, or no key of the patient is available for it.
         """
         if not _is_unnamed() or self._node.opener.glass.row(patient) is not None:
             return []
@@ -327,12 +330,12 @@ class Audit:
     async def of_device(self, device: DeviceKey) -> ReadsOf:
         """What a device has read.
 
-        For who supervises, without contents. Raises as ``by``.
+        Lists its audit entries for a supervisor, without the records' contents. Raises as ``by``.
         """
         return self.told(await _beside_others(self._by(device)))
 
     def told(self, events: Iterable[ReadEvent]) -> ReadsOf:
-        """Audit entries with each person's name, where this device knows it."""
+        """Add each reader's name to audit entries, where this device knows it."""
         names = self._node.desk.staff()
         return ReadsOf(tuple(self._row(event, names) for event in events))
 
@@ -360,8 +363,8 @@ class Audit:
         """Who has read which of ``patient``'s records, in causal order.
 
         The records are named only where the patient's own key is here: a card, or the device that
-        keeps the key of a patient without one. Looks through every search that is here: a program
-        that does other things meanwhile asks ``all_of``.
+        keeps the key of a patient without one. It scans all audited searches and blocks meanwhile;
+        ``all_of`` does not block.
         """
         return _in_order(filter(None, self._of(patient, self._patients_own(patient))))
 

@@ -272,8 +272,9 @@ class Cards:
         raise LocalProtocolError("the keys that this card opens are not here yet")
 
     def holding(self, entry: bytes) -> Holding | None:
-        """The information about the patient's key in ``entry``, a registration or a key
-        replacement.
+        """The information about the patient's key in the transaction with the id ``entry``.
+
+        ``None`` unless it is a registration or a key replacement.
         """
         body = self._body(entry)
         return body.holding if isinstance(body, PatientRegister | PatientRekey) else None
@@ -403,8 +404,8 @@ class Cards:
     async def first(self, patient: bytes, *, pin: str = "", cost: Cost = USUAL) -> PrintedCard:
         """Issue the first card to a patient whom this device registered without one.
 
-        From then on the device alone no longer holds the patient's key.
-        Raises ``Denied`` if it does not now.
+        From then on the device alone no longer holds the patient's key. Raises ``Denied`` if this
+        device does not hold that key.
         """
         return await self.renew(self.custodians.alone(patient), pin=pin, cost=cost)
 
@@ -683,7 +684,11 @@ class Cards:
 
     @act(name="request", example="3f2a", wrote="request")
     async def ask_custodians(self, patient: Patient, *, reason: ReasonCode = "lost") -> Receipt:
-        """A card is lost: ask its custodians."""
+        """A card is lost: ask its custodians.
+
+        Asks the holders of the patient's recovery key shares to release them for a replacement
+        card.
+        """
         return await self.custodians.request(patient, reason=reason)
 
     @act(name="requests", words=asked)
@@ -702,7 +707,11 @@ class Cards:
         people: Annotated[People, Says(help="who saw the patient", items=1)],
         card: Annotated[CardText, Says(help="a family card's, instead of this place's share")] = "",
     ) -> Receipt:
-        """Give a custodian's share."""
+        """Give a custodian's share.
+
+        Releases this custodian's share of a patient's recovery key, so that a lost card can be
+        replaced.
+        """
         patient, name = request
         if not people:
             raise ConfigError("who saw the patient?", hint="give --person FILE")

@@ -59,7 +59,7 @@ class Opened(Discreet, kw_only=True):
 
 
 class Charts:
-    """``node.charts``: what is true of a patient today."""
+    """``node.charts``: a patient's current chart, such as illnesses, allergies and medicines."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -141,10 +141,10 @@ class Charts:
         return by_group or bars_by_name(barred, medicine)
 
     async def died(self, patient: bytes, *, unnamed: bool = False) -> str:
-        """Whether the person has died, as in the chart's ``died``, under any linked registration;
-        nothing is decrypted.
+        """Whether the patient is recorded as dead, under any linked registration.
 
-        ``unnamed``: the read is audited as a search is, without the patient's pseudonym.
+        It agrees with the chart's ``died``, but decrypts nothing. With ``unnamed`` the read is
+        audited without the patient's pseudonym.
         """
         node = self._node
         announced = node.reads.searched if unnamed else node.reads.announced

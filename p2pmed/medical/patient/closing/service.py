@@ -55,7 +55,7 @@ Medicines: TypeAlias = Annotated[
 
 
 class Closing:
-    """``node.closing``: who will read an entry; close or open one."""
+    """``node.closing``: see who can read a record, and make it confidential or ordinary again."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -117,7 +117,10 @@ class Closing:
     async def open(
         self, patient: Patient, record: PatientRecord, *, card: Card | None = None
     ) -> Refiled:
-        """Open a closed entry to all readers of the record."""
+        """Open a closed entry to all readers of the record.
+
+        Moves the entry out of its confidential category.
+        """
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
             members = parse(raw, "record")
@@ -133,7 +136,11 @@ class Closing:
         patient: Patient | None = None,
         close: Annotated[bool, Says(help="close those that are found")] = False,
     ) -> Exposed:
-        """Find entries that name a secret and are open, as earlier versions filed them."""
+        """Find entries that name a secret and are open, as earlier versions filed them.
+
+        These reveal a confidential condition but are not in a confidential category; ``close``
+        moves them there.
+        """
         self._node.sessions.must_be_open()
         found = []
         for each in [patient] if patient else self._node.patients.known():

@@ -155,7 +155,7 @@ class Consent:
     ) -> list[Reader]:
         """Who can read now (or at ``at_ms``), and under which grant.
 
-        With ``category``, only those who can read it, and those of whom this device cannot say.
+        With ``category``, only those who can read it, and those for whom this device cannot tell.
         """
         return self._readers.at(patient, category, at_ms)
 
@@ -444,7 +444,10 @@ class Consent:
         return msgspec.structs.replace(body, proof=secrets.sign(message))
 
     def standing(self, patient: bytes) -> tuple[bytes, ...]:
-        """The transactions that authorize this device to manage consent, to be ordered first."""
+        """The ids of the grant, and facility key, by which this device manages a patient's consent.
+
+        A new consent transaction refers to them, so that it is ordered after them.
+        """
         state = self._node.state()
         me = member(state, self._node.key)
         if me is None:
@@ -622,7 +625,10 @@ class Consent:
         until_ms: LeaveEnd = 0,
         words: Words = "",
     ) -> Receipt:
-        """Request permission to read."""
+        """Request permission to read.
+
+        Asks for a grant of access to a patient's record.
+        """
         wanted = tuple(categories) or EVERY_CATEGORY
         return await self.requests.ask(
             patient, wanted, purpose=purpose, until_ms=until_ms, words=words
@@ -688,7 +694,7 @@ class Consent:
     ) -> Written | OpenedCategory:
         """Close a category with the patient's passphrase, or open it.
 
-        Empty words take the passphrase off.
+        An empty passphrase removes the lock.
         """
         if open:
             await self.passphrases.open(patient, category, words)

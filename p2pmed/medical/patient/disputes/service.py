@@ -140,7 +140,7 @@ class Disputes:
     # --- as programs say it -----------------------------------------------------------------
 
     async def dispute(self, record: bytes, words: str, *, by: Hand) -> Receipt:
-        """The patient says that ``record`` (its transaction id) is wrong, and why.
+        """Record a patient's objection that ``record`` (a transaction id) is wrong, and why.
 
         ``by`` holds the unlocked keys of the patient or a guardian: ``node.cards.present``. Raises
         ``LocalProtocolError`` if no such record of that patient is here, ``Denied`` if it cannot be
@@ -176,7 +176,7 @@ class Disputes:
         return (await self._node.submit_drafts([draft]))[-1]
 
     def find(self, dispute: bytes) -> tuple[bytes, DisputeRow]:
-        """Patient and row of a dispute. Raises ``LocalProtocolError`` if it is not here."""
+        """Look up a dispute's patient and state. Raises ``LocalProtocolError`` if unknown."""
         entry = self._node.find(dispute)
         patient = entry.envelope.subject if entry else b""
         row = dispute_row(self._node.state(), patient, dispute) if entry else None

@@ -193,9 +193,11 @@ class Emergencies:
         return receipt
 
     def admitted(self) -> dict[bytes, tuple[Category, ...] | None]:
-        """For each patient whose consent this device manages: the categories that this facility's
-        emergency keys open. ``None`` if access was never granted, empty if that is unknown here. Of
-        several grants, only what all of them open counts.
+        """The categories that this facility's emergency keys can open, by patient.
+
+        It covers the patients whose consent this device manages. A value is ``None`` if emergency
+        access was never granted, and empty if that is unknown here. Of several grants, only what
+        all of them open counts.
         """
         state, place = self._node.state(), self._node.consent.facility.place
         found: dict[bytes, tuple[Category, ...] | None] = {}
@@ -213,8 +215,9 @@ class Emergencies:
         return found
 
     async def register_unknown(self, *, gender: str = "unknown") -> tuple[bytes, Receipt]:
-        """Register somebody whose name nobody knows; ``node.linking.link`` joins the records
-        when somebody does.
+        """Register an unidentified patient.
+
+        Once they are identified, ``node.linking.link`` joins the records.
         """
         resource = json.dumps({**UNKNOWN_PATIENT, "gender": gender}).encode()
         return await self._node.patients.register(resource)
@@ -261,8 +264,9 @@ class Emergencies:
 
     @contextlib.contextmanager
     def lending(self, staff: Iterable[PersonKeys]) -> Iterator[tuple[bytes, ...]]:
-        """Load the decryption keys of ``staff`` into the vault and give their ids; they are removed
-        if the block fails.
+        """Within the block, hold the decryption keys of ``staff`` in the session's key store.
+
+        Yields their ids. The keys are removed if the block fails.
         """
         vault = self._node.sessions.vault
         names = tuple(map(sealing.box_id, vault.lend(person.box_secret for person in staff)))
@@ -323,8 +327,10 @@ class Emergencies:
     def shares(
         self, boxes: Iterable[bytes], given: Sequence[Given] = ()
     ) -> dict[bytes, KeptTogether]:
-        """Reconstruct this facility's emergency keys from the shares that ``boxes`` (keys in the
-        vault) decrypt, and those ``given`` by another holder. Raises ``Denied`` if none can be.
+        """Reconstruct this facility's emergency keys from staff members' secret shares.
+
+        It uses the shares that the session's keys ``boxes`` decrypt, and those ``given`` by another
+        holder. Raises ``Denied`` if no key can be reconstructed.
         """
         own, found = frozenset(boxes), {}
         others: dict[bytes, tuple[tuple[int, bytes], ...]] = {}
@@ -468,7 +474,11 @@ class Emergencies:
             Says(metavar="CODE", help="from `emergency holder`", items=32, find=_holder),
         ] = (),
     ) -> KeyMade:
-        """Make this place's emergency key."""
+        """Make this place's emergency key.
+
+        Staff hold it in shares, and use it together to open the record of a patient who cannot
+        consent.
+        """
         staff = {code[:32]: code[32:] for code in holders}
         staff |= {each.person: each.box_public for each in people}
         if len(staff) < 2:
@@ -577,7 +587,10 @@ class Emergencies:
 
     @act(name="asked", words=asked)
     async def requests(self) -> Asks:
-        """What colleagues ask: who, for whom and why."""
+        """What colleagues ask: who, for whom and why.
+
+        Lists colleagues' requests for a second approval of an emergency access.
+        """
         return Asks(tuple([await self._asking(each) for each in self.asks.waiting()]))
 
     async def _asking(self, each: Asked) -> AskRow:
@@ -597,12 +610,18 @@ class Emergencies:
 
     @act(name="second", example="81b2")
     async def agree(self, ask: AskId, *, people: Signer = ()) -> Receipt:
-        """Agree to what a colleague asks."""
+        """Agree to what a colleague asks.
+
+        Gives the second approval for a colleague's emergency access to a record.
+        """
         return await self.asks.second(ask, by=next(iter(people), None))
 
     @act(name="take", example="81b2", words=opened, does="Open")
     async def take(self, ask: AskId, *, people: Signer = ()) -> EmergencyRow:
-        """Open a record once a colleague has agreed."""
+        """Open a record once a colleague has agreed.
+
+        Completes an emergency access that was requested with ``ask_colleague``.
+        """
         return EmergencyRow(**self._told(await self.asks.open(ask, by=next(iter(people), None))))
 
     @act(name="holder", words=holder)

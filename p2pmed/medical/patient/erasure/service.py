@@ -207,10 +207,10 @@ class Erasure:
 
         It is authorized by the patient or a guardian (``by``, a presented card), or by two of
         ``staff``, on a device that manages the patient's consent. On return it is done on this
-        node; the others do it when they hear of it, and ``known`` tells who has. Cancelled, it may
-        be done anyhow. It cannot be taken back. Raises ``InvalidTransaction`` for neither or too
-        few, ``LocalProtocolError`` for what is no record of the patient, ``Denied`` if a rule says
-        no.
+        node; the others erase when the transaction reaches them, and ``known`` tells which have. A
+        cancelled call may still erase. It cannot be undone. Raises ``InvalidTransaction`` without
+        enough authorization, ``LocalProtocolError`` for what is no record of the patient,
+        ``Denied`` if a rule says no.
         """
         await self._node.catch_up()
         spoken = by is not None and by.patient == patient

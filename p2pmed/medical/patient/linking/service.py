@@ -201,7 +201,7 @@ class Linking:
         """Pairs that may be one person and are not linked, the surest first, with reasons.
 
         The pairs hold pseudonyms only; names need read access to the records. Raises ``Denied``
-        without the linkage key. Works in a thread; cancelling leaves it to its end.
+        without the linkage key. It runs in a thread, which finishes even if the call is cancelled.
         """
         _, key = await self._key()
         encodings: dict[bytes, Encoding] = {}
@@ -218,7 +218,7 @@ class Linking:
         return [match for match in found if match.other not in person_of(state, match.one)]
 
     def waiting(self) -> int:
-        """Patients without a match encoding, who therefore cannot be found as duplicates yet."""
+        """Patients who cannot be checked for duplicates until ``encode`` has processed them."""
         encoded = frozenset(patient for patient, _ in self._node.search.table.matches())
         rest = [row for patient, row in PATIENTS.scan(self._node.state()) if patient not in encoded]
         return sum(

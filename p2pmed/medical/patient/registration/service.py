@@ -119,12 +119,12 @@ class Registration:
         readers: Iterable[bytes] = (),
         **sure: Unpack[Sure],
     ) -> tuple[bytes, Receipt]:
-        """Register a patient; the pseudonym (16 bytes) and the receipt.
+        """Register a patient; returns the pseudonym (16 bytes) and the receipt.
 
         ``demographics`` is a typed ``Demographics`` (its ``patient`` is the new pseudonym, 16
-        random bytes: ``new_pseudonym``) or the bytes of a FHIR Patient. ``readers`` are X25519
-        keys of others who shall read from the start. A birth date that lies ahead is refused,
-        unless ``clock_behind`` says that the machine's clock is wrong.
+        random bytes: ``new_pseudonym``) or the bytes of a FHIR Patient. ``readers`` are X25519 keys
+        of others who shall read from the start. A birth date that lies ahead is refused, unless
+        ``clock_behind`` says that the machine's clock is wrong.
         """
         resource = _resource(demographics)
         check_days(self._node, resource, sure)
@@ -138,7 +138,7 @@ class Registration:
         return pseudonym, receipts[-1]
 
     def new_pseudonym(self) -> bytes:
-        """16 random bytes for a patient to be registered."""
+        """Generate a pseudonym (16 random bytes) for a patient who is about to be registered."""
         return self._node.desk.entropy.token(16)
 
     def new_ring(self, pseudonym: bytes) -> KeyRing:
@@ -213,14 +213,14 @@ class Registration:
     ) -> Receipt:
         """Add a record: a typed one (which names its patient), or FHIR bytes with ``patient``.
 
-        ``category`` says under whose keys it is kept, and so who may read it; without it the
-        resource is judged by what it says. A Patient says who that is, so it corrects what is
-        known: ``correct``. What says that it is about somebody else is refused, unless
-        ``same_person`` says that a person compared the two; what has happened on a day to come,
-        unless ``clock_behind`` says that the machine's clock is wrong. Of a Bundle each resource
-        becomes a record, and the last one's receipt is returned: ``add_bundle``. Where the patient
-        was sent to this place, and gave it no keys, it goes back with the referral
-        (``node.referrals``). Raises ``InvalidTransaction`` (the field is named) or ``Denied``.
+        ``category`` decides which keys encrypt it, and so who may read it; by default it is derived
+        from the content. A FHIR Patient corrects the patient's details, as ``correct`` does. A
+        resource that names another patient is refused, unless ``same_person`` confirms that
+        somebody compared the two; so is an event dated in the future, unless ``clock_behind`` says
+        that the machine's clock is wrong. A Bundle is added as by ``add_bundle``, and the last
+        receipt is returned. For a referred patient whose keys this device lacks, the record is sent
+        back as the referral's result (``node.referrals``). Raises ``InvalidTransaction`` (the field
+        is named) or ``Denied``.
         """
         subject: bytes = getattr(record, "patient", b"") if patient is None else patient
         check_patient(subject, "patient")
@@ -271,8 +271,9 @@ class Registration:
         ``change`` is a ``Correction``, which leaves all else as it is, or a whole new Patient:
         ``Demographics`` or FHIR bytes. What was known before stays in the record, marked
         superseded; ``retract`` takes the correction back. Raises ``InvalidTransaction`` (the field
-        is named), ``Denied`` if who the patient is is closed here, and ``LocalProtocolError`` if
-        nothing would change or the mesh's rules are older than corrections.
+        is named), ``Denied`` if this device cannot read the patient's details, and
+        ``LocalProtocolError`` if nothing would change or the mesh's rules are older than
+        corrections.
         """
         people = self._node.people
         known = await people.known(patient)
@@ -345,8 +346,9 @@ class Registration:
         )
 
     def place(self, patient: bytes, author: bytes | None = None) -> Place:
-        """The associated data to which a record's encryption is bound: ``patient``, and this device
-        or ``author``.
+        """The associated data (AAD) that binds a record's encryption to patient and author.
+
+        The author is this device, unless ``author`` is given.
         """
         return self._node.opener.place(patient, author)
 
@@ -358,8 +360,9 @@ class Registration:
         return self._refs(patient_row(self._node.state(), patient)) if found is None else found
 
     def refs_so_far(self, patient: bytes) -> tuple[bytes, ...] | None:
-        """As ``refs``, but from the last computed state, which may be behind; ``None`` if the
-        registration is not in it.
+        """The ids that a new transaction about a patient must refer to, by the cached state.
+
+        As ``refs``, but ``None`` if the last computed state does not have the registration yet.
         """
         row = patient_row(self._node.desk.so_far, patient)
         return None if row is None else self._refs(row)
@@ -405,15 +408,15 @@ class Registration:
         return self._node.opener.ring(patient)
 
     def entries(self, patient: bytes) -> list[Entry]:
-        """Everything written about a patient that is here, by hybrid logical clock."""
+        """All transactions about a patient that this node has, ordered by hybrid logical clock."""
         found = self._node.desk.logs.about(patient)
         return sorted(found, key=lambda entry: (entry.envelope.hlc, entry.id))
 
     async def timeline(self, patient: bytes, *, as_of_ms: int | None = None) -> list[TimelineItem]:
-        """The patient's records in causal order, opened where this device may, and marked.
+        """A patient's records in causal order, decrypted where permitted, corrections marked.
 
-        What an import notes beside the records (types with a slash) is left out; those of
-        linked pseudonyms too, as ``node.timelines.of`` can add.
+        An import's own notes (types with a slash) and the records of linked registrations are left
+        out; ``node.timelines.of`` can add them.
         """
         return await self._node.timelines.of(patient, as_of_ms=as_of_ms)
 
@@ -439,9 +442,9 @@ class Registration:
             return self.open(entry)
 
     def open(self, entry: Entry) -> tuple[str, bytes, int | None] | None:
-        """Type, bytes and time of a sealed record; ``None`` if this device cannot read it.
+        """Decrypt a record to its type, bytes and time; ``None`` if this device cannot read it.
 
-        Within ``node.reads.announced`` only; ``opened`` does both.
+        Call it inside ``node.reads.announced``, which audits the read; ``opened`` does both.
         """
         try:
             opened = self._node.opener.read(entry)
@@ -504,7 +507,10 @@ class Registration:
         clock_behind: ClockBehind = False,
         **typed: Unpack[Typed],
     ) -> Alike:
-        """Who is here already and may be the person who is to be registered."""
+        """Who is here already and may be the person who is to be registered.
+
+        Finds possible duplicates among registered patients before a new registration.
+        """
         who = self.typed(fhir, typed, clock_behind=clock_behind)
         return Alike(await self.namesakes(who, another_person=False))
 
@@ -593,7 +599,10 @@ class Registration:
     async def who(
         self, patients: Annotated[tuple[Patient, ...], Says(help="digits of each", items=64)]
     ) -> Found:
-        """Who some patients are: those whom a name fits, to choose from."""
+        """Who some patients are: those whom a name fits, to choose from.
+
+        Returns identifying details of the given patients, so that a user can pick the right one.
+        """
         lives = self._node.people.lives(patients)
         async with self._node.reads.searched(entries_in(lives)):
             return Found(tuple(self._rows(lives)))
@@ -638,8 +647,8 @@ class Registration:
     ) -> Added:
         """Add one FHIR resource.
 
-        Of a Bundle each resource becomes a record. With the patient's card, where this device was
-        given no keys.
+        Of a Bundle each resource becomes a record. If this device has no keys for the patient, it
+        needs the patient's card.
         """
         if card is not None and card.patient != patient:
             raise ConfigError("that card is another patient's", hint="see `p2pmed card scan`")

@@ -83,7 +83,7 @@ class _Earlier:
 
 
 class Roster:
-    """The register of patients as a spreadsheet."""
+    """Imports and exports the patient register as a spreadsheet."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -162,7 +162,10 @@ class Roster:
         return replace(line, state="alike", why=say("may be {0}", why)) if others else line
 
     async def table(self, report: Progress = None) -> tuple[Cells, int]:
-        """A line for each registration that opens here, and how many do not; it is audited."""
+        """Build the spreadsheet's rows, one per readable patient; also count the unreadable.
+
+        The read is audited.
+        """
         node, found, closed = self._node, list[list[str]](), 0
         node.sessions.must_be_open()
         known, calendar = node.patients.known(), node.desk.days.calendar

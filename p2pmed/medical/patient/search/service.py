@@ -167,8 +167,9 @@ class Search:
         )
 
     async def called(self, text: str) -> list[bytes]:
-        """Candidates for a name among the patients readable in this session; confirm them against
-        their records.
+        """Find readable patients who may have the name ``text``; returns their pseudonyms.
+
+        These are only candidates: confirm each against the patient's record.
         """
         await self._node.views.refresh(NAMES)
         return [*called(self._node.views, text), *self._node.opener.beyond_views()]
@@ -291,8 +292,8 @@ class Search:
     async def index(self, count_max: int = 2**31, *, again: bool = False) -> int:
         """Index the readable records that are new or changed; returns how many.
 
-        ``again``: also people whom an older program indexed, which found less in a name. Needs the
-        facility's newest index keys; what cannot be opened is left to others.
+        ``again``: also reindex patients who were indexed by an older version, which matched fewer
+        name forms. Needs the facility's newest index keys; what cannot be opened is left to others.
         """
         return await self.indexing.run(count_max, again=again)
 
@@ -392,14 +393,20 @@ class Search:
 
     @act()
     async def begin(self, *, place: Place = None, linkage: Linkage = False) -> Receipt:
-        """Make the index keys of a place, for its devices."""
+        """Make the index keys of a place, for its devices.
+
+        These keys encrypt the search index that the facility's devices share.
+        """
         return await self.keys.begin(_use(linkage), place)
 
     @act(example="'Mu clinic'")
     async def admit(
         self, device: DeviceKey, *, place: Place = None, linkage: Linkage = False
     ) -> Receipt:
-        """Let another device search there."""
+        """Let another device search there.
+
+        Gives that device the keys of the facility's search index.
+        """
         where = self.keys.own_place() if place is None else place
         return await self.keys.admit(_use(linkage), where, self._reader(device))
 

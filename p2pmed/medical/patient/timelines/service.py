@@ -156,8 +156,9 @@ class Timelines:
         return [i for i in items if i.id not in told and (bundles or "/" not in i.kind)]
 
     def entries(self, patient: bytes) -> Iterator[Entry]:
-        """The transactions that ``of`` would decrypt with the patient's keys, unless a log is
-        forked; for auditing many patients at once.
+        """A patient's record transactions, still encrypted; for auditing many patients at once.
+
+        They are those that ``of`` would decrypt, unless an author's log is forked.
         """
         return (each for each in self._node.desk.logs.about(patient) if each.kind in self._kinds)
 

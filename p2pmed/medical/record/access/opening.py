@@ -78,7 +78,7 @@ class _Held(Discreet, kw_only=True):
 
 
 class Opener:
-    """Opens for one node. ``node.opener``."""
+    """``node.opener``: decrypts patients' records, and checks that this device may read them."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -124,8 +124,10 @@ class Opener:
 
     @contextlib.contextmanager
     def lasting(self) -> Iterator[None]:
-        """Within the block, decrypt only by this device's own grants and referrals, never by a
-        card, an emergency or a passphrase. Use it for data that will be stored.
+        """Within the block, decrypt only with this device's own grants and referrals.
+
+        Temporary access by a card, an emergency or a passphrase is ignored. Use it when the
+        decrypted data will be stored.
         """
         token = LASTING.set(True)
         try:
@@ -163,9 +165,10 @@ class Opener:
             self._held.pop(name[0], None)
 
     def release(self, patient: bytes, *, drop: bool) -> None:
-        """Finish reading a patient within ``lasting``.
+        """Signal that a patient's record is no longer being read in a ``lasting`` block.
 
-        With ``drop``, unload keys that nobody else uses, so that the vault does not fill up.
+        With ``drop``, unload keys that nobody else uses, so that the session's key store does not
+        fill up.
         """
         if patient in self._unshared:
             self._unshared.remove(patient)
@@ -365,8 +368,9 @@ class Opener:
     # --- bodies -----------------------------------------------------------------------------
 
     def place(self, patient: bytes, author: bytes | None = None) -> Place:
-        """The associated data to which a body's encryption is bound: ``patient``, and this device
-        or ``author``.
+        """The associated data (AAD) for encrypting a body: it binds the body to patient and author.
+
+        The author is this device, unless ``author`` is given.
         """
         return Place(network=self._node.network, patient=patient, author=author or self._node.key)
 

@@ -36,7 +36,7 @@ CORRECTED_SINCE: Final = 2
 
 
 class People:
-    """``node.people``."""
+    """``node.people``: reads patients' demographic details, with all corrections applied."""
 
     def __init__(self, node: Records) -> None:
         self._node = node
@@ -134,8 +134,10 @@ class People:
     # --- what was made from it ----------------------------------------------------------------
 
     def is_current(self, patient: bytes, made: Entry | None) -> bool:
-        """Whether ``made`` (search tokens or a match encoding) reflects the patient's current
-        details. It also counts as current if its author could read more versions than this device.
+        """Whether the index entry ``made`` was computed from the patient's current details.
+
+        ``made`` holds search tokens or a duplicate-matching encoding. It also counts as current if
+        its author could read more versions than this device.
         """
         life = self.versions(patient)
         refs = frozenset(made.envelope.refs if made else ())

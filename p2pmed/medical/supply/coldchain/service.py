@@ -115,7 +115,10 @@ class ColdChain:
         shipment: Shipment = False,
         beside: Kept = (),
     ) -> ReadOut:
-        """Note what a thermometer shows. Twice a day is as good as a logger."""
+        """Note what a thermometer shows. Twice a day is as good as a logger.
+
+        Records a manual refrigerator temperature reading.
+        """
         now = at or self._desk.now_ms()
         if now > self._desk.now_ms():
             raise ConfigError("at: that is still to come")
@@ -189,7 +192,10 @@ class ColdChain:
 
     @act(name="list", words=words.overview)
     def overview(self) -> Overview:
-        """Thermometers of this place, and all that is held."""
+        """Thermometers of this place, and all that is held.
+
+        "Held" goods are quarantined, such as after a temperature excursion.
+        """
         state = self._desk.state()
         return Overview(
             fridges=tuple(fridges(self._desk)),
@@ -262,7 +268,8 @@ class ColdChain:
     ) -> PublishedLimits:
         """Publish the limits by which readings hold or warn.
 
-        An authority, a county or a regulator does that, and answers for it.
+        Outside these temperature limits, goods are quarantined or a warning is shown. For an
+        authority, a county or a regulator, which is responsible for them.
         """
         found, left_out = read_sheet(table if table is not None else who(), SHEET, read_limits)
         body = built(lambda: ColdLimits(limits=found.limits, source=found.source))

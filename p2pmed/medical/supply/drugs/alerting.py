@@ -98,7 +98,10 @@ class Alerts:
 
     @act(words=_listed)
     def alerts(self) -> SeenPacks:
-        """Packs that were scanned at one place, and are at another by the ledger."""
+        """Packs that were scanned at one place, and are at another by the ledger.
+
+        Such a pack may be a counterfeit with a copied code.
+        """
         state = self._desk.state()
         found = []
         for each in _impossible(self._desk):

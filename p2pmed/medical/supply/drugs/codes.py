@@ -58,7 +58,7 @@ _GROUPED: Final = str.maketrans("", "", " -")
 
 
 class PackCode(Value, kw_only=True):
-    """The codes of one pack; empty, or ``None``, where the print does not say."""
+    """The fields of a medicine pack's barcode; a field that it lacks is empty or ``None``."""
 
     gtin: str
     serial: str = ""

@@ -53,7 +53,7 @@ Keeps = Callable[[Act[Any], View, bytes], bool]
 
 
 class Ship(Wire):
-    """``drug.ship``: these packs leave for another member. The id names the shipment."""
+    """``drug.ship``: sends packs to another member; its id identifies the shipment."""
 
     units: Annotated[tuple[Pack, ...], msgspec.Meta(min_length=1, max_length=UNITS_MAX)]
     to: Bytes32

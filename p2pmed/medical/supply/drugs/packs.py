@@ -91,7 +91,7 @@ class Commission(Wire):
 
 
 class Dispense(Wire):
-    """``drug.dispense``: one pack handed to the patient whom the envelope names."""
+    """``drug.dispense``: one pack was dispensed to the patient who is the transaction's subject."""
 
     gtin: Gtin
     serial: Serial

@@ -121,8 +121,8 @@ class RecallCalls:
     ) -> CalledOne:
         """Tick off a patient who was called after a recall.
 
-        Other members learn of how many packs the patients were reached, and no name. Raises
-        ``ConfigError`` where several people got some of the pack, and nobody has said who it was.
+        Other members see only for how many packs the patient was reached, without names. Raises
+        ``ConfigError`` if several patients shared the pack and none is specified.
         """
         code = read_code(self._desk, gtin, lot=lot, needed=("lot",))
         pack, given = typed_code(serial), self._given(code.gtin, code.lot)

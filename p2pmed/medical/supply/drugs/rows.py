@@ -22,7 +22,7 @@ Units = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 
 
 class Pack(Wire):
-    """One pack, as its printed code names it."""
+    """The identity of one medicine pack, as given by its barcode."""
 
     gtin: Gtin
     serial: Serial

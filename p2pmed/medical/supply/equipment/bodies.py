@@ -25,7 +25,7 @@ def _gtin_fault(gtin: str) -> str:
 
 
 class Udi(Wire):
-    """One device, by the label that its maker or this program gave it."""
+    """A medical device's Unique Device Identifier (UDI), assigned by its maker or by p2pmed."""
 
     gtin: OptionalGtin
     """Empty for a device that had no label and got a number here."""

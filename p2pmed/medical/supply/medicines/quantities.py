@@ -48,11 +48,11 @@ class Unit(StrEnum):
     PIECE = "piece"
 
     def many(self, count: int | Fraction) -> str:
-        """``2 tablets``; a number and its unit stay on one line."""
+        """Format a quantity with this unit, such as ``2 tablets``, without a line break."""
         return f"{spelled(count)}\u00a0{self.word(count)}"
 
     def word(self, count: int | Fraction) -> str:
-        """``tablet`` for one or a part of one, else ``tablets``."""
+        """The unit's name, singular or plural to fit ``count``: ``tablet`` or ``tablets``."""
         return self.value if count <= 1 or self is Unit.ML else f"{self.value}s"
 
 

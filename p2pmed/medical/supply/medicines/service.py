@@ -248,7 +248,11 @@ class Medicines:
         *,
         lifted: Annotated[bool, Says(help="it may be given again")] = False,
     ) -> Receipt:
-        """Stop a lot of loose goods: an overseer everywhere, and a clinic at its own place."""
+        """Stop a lot of loose goods: an overseer everywhere, and a clinic at its own place.
+
+        Recalls a lot of unserialized stock. A recall by an authority, a county or a regulator
+        applies everywhere; a clinic's applies only there.
+        """
         row = self.row_of(medicine)
         code = row.code if row else find_goods(self._node.desk, medicine).code
         body = built(lambda: MedicineRecall(code, typed_code(lot), reason, lifted))
@@ -268,7 +272,10 @@ class Medicines:
         quantity: Quantity = 0,
         lot: Lot = "",
     ) -> MedicineCheck:
-        """What speaks against a medicine for a patient, and what cannot be checked."""
+        """What speaks against a medicine for a patient, and what cannot be checked.
+
+        Runs the medicine safety checks, such as for allergies, dose and interactions.
+        """
         wish = Wish(
             medicine=medicine, dose=dose, times=times, days=days, quantity=quantity, lot=lot
         )
@@ -296,7 +303,8 @@ class Medicines:
     ) -> MedicineGiven:
         """Give a medicine: it is checked, lowers the stock, and stands on the chart.
 
-        Raises ``Against`` until what speaks against it is answered.
+        It is recorded in the patient's chart. Raises ``Against`` until its safety warnings are
+        answered.
         """
         if card is not None and card.patient != patient:
             raise ConfigError("that card is another patient's")
@@ -631,7 +639,10 @@ class Medicines:
 
     @act(words=words.starter)
     def starter(self) -> StarterSet:
-        """Which tables count here, which are unconfirmed, and which are missing."""
+        """Which tables count here, which are unconfirmed, and which are missing.
+
+        Shows the status of the starter set: the default clinical tables that come with p2pmed.
+        """
         state, lines = self._node.state(), []
         published = {
             StarterPart.MEDICINES: bool(substances(state)) and any(rows_of(state, "")),

@@ -62,7 +62,7 @@ _AT_ONCE_MAX: Final = {True: 20, False: 4}
 
 
 class Wish(Discreet, kw_only=True):
-    """A medicine that somebody wants to give."""
+    """A request to give a medicine: its name or code, dose, duration and quantity."""
 
     medicine: str
     """A code or name of the list, or a line as typed: ``Zinc 20 mg, 10 tablets, 1 a day``."""

@@ -199,7 +199,8 @@ class Stockbook:
     ) -> Moved:
         """Goods went from one place to another, to a patient, or to waste.
 
-        A medicine for a patient is checked first, and appears on the chart.
+        Records a stock movement. A medicine for a patient is checked first, and appears on the
+        chart.
         """
         place = own_place(self._desk)
         if bool(to) == (patient is not None):
@@ -361,7 +362,10 @@ class Stockbook:
         since: Day = 0,
         steps: Annotated[int, Says(help="how many", limit=1_000)] = STEPS_TOLD,
     ) -> Book:
-        """What came, went and was counted here, the newest first."""
+        """What came, went and was counted here, the newest first.
+
+        Lists the entries of this facility's stock book.
+        """
         code = find_goods(self._desk, item).code if item else ""
         return book_of(self._desk, own_place(self._desk), code, since, steps)
 

@@ -223,11 +223,10 @@ class Updates:
         installed: Collection[str] = (),
         report: Callable[[int, int], None],
     ) -> ReleaseSigned:
-        """Download the newest release, or ``version``, and write its packed files to the new
-        ``path``.
+        """Download the newest release, or ``version``, to the new ``path`` as packed files.
 
-        Of one that is ``installed`` nothing is written. Raises ``LocalProtocolError`` if nobody
-        offers one, or nobody in reach holds its files.
+        Nothing is written for a release that is ``installed``. Raises ``LocalProtocolError`` if
+        none is offered, or no reachable node has its files.
         """
         offers = self.newer(version)
         if not offers:
