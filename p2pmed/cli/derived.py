@@ -31,6 +31,7 @@ from p2pmed.wire.saved_text import saved_text
 
 FILE_BYTES_MAX: Final = 256 * 1024
 _APPEND: Final = {"action": "append"}
+_ASKED_APART: Final = ("card", "secret", "people")
 
 
 def add_function(commands: Any, row: Mapping[str, Any]) -> Any:
@@ -51,7 +52,7 @@ def add_act(commands: Any, act: Mapping[str, Any], beneath: str = "") -> None:
     example = f"--home clinic-a {act['example']}"
     parser = command(commands, act["name"], run_act, example, add_home, help=act["help"])
     for parameter in act["parameters"]:
-        _add(parser, parameter)
+        _add(parser, parameter, _place(act, parameter))
     if public := ", ".join(act.get("public", ())):
         parser.add_argument_group(description=say("every member can read: {0}", public))
     for text in act["ignored"]:
@@ -65,7 +66,7 @@ def add_act(commands: Any, act: Mapping[str, Any], beneath: str = "") -> None:
     parser.set_defaults(act=act, operation=act["operation"])
 
 
-def _add(parser: argparse.ArgumentParser, row: Mapping[str, Any]) -> None:
+def _add(parser: argparse.ArgumentParser, row: Mapping[str, Any], place: str) -> None:
     if row.get("form") == "card":
         add_card(parser, row["name"], needed="needed" in row)
         return
@@ -104,7 +105,7 @@ def _add(parser: argparse.ArgumentParser, row: Mapping[str, Any]) -> None:
         parser.add_argument(*flags, dest=row["name"], required=needed, **words)
     else:
         nargs = ("+" if needed else "*") if many else (None if needed else "?")
-        parser.add_argument(_place(row), nargs=nargs, **words)
+        parser.add_argument(place, nargs=nargs, **words)
 
 
 def _help(row: Mapping[str, Any]) -> str | None:
@@ -117,10 +118,15 @@ def _help(row: Mapping[str, Any]) -> str | None:
     return "; ".join(told) or None
 
 
-def _place(row: Mapping[str, Any]) -> str:
-    """Where the parser keeps an argument that is given by place."""
+def _place(act: Mapping[str, Any], row: Mapping[str, Any]) -> str:
+    """Where the parser keeps an argument: ``file`` for an act's only file, else by its name."""
     name: str = row["name"]
-    return "file" if "form" in row and "option" not in row else name
+    files = [
+        each["name"]
+        for each in act["parameters"]
+        if "form" in each and "option" not in each and each["form"] not in _ASKED_APART
+    ]
+    return "file" if files == [name] else name
 
 
 def run_act(parsed: argparse.Namespace) -> int:
@@ -206,7 +212,7 @@ def _count(text: str) -> int:
 
 def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
     """What was typed, or what the file says that was named."""
-    value = getattr(parsed, _place(row))
+    value = getattr(parsed, _place(parsed.act, row))
     if value is None or ("form" not in row and "flag" not in row):
         return value
     match row.get("form"):

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from p2pmed.cli import build_parser
+from p2pmed.cli.derived import values_of
 from p2pmed.cli.table import TYPES, names, read_names, read_table, service_types, table
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 
@@ -36,3 +37,19 @@ def test_help_tells_first_what_a_home_s_place_needs(
     assert "insurance: products" in told
     assert "surgery," in told.partition("Mostly for other places:")[2].split()
     assert build_parser("surgery").parse_args(["surgery", "list"]).operation == "surgery.list"
+
+
+def test_a_command_with_two_files_reads_each_of_them(tmp_path: Path) -> None:
+    """The second file does not take the place of the first."""
+    first, second = tmp_path / "first.csv", tmp_path / "second"
+    first.write_text("a,b\n1,2\n")
+    second.write_text("standing")
+
+    def values(*command: str) -> dict:
+        return values_of(build_parser(command[0]).parse_args([*command, str(first), str(second)]))
+
+    growth = values("visits", "growth")
+    assert (growth["lying"], growth["standing"]) == ("a,b\n1,2\n", "standing")
+    files = values("reports", "files")
+    assert "1,2" in files["ids"]
+    assert files["folder"] == str(second)
