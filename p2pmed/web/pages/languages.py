@@ -309,6 +309,11 @@ class Language:
 
     def care(self, english: str) -> str:
         """What is no sentence of a template, such as a danger sign, as ``pgettext`` of care."""
+        label, value = _measured(english)
+        if label and (said := self.gettext(label)) != label:
+            number, _, unit = value.partition(" ")
+            amount = self.kept(f"{number} {self.gettext(unit)}".strip())
+            return _beside(f"{said} {amount}", english)
         return self.pgettext(CARE, english)
 
     def field(self, name: str) -> str:
@@ -349,6 +354,15 @@ def results() -> frozenset[str]:
 def signs() -> frozenset[str]:
     """Words of danger that visits offer."""
     return frozenset(text for each in usual().signs for text in each.words)
+
+
+def _measured(sign: str) -> tuple[str, str]:
+    """The measurement and the value of a sign such as ``Breaths 62 a minute``; else both empty."""
+    for each in usual().measurements:
+        value = sign.removeprefix(f"{each.label} ")
+        if value != sign and value[:1].isdecimal():
+            return each.label, value
+    return "", ""
 
 
 def warns(line: object) -> str:

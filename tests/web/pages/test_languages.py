@@ -21,7 +21,7 @@ from p2pmed.sentences import from_parts, say, say_count
 from p2pmed.web import catalogues
 from p2pmed.web.control import _failed
 from p2pmed.web.pages import languages
-from p2pmed.web.pages.languages import LANGUAGES, chosen
+from p2pmed.web.pages.languages import LANGUAGES, Language, chosen
 
 PAGES = Path(__file__).parents[3] / "p2pmed" / "web" / "pages"
 
@@ -191,3 +191,12 @@ def test_what_speaks_against_a_medicine_is_said_with_its_english() -> None:
     assert own.endswith("请检查小数点。")
     assert english in beside
     assert languages.Language("en").warning(english) == english
+
+
+def test_a_measured_danger_sign_is_translated_with_its_english_beside_it() -> None:
+    """The value stays as it was measured."""
+    sign = "Breaths 62 a minute"
+    said = Language("zh").care(sign)
+    assert said.startswith("呼吸 62 每分钟")
+    assert f"({sign})" in said
+    assert Language("en").care(sign) == sign
