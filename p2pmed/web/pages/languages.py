@@ -17,6 +17,7 @@ from babel.numbers import format_decimal
 from markupsafe import Markup, escape
 
 from p2pmed.functions.calendars import Calendar, calendar_day
+from p2pmed.medical.care.visits.danger import THIN
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
@@ -309,6 +310,8 @@ class Language:
 
     def care(self, english: str) -> str:
         """What is no sentence of a template, such as a danger sign, as ``pgettext`` of care."""
+        if self.is_translated and ", " in english and len(parts := _signs_in(english)) > 1:
+            return Markup(", ").join(map(self.care, parts))
         label, value = _measured(english)
         if label and (said := self.gettext(label)) != label:
             number, _, unit = value.partition(" ")
@@ -354,6 +357,14 @@ def results() -> frozenset[str]:
 def signs() -> frozenset[str]:
     """Words of danger that visits offer."""
     return frozenset(text for each in usual().signs for text in each.words)
+
+
+def _signs_in(text: str) -> list[str]:
+    """The danger signs that commas join in ``text``; none if a part is not a known sign."""
+    known = sorted(map(re.escape, (*signs(), THIN)), key=len, reverse=True)
+    measured = (rf"{re.escape(each.label)} \d[^,]*" for each in usual().measurements)
+    parts: list[str] = re.findall(rf"(?:{'|'.join((*known, *measured))})(?=, |$)", text)
+    return parts if ", ".join(parts) == text else []
 
 
 def _measured(sign: str) -> tuple[str, str]:

@@ -200,3 +200,10 @@ def test_a_measured_danger_sign_is_translated_with_its_english_beside_it() -> No
     assert said.startswith("呼吸 62 每分钟")
     assert f"({sign})" in said
     assert Language("en").care(sign) == sign
+
+
+def test_joined_danger_signs_are_translated_one_by_one() -> None:
+    """The waiting list has them in one text, and a label may hold a comma itself."""
+    words = Language("zh")
+    signs = ("Very sleepy", "Breaths 62 a minute", "Upper arm, round 10.5 cm")
+    assert words.care(", ".join(signs)) == ", ".join(map(words.care, signs))
