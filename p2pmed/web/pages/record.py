@@ -16,6 +16,7 @@ from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import read_together
+from p2pmed.sentences import say
 from p2pmed.web.pages.charts import charts
 from p2pmed.web.pages.curves import curves
 from p2pmed.web.pages.mending import (
@@ -99,7 +100,7 @@ async def _page(
         "patient.html",
         person=person,
         pregnancy=person.chart.pregnancy,
-        weeks_after=(today(site.node) - ended).days // 7 if ended else None,
+        weeks_after=_weeks_after((today(site.node) - ended).days) if ended else None,
         barred=list(
             dict.fromkeys(e.name for e in chart.medicines.past if e.ended is Ended.ALLERGY)
         ),
@@ -234,3 +235,8 @@ async def _file(site: Site, request: web.Request) -> web.StreamResponse:
     if number >= len(files):
         raise web.HTTPNotFound
     return await send_file(site, request, files[number])
+
+
+def _weeks_after(days: int) -> str:
+    """A bare number of weeks would be read as the length of the pregnancy."""
+    return say("completed weeks since the pregnancy ended: {0}", days // 7)

@@ -128,6 +128,7 @@ async def test_the_page_ends_each_of_them(clinic):
     _, _, page = await clinic.post(f"{path}/end", how="birth", day=born, weight="3.1", name="Su")
     assert ('id="problems"' in page, 'id="medicines"' in page) == (False, False)
     assert "A pregnancy ended on" in page
+    assert "completed weeks since the pregnancy ended: " in page
     child = page.partition('Child: <a href="')[2].partition('"')[0]
     assert f'Mother: <a href="{path}"' in await clinic.get(child)
     twin = (await node.patients.receive(family="Bo", birth_date=born)).patient
