@@ -15,6 +15,8 @@ from typing import Any
 
 import pytest
 
+from p2pmed.cli.demo.morning import WAITING
+
 DATA = Path(os.environ.get("P2PMED_DATA") or Path(__file__).parents[3] / "shared" / "data")
 SECONDS = 280
 
@@ -61,7 +63,7 @@ def test_real_patients_reach_the_county(tmp_path: Path) -> None:
         pytest.skip(f"no Synthea records in {records}")
     status, report = demo("--records", str(records), "--patients", "6", folder=tmp_path / "demo")
     check(status, report)
-    assert report["patients"] == 6
+    assert report["patients"] == 6 + len(WAITING)  # and those of the morning
 
 
 def test_a_folder_without_records_is_refused_in_one_sentence(tmp_path: Path) -> None:
