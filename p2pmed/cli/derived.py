@@ -199,15 +199,15 @@ def _confirm(parsed: argparse.Namespace, first: Mapping[str, Any]) -> None:
 
 
 def _count(text: str) -> int:
-    from p2pmed.functions.typed_numbers import whole_number
+    from p2pmed.functions.typed_numbers import typed_number
 
     try:
-        found = whole_number(text, "number")
+        found = typed_number(text, "number")
     except ConfigError as error:
         raise argparse.ArgumentTypeError(str(error)) from None
-    if found is None:
+    if found is None or found.denominator != 1:
         raise argparse.ArgumentTypeError("a whole number is needed")
-    return found
+    return int(found)  # the operation says what is wrong with a negative one
 
 
 def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
