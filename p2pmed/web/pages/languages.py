@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import UTC, date, datetime
-from functools import cache
+from functools import cache, cached_property
 from typing import Any, Final
 
 from babel.dates import format_date, format_time
@@ -19,7 +19,7 @@ from markupsafe import Markup, escape
 from p2pmed.functions.calendars import Calendar, calendar_day
 from p2pmed.medical.care.visits.danger import THIN
 from p2pmed.medical.care.visits.usual import usual
-from p2pmed.sentences import ErrorText, Sentence, in_words, sentence_of
+from p2pmed.sentences import ErrorText, Sentence, in_words, say, sentence_of
 from p2pmed.web.catalogues import BEGUN, CHOICE, FIELD, LANGUAGES, catalogue, chosen
 from p2pmed.web.pages.commands import linked
 from p2pmed.web.pages.dose_words import amount_in, amounts_in, dose_in
@@ -64,6 +64,7 @@ PRESSURE: Final = re.compile(r"\bupper\s([\d.]+)\smmHg; lower\s([\d.]+)\smmHg")
 """How records of visits say a blood pressure; nurses of all languages read ``138/84``."""
 CARE: Final = "care"
 """The context of sentences that can harm when they are translated wrongly."""
+HOW_OLD: Final = re.compile(r"How old\? For a \w+ this is a danger sign: (.+)")
 COMPLAINT: Final = "complaint"
 """The context of why people come: a fit is something else on a certificate."""
 
@@ -231,6 +232,23 @@ class Language:
         """Why somebody comes, where it is said in usual words; several have commas between them."""
         return ", ".join(map(self._complaint, text.split(", ")))
 
+    def suggested(self, words: str) -> str:
+        """A usual complaint as it is put into a field: translated, if that can be read back."""
+        said = self._complaint(words)
+        return said if self.usual_words(said) == words else words
+
+    def usual_words(self, typed: str) -> str:
+        """A typed reason with its usual complaints in English, by which codes and plans go."""
+        return ", ".join(self._english.get(each.strip(), each) for each in typed.split(", "))
+
+    @cached_property
+    def _english(self) -> dict[str, str]:
+        """Usual complaints by their translation, unless two have the same."""
+        every = {words for several in usual().complaints.values() for words, _, _ in several}
+        said = [self._complaint(words) for words in every]
+        pairs = zip(said, every, strict=True)
+        return {own: words for own, words in pairs if said.count(own) == 1 and own not in every}
+
     def _complaint(self, words: str) -> str:
         said = self._words.pgettext(COMPLAINT, words)
         return said if said != words else self.gettext(words)
@@ -312,6 +330,11 @@ class Language:
         """What is no sentence of a template, such as a danger sign, as ``pgettext`` of care."""
         if self.is_translated and ", " in english and len(parts := _signs_in(english)) > 1:
             return Markup(", ").join(map(self.care, parts))
+        if self.is_translated and (asked := HOW_OLD.fullmatch(english)):
+            question = say("How old? For a small child this is a danger sign:")
+            return Markup("{} {}").format(
+                _beside(in_words(question, self), question), self.care(asked[1])
+            )
         label, value = _measured(english)
         if label and (said := self.gettext(label)) != label:
             number, _, unit = value.partition(" ")
@@ -341,7 +364,7 @@ class Language:
         yield "begin", lambda text: text[:1].upper() + text[1:]
         names = (
             "amount asked at coded complaint dated day digits dose moment number paper printed "
-            "recorded reported short value warning"
+            "recorded reported short suggested value warning"
         )
         for name in names.split():
             yield name, getattr(self, name)

@@ -49,6 +49,8 @@ PARTS: Final = tuple(each for each in EVERY_CATEGORY if each is not Category.DEM
 DAYS: Final = {"7": 7, "365": 365}
 ENTRIES: Final = 30
 READERS: Final = 20
+PAUSE_MS: Final = 10 * 60_000
+"""Audit entries of one reader with no longer pause between them are one opening."""
 SEARCHES: Final = 256
 """Entries of a device that are looked through at once; a year's searches take seconds."""
 
@@ -145,7 +147,10 @@ def add_own(site: Site) -> None:
                 checked = site.node.drugs.verify(scanned, card=hand)
                 return await _record(site, request, hand, checked=checked, scanned=scanned)
             elif hand is not None:
-                with site.node.opener.lent(hand.patient, hand.secrets):
+                with (
+                    site.node.opener.lent(hand.patient, hand.secrets),
+                    site.node.reads.by_patient(),
+                ):
                     await _do(site, hand, form)
         except P2pmedError as error:
             if hand is None:
@@ -203,7 +208,7 @@ async def _record(
     scanned: str = "",
 ) -> web.StreamResponse:
     node, handle = site.node, site.handles.handle
-    with node.opener.lent(hand.patient, hand.secrets):
+    with node.opener.lent(hand.patient, hand.secrets), node.reads.by_patient():
         person = await person_of(node, hand.patient, "")
         items = [
             item
@@ -255,12 +260,16 @@ def _readers(node: Node, events: Iterable[ReadEvent]) -> Iterator[Opened]:
     """Who opened the record, the newest first; the node's own upkeep is nobody's reading."""
     staff = {file.person: file.name for file in node.sessions.staff() if not file.anonymous}
     counted: Counter[tuple[date, str, str]] = Counter()
+    last_ms: dict[tuple[date, str, str], int] = {}
     for event in events:
         if event.purpose != Purpose.UPKEEP:
             device = node.desk.describe(event.author).name or event.author.hex()[:8]
             name = staff.get(event.actor)
             who = f"{name}, {device}" if name else device
-            counted[date.fromtimestamp(event.time_ms / 1_000), who, event.purpose] += 1
+            row = date.fromtimestamp(event.time_ms / 1_000), who, event.purpose
+            if row not in last_ms or event.time_ms - last_ms[row] > PAUSE_MS:
+                counted[row] += 1
+            last_ms[row] = event.time_ms
     for (day, who, purpose), times in sorted(counted.items(), reverse=True):
         yield Opened(who=who, day=day, purpose=purpose, times=times)
 

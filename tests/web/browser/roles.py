@@ -228,7 +228,7 @@ async def nurse_with_a_patient(day: Day) -> None:
     await me.send("main .go", "a certificate is genuine", code=code)
     assert await me.browser.count(".done") == 1
     await me.go(f"{at}/prescribe", "prescribe")
-    order = {"dose": "1", "days": "5"}
+    order = {"dose": "1", "times": "1", "days": "5"}
     await me.send("main button.go", "do not prescribe", 400, medicine="Penicillin V", **order)
     await me.go(f"{at}/prescribe")
     await me.send("main button.go", "what was not checked", medicine="Metformin 500 mg", **order)
@@ -505,7 +505,7 @@ async def doctor_with_a_referred_patient(day: Day) -> None:
         await me.go("/ward", "the hospital, with a patient")
         await me.press("[href^='/refer/']")
         await me.press("[href$='/prescribe']")
-        order = {"medicine": "Paracetamol 500 mg", "dose": "1", "days": "3"}
+        order = {"medicine": "Paracetamol 500 mg", "dose": "1", "times": "1", "days": "3"}
         await me.send("main button.go", **order)
         await me.press("main .save button.go")  # after reading what could not be checked
         assert await me.printed_code()

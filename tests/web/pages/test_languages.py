@@ -207,3 +207,10 @@ def test_joined_danger_signs_are_translated_one_by_one() -> None:
     words = Language("zh")
     signs = ("Very sleepy", "Breaths 62 a minute", "Upper arm, round 10.5 cm")
     assert words.care(", ".join(signs)) == ", ".join(map(words.care, signs))
+
+
+def test_the_question_for_the_age_has_its_sign_translated() -> None:
+    """The English page keeps the sentence as it is."""
+    asked = "How old? For a child this is a danger sign: Breaths 62 a minute"
+    assert "呼吸 62 每分钟" in Language("zh").care(asked)
+    assert Language("en").care(asked) == asked

@@ -81,3 +81,14 @@ async def test_a_referral_on_paper_is_printed_and_noted(clinic: Any) -> None:
     letter = page.partition("<article")[2]
     assert all(each in letter for each in ("Lashio", "This week", "latex", "A lump"))
     assert "Lashio" in await clinic.get(at)
+
+
+async def test_only_who_may_agree_is_offered_in_an_emergency(clinic: Any) -> None:
+    """An administrator would be refused after typing a PIN."""
+    staff = clinic.node.service("staff")
+    await staff.add("Ma Aye", words=WORDS)
+    await staff.add("Ko Min", words=WORDS, roles=(StaffRole.PRESCRIBER,))
+    await staff.add("U Tin", words=WORDS, roles=(StaffRole.ADMINISTRATOR,))
+    await clinic.post("/register", name="Khin Oo", sex="male", years="37")
+    page = await clinic.get(f"{await clinic.find('Khin Oo')}/emergency")
+    assert [name in page for name in ("Ma Aye", "Ko Min", "U Tin")] == [True, True, False]

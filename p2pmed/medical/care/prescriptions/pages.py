@@ -55,6 +55,8 @@ def add_prescribing(site: Site) -> None:
             if act == "cancel":
                 await site.node.prescriptions.cancel(number, "not-needed")
                 return await _form(site, request, {}, None)
+            if not act and typed["dose"] and not typed["times"]:
+                raise ConfigError("choose how many times a day")
             if not act and (judged := await _unseen(site, request, typed)):
                 return await _form(site, request, typed | flags, None, judged)
             if not act:

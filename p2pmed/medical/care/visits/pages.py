@@ -25,6 +25,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import could_bear
 from p2pmed.medical.supply.medicines.starter import illnesses
 from p2pmed.medical.supply.medicines.wishes import Wish
+from p2pmed.web.pages.languages import Language
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import Saved, choice, picked_day, picked_moment
@@ -45,7 +46,7 @@ def add_visit(site: Site) -> None:
         return await _form(site, request, visits.unfinished.fields(patient))
 
     async def recorded(request: web.Request) -> web.StreamResponse:
-        handle, typed = request.match_info["handle"], await typed_form(request)
+        handle, typed = request.match_info["handle"], await _visit_form(site, request)
         patient = site.handles.patient(handle)
         # A form of this site always has the field; it lists what the gate said it cannot check.
         seen = frozenset(typed["seen"]) if "seen" in typed else None
@@ -69,7 +70,7 @@ def add_visit(site: Site) -> None:
         raise web.HTTPSeeOther(f"/p/{handle}/visit/saved" if checks else "/today")
 
     async def arrived(request: web.Request) -> web.StreamResponse:
-        typed = await typed_form(request)
+        typed = await _visit_form(site, request)
         patient = site.handles.patient(request.match_info["handle"])
         await _arrive(site, patient, typed)
         at_once = typed.get("then") == ["visit"]
@@ -91,7 +92,10 @@ async def _arrive(site: Site, patient: bytes, typed: Typed) -> None:
 
 async def _checked(site: Site, request: web.Request) -> web.StreamResponse:
     """What the gate says of the medicines of a form that is being typed."""
-    patient, typed = site.handles.patient(request.match_info["handle"]), await typed_form(request)
+    patient, typed = (
+        site.handles.patient(request.match_info["handle"]),
+        await _visit_form(site, request),
+    )
     said = _said(site, {**typed, "next": ()})
     judged = await site.node.visits.preview(
         patient,
@@ -151,6 +155,12 @@ async def typed_form(request: web.Request) -> Typed:
     """All that a form says, by the names of its fields."""
     form = await request.post()
     return {name: [str(value) for value in form.getall(name)] for name in form}
+
+
+async def _visit_form(site: Site, request: web.Request) -> Typed:
+    """The form of a visit, with translated suggestions for its reason read back."""
+    typed, language = await typed_form(request), Language(site.language(request))
+    return {**typed, "reason": [language.usual_words(each) for each in typed.get("reason", ())]}
 
 
 def texts_of(typed: Typed, *names: str) -> tuple[str, ...]:

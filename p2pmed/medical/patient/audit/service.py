@@ -67,6 +67,8 @@ LOOKED_AT_ONCE: Final = 128
 
 _UNNAMED: Final[ContextVar[object]] = ContextVar("unnamed", default=None)
 """The task whose readings name no patient: those that it starts inherit this, and are not it."""
+_BY_PATIENT: Final[ContextVar[object]] = ContextVar("by_patient", default=None)
+"""The task that shows patients their own record."""
 
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
@@ -154,6 +156,30 @@ class Audit:
             yield
         finally:
             _UNNAMED.reset(token)
+
+    @contextlib.contextmanager
+    def by_patient(self) -> Iterator[None]:
+        """Within the block, audit this task's readings as the patient's own, not as treatment."""
+        token = _BY_PATIENT.set(asyncio.current_task())
+        try:
+            yield
+        finally:
+            _BY_PATIENT.reset(token)
+
+    def purpose_now(self, purpose: Purpose) -> Purpose:
+        """The purpose to write for a reading: within ``by_patient``, treatment is not meant."""
+        return Purpose.PATIENT if purpose is Purpose.TREATMENT and _is_by_patient() else purpose
+
+    def attributed(self, drafts: Sequence[Draft]) -> contextlib.AbstractContextManager[None]:
+        """The block in which to submit audit entries: it names no staff member who sees nothing.
+
+        Upkeep shows nothing to the person whose request set it off, nor a patient's own page to
+        the person who handed the screen over.
+        """
+        unseen = (Purpose.UPKEEP, Purpose.PATIENT) if _is_by_patient() else (Purpose.UPKEEP,)
+        if drafts and all(_is_for(draft, unseen) for draft in drafts):
+            return self._node.sessions.unattended()
+        return contextlib.nullcontext()
 
     def unnamed_drafts(
         self, patient: bytes, records: Sequence[bytes], purpose: Purpose = Purpose.TREATMENT
@@ -251,7 +277,7 @@ class Audit:
         for at in range(0, len(keys), SEARCHED_MAX):
             body = make_search(
                 keys[at : at + SEARCHED_MAX],
-                purpose=purpose.value,
+                purpose=self.purpose_now(purpose).value,
                 now_ms=self._node.desk.clock.wall_ms(),
                 entropy=self._node.desk.entropy,
             )
@@ -267,9 +293,7 @@ class Audit:
         gate = self._node.opener.gate
         token = gate.announce(name for rows in batch.values() for _, name in rows)
         try:
-            # Upkeep shows nothing to the person whose request set it off.
-            is_upkeep = bool(drafts) and all(map(_is_upkeep, drafts))
-            with self._node.sessions.unattended() if is_upkeep else contextlib.nullcontext():
+            with self.attributed(drafts):
                 for at in range(0, len(drafts), AT_ONCE):
                     await self._node.submit_drafts(drafts[at : at + AT_ONCE])
             gate.stored(token)  # durable: a submission returns when it is
@@ -314,7 +338,7 @@ class Audit:
             for at in range(0, len(rows), READS_MAX):
                 body = make_read(
                     rows[at : at + READS_MAX],
-                    purpose=(why or purpose).value,
+                    purpose=(why or self.purpose_now(purpose)).value,
                     grants=grants,
                     patient=patient,
                     patient_key=patient_keys(state, patient)[-1].patient_key,
@@ -490,8 +514,13 @@ class Audit:
         )
 
 
-def _is_upkeep(draft: Draft) -> bool:
-    return isinstance(draft.body, AuditRead | AuditSearch) and draft.body.purpose == Purpose.UPKEEP
+def _is_for(draft: Draft, purposes: Sequence[Purpose]) -> bool:
+    return isinstance(draft.body, AuditRead | AuditSearch) and draft.body.purpose in purposes
+
+
+def _is_by_patient() -> bool:
+    task = _BY_PATIENT.get()
+    return task is not None and task is asyncio.current_task()
 
 
 def _is_unnamed() -> bool:

@@ -16,7 +16,7 @@ from p2pmed.medical.record.emergency import Finding, Reason
 from p2pmed.medical.record.emergency_asks import ASKS
 from p2pmed.node.node import Node
 from p2pmed.node.sessions import StaffSigner
-from p2pmed.node.staff_roles import allowed, has_role, require
+from p2pmed.node.staff_roles import allowed, has_role, require, roles_at
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import choice
 
@@ -27,7 +27,6 @@ def add_emergencies(site: Site) -> None:
 
     async def of_patient(request: web.Request, fault: P2pmedError | None = None) -> web.Response:
         person = await site.person(request, strip=True)
-        own = node.sessions.person
         return site.show(
             request,
             "emergency.html",
@@ -36,7 +35,7 @@ def add_emergencies(site: Site) -> None:
             asked=_own_request(node, person.patient),
             is_open=node.opener.glass.row(person.patient),
             reasons=list(Reason),
-            colleagues=[each.name for each in node.sessions.staff() if each.person != own],
+            colleagues=_may_second(node),
             fault=fault,
         )
 
@@ -75,6 +74,17 @@ def add_emergencies(site: Site) -> None:
 
     site.add("/p/{handle}/emergency", of_patient, changes=opened)
     site.add("/emergencies", listed, changes=decided)
+
+
+def _may_second(node: Node) -> list[str]:
+    """The names of the colleagues whose roles let them agree; who has none is not limited."""
+    sessions, needed = node.sessions, set(allowed("emergency.second"))
+    roles = roles_at(sessions.folder)
+    return [
+        each.name
+        for each in sessions.staff()
+        if each.person != sessions.person and needed.intersection(roles.get(each.name) or needed)
+    ]
 
 
 def _own_request(node: Node, patient: bytes) -> Asked | None:

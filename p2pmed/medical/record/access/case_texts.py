@@ -171,6 +171,7 @@ class Islands:
             return
         state = self._node.state()
         purpose = Purpose.TREATMENT if self._node.sessions.is_attended else Purpose.UPKEEP
+        purpose = self._node.reads.purpose_now(purpose)
         names = [name for _, name in rows]
         drafts = self._node.reads.unnamed_drafts(patient, names, purpose) or [
             Draft(
@@ -189,7 +190,8 @@ class Islands:
             )
             for at in range(0, len(rows), READS_MAX)
         ]
-        await self._node.submit_drafts(drafts)
+        with self._node.reads.attributed(drafts):
+            await self._node.submit_drafts(drafts)
 
     def entry(self, name: bytes, kind: type[Wire]) -> tuple[Entry, Wire]:
         """A transaction of ``kind`` by its id. Raises ``LocalProtocolError`` if it is not here.

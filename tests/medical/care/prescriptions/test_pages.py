@@ -75,7 +75,13 @@ async def test_a_prescription_from_the_form_to_the_label(clinic: Any) -> None:
 async def test_a_known_allergy_stops_it_without_any_table(clinic: Any) -> None:
     """Two people prescribe it, or nobody; a visit says the same."""
     at = await _patient(clinic)
-    order = {"medicine": "Penicillin V 250 mg", "dose": "1", "days": "5", "because": "It helps."}
+    order = {
+        "medicine": "Penicillin V 250 mg",
+        "dose": "1",
+        "times": "1",
+        "days": "5",
+        "because": "It helps.",
+    }
     status, _, page = await clinic.post(at, **order)
     assert status == 400
     assert "Do not prescribe it." in page
@@ -116,7 +122,7 @@ async def test_a_cancelled_prescription_is_not_given(clinic: Any) -> None:
     """By the clinic that wrote it; the counter says so."""
     at = await _patient(clinic)
     _, _, sheet = await clinic.post(
-        at, medicine="Ibuprofen 400 mg", dose="1", days="5", because="unrelated"
+        at, medicine="Ibuprofen 400 mg", dose="1", times="1", days="5", because="unrelated"
     )
     number = _number(sheet)
     _, _, page = await clinic.post(at, number=number, act="cancel")
@@ -129,7 +135,9 @@ async def test_what_is_typed_wrong_is_asked_about(clinic: Any) -> None:
     """The form keeps what was typed."""
     at = await _patient(clinic)
     assert "keeper: lock" in await clinic.get(at)
-    status, _, page = await clinic.post(at, medicine="Ibuprofen 400 mg", dose="1.000", days="5")
+    status, _, page = await clinic.post(
+        at, medicine="Ibuprofen 400 mg", dose="1.000", times="1", days="5"
+    )
     assert status == 400
     assert "is 1.000 the number 1, or 1000?" in html.unescape(page)
     assert 'value="Ibuprofen 400 mg"' in page
@@ -148,6 +156,7 @@ async def test_prescribe_and_fill_in_a_browser(clinic: Any, browser: Any, width:
     assert await faults(browser) == []
     await browser.type("[name=medicine]", "Metformin 500 mg")
     await browser.type("[name=dose]", "1")
+    await browser.click("label:has(> [name=times][value='1'])")
     await browser.enter("[name=days]", "3")
     assert "no table of medicines" in await browser.text(".check")
     await browser.press("main .save button.go")
@@ -168,7 +177,9 @@ async def test_prescribe_and_fill_in_a_browser(clinic: Any, browser: Any, width:
 async def test_a_new_allergy_shows_the_open_prescriptions_against_it(clinic: Any) -> None:
     """Whoever records it is led to them, and the counter has no button to hand them out."""
     at = await _patient(clinic, allergic=False)
-    _, _, sheet = await clinic.post(at, medicine="Metronidazole 400 mg", dose="1", days="5")
+    _, _, sheet = await clinic.post(
+        at, medicine="Metronidazole 400 mg", dose="1", times="1", days="5"
+    )
     _, path, page = await clinic.post(at.replace("prescribe", "allergy"), to="metronidazole")
     assert path == at
     assert "Metronidazole 400 mg: Allergic to metronidazole" in page
@@ -189,3 +200,12 @@ async def test_counts_are_read_as_everywhere_and_0_is_not_all(clinic: Any) -> No
     assert (status, "Handed out." in page) == (400, False)
     _, _, page = await clinic.post("/dispense", quantity="\u200f٢", **counter)
     assert "Still owed: 998\u00a0tablets." in page
+
+
+async def test_how_often_is_asked_and_never_assumed(clinic: Any) -> None:
+    """No number is chosen beforehand, and a dose without one is not prescribed."""
+    at = await _patient(clinic, allergic=False)
+    assert not re.search(r'name="times"[^>]*checked', await clinic.get(at))
+    status, _, page = await clinic.post(at, medicine="Metformin 500 mg", dose="1", days="3")
+    assert status == 400
+    assert "how many times a day" in page

@@ -13,6 +13,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.care.visits.medicine_fields import repeated
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.web.pages import visitors
+from p2pmed.web.pages.languages import Language
 from p2pmed.web.server import serve_http
 
 
@@ -186,3 +187,23 @@ async def test_a_medicine_waits_for_its_answer_and_no_danger_sign_waits_for_it(c
     assert (again.dose, again.times, again.days) == ("1", 1, 10)
     await clinic.post(await _entry(clinic, path, "Diarrhoea"), act="error", reason="written-twice")
     assert (await node.charts.read(patient)).medicines.items == ()
+
+
+async def test_several_medicines_in_one_row_are_asked_for_again(clinic: Any) -> None:
+    """A comma within one medicine is no list."""
+    path, _ = await _registered(clinic)
+    for several in ("ORS, zinc, paracetamol", "ORS, zinc", "阿莫西林、布洛芬"):
+        status, _, page = await clinic.post(f"{path}/visit", medicine=several)
+        assert (status, "one medicine in each row" in page) == (400, True)
+    assert (await clinic.post(f"{path}/visit", medicine="Zinc 20 mg, dispersible"))[0] == 200
+
+
+async def test_a_reason_is_suggested_in_chinese_and_kept_in_the_usual_words(clinic: Any) -> None:
+    """Codes, plans and privacy go by the English."""
+    path, _ = await _registered(clinic)
+    fever = Language("zh").complaint("Fever")
+    clinic.client.headers["Accept-Language"] = "zh"
+    assert fever != "Fever"
+    assert f'<option value="{fever}"' in await clinic.get(f"{path}/visit")
+    await clinic.post(f"{path}/arrive", reason=fever)
+    assert "Fever" in await clinic.get("/today", **{"Accept-Language": "en"})
