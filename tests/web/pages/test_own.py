@@ -182,7 +182,7 @@ async def test_a_patient_asks_whether_a_medicine_is_genuine(clinic: Any) -> None
     gtin = "09506000134352"
     await clinic.node.drugs.commission(gtin, "M22", "2099-05", ("A", "B"))
     made = await _with_card(clinic.node)
-    await clinic.node.drugs.dispense(gtin, "A", made.patient)
+    await clinic.node.drugs.dispense(gtin, "A", made.patient, because="It is no penicillin.")
     await clinic.post("/patients")
     await clinic.post("/mine", act="open", card=made.card.text, pin="4711")
     for serial, answer in (

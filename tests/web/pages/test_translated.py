@@ -133,7 +133,7 @@ async def test_why_somebody_comes_is_said_in_usual_words(clinic: Any) -> None:
     await clinic.post(f"{at}/arrive", reason="Fit")
     _, _, page = await clinic.post("/language", language="zh", to="/today")
     assert "<bdi>抽搐</bdi>" in page
-    assert 'value="Fit" label="抽搐 R56.8"' in await clinic.get(f"{at}/visit")
+    assert 'value="抽搐" label="抽搐 R56.8"' in await clinic.get(f"{at}/visit")
     assert Language("zh").complaint("Headache, since Monday") == "头痛, since Monday"
 
 
