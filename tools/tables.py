@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 import re
 from collections.abc import Iterator
@@ -59,9 +60,16 @@ SAID = ("text", "title", "description", "display", "valueString")
 """Members of a FHIR Questionnaire that people read."""
 
 
+def _report_labels() -> Iterator[str]:
+    if "oversight.reports" in FOLDERS:
+        for name in ("month.csv", "week.csv"):
+            text = files("p2pmed.medical.oversight.reports").joinpath(name).read_text("utf-8")
+            yield from (row["label"] for row in csv.DictReader(text.splitlines()))
+
+
 def codes() -> Iterator[str]:
-    """Why a lot was recalled, less was paid, or a record was opened in an emergency."""
-    yield from (*RECALLED, *NOT_PAID)
+    """Why a lot was recalled, less was paid, or a record was opened; rows of reports."""
+    yield from (*RECALLED, *NOT_PAID, *_report_labels(), "Other illnesses")
     yield from (reason.replace("-", " ") for reason in Reason)
 
 

@@ -182,9 +182,8 @@ class _OwnTime:
 class _RulesReadTheClock(Ledgers):
     """Judges by the time that the node believes it is."""
 
-    def live_in(self, founding: Founding, *, resumed: bool = False) -> None:
-        self.machine = _OwnTime(self.machine, self._world.clock)
-        super().live_in(founding, resumed=resumed)
+    def _machine_of(self, founding: Founding) -> StateMachine:
+        return _OwnTime(super()._machine_of(founding), self._world.clock)
 
 
 def _node(

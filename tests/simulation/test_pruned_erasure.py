@@ -43,6 +43,7 @@ class Archive:
         assert self.simulation.run_until_settled(30_000)
         for node in self.village.nodes:
             self.simulation.jump_clock(node, 3 * 86_400_000)
+        self.simulation.run_for(2_000)  # their pings confirm the leap
         for node in self.village.nodes:
             workload._register(node)
             assert self.simulation.run_until_settled(30_000)

@@ -201,6 +201,7 @@ def test_old_entries_are_let_go_of_and_a_late_comer_still_gets_all(engine: Engin
     simulation = story.simulation
     for node in simulation.nodes:
         simulation.jump_clock(node, 3 * 86_400_000)
+    simulation.run_for(2_000)  # their pings confirm the leap
     story.write(10)
     assert simulation.run_until_settled(30_000)
     allowed = prune(story, story.village.nodes[0], dry=True)
@@ -281,6 +282,7 @@ def test_who_lives_in_another_ledger_gets_what_its_only_neighbour_let_go_of() ->
     simulation, (first, *others) = story.simulation, story.village.nodes
     for node in simulation.nodes:
         simulation.jump_clock(node, 3 * 86_400_000)
+    simulation.run_for(2_000)  # their pings confirm the leap
     story.write(5)
     assert simulation.run_until_settled(30_000)
     assert prune(story, first).count

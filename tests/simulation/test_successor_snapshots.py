@@ -102,6 +102,7 @@ def test_a_device_that_comes_new_begins_with_a_snapshot_of_the_successor(
     simulation, (first, second) = mesh.simulation, mesh.left
     for node in mesh.left:
         simulation.jump_clock(node, 3 * 86_400_000)
+    simulation.run_for(2_000)  # their pings confirm the leap
     mesh.write(20, *mesh.left)
     assert simulation.run_until_settled(LIMIT_MS)
     assert min(mesh.prune(first), mesh.prune(second)) > 0
@@ -151,6 +152,7 @@ def test_a_device_that_came_by_snapshot_gets_the_successors_state_again() -> Non
     simulation, (first, second) = mesh.simulation, mesh.left
     for node in mesh.left:
         simulation.jump_clock(node, 3 * 86_400_000)
+    simulation.run_for(2_000)  # their pings confirm the leap
     mesh.write(20, *mesh.left)
     assert simulation.run_until_settled(LIMIT_MS)
     assert min(mesh.prune(node) for node in mesh.left) > 0

@@ -325,7 +325,7 @@ class Ledgers:
             logs=self._logs,
             keys=self.identity.keys,
             founding=founding,
-            machine=self._anchoring.begin(founding),
+            machine=self._machine_of(founding),
             links=self._links,
             holds=self._holds,
             anchoring=self._anchoring,
@@ -345,6 +345,9 @@ class Ledgers:
         self.chains.home = self.home.ledger
         self.seating.take(self.home)
         self.overlay = self.make_overlay()
+
+    def _machine_of(self, founding: Founding) -> StateMachine:
+        return self._anchoring.begin(founding)
 
     def resume_voting(self, turn: Turn, request: int) -> None:
         """Give a restored home its voice back, from what its disk holds now."""
