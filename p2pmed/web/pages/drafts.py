@@ -36,7 +36,7 @@ HEADER: Final = "P2pmed-Draft"
 DRAFT: Final = b"draft..."
 ABOUT: Final = " about"
 """The field under which a draft keeps its form's address, its page, title and empty fields."""
-SECRET: Final = re.compile(r"^words|(^|_)(pin|card|passphrase|secret|photographed)$")
+SECRET: Final = re.compile(r"^words|(^|_)(pin|card|passphrase|secret|token|photographed)$")
 """Names of the fields that are never kept."""
 _posted: Final[ContextVar[Typed | None]] = ContextVar("posted", default=None)
 DRAFTS_MAX: Final = 50

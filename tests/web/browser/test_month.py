@@ -57,7 +57,8 @@ async def test_a_nurse_closes_a_month_and_the_county_sees_it(browser, tmp_path):
         await thumb.press("[href='/reports']")
         await looked_at(browser, "report")
         await thumb.press("[value=sign]")
-        assert "Revision 1" in await browser.text("main")
+        shown = await browser.text("main")
+        assert "Revision 1" in shown, shown
         assert thumb.taps <= 6
         await thumb.press("td a[href$='row=5']")
         assert "Wang Mei" in await browser.text("table")

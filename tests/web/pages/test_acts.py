@@ -105,7 +105,8 @@ async def test_each_choice_is_said_in_the_language(clinic: Any) -> None:
                         left[act.operation, value] = said
                 if 'class="go"' in page:
                     assert {f'value="{code}"' in page for code in each.choices or ()} <= {True}
-    assert {key for key in left if key[1] not in ("bft", "raft")} == set()
+    own_name = clinic.node.key.hex()  # a device is offered by the name that people gave it
+    assert {key for key in left if key[1] not in ("bft", "raft", own_name)} == set()
 
 
 async def test_what_has_no_usual_answer_is_asked(clinic: Any) -> None:
@@ -176,7 +177,7 @@ async def test_who_may_read_is_never_nobody_by_mistake(clinic: Any) -> None:
 def test_a_command_is_a_link_to_its_form() -> None:
     """Whatever has no form stands as it is typed, and text stays text."""
     told = linked("<b> see `p2pmed appointment list`, or `p2pmed run`", str.upper)
-    assert 'href="/acts/appointment.list">APPOINTMENTS' in told
+    assert 'href="/acts/appointment.list">LIST APPOINTMENTS' in told
     assert "&lt;b&gt;" in told
     assert "`p2pmed run`" in told
 
