@@ -26,6 +26,7 @@ from tally import Verdict, try_images
 
 from p2pmed.errors import StorageError
 from p2pmed.ledger import parts
+from p2pmed.medical import kinds
 from p2pmed.node.audit import home as audit
 from p2pmed.node.audit.findings import Findings
 from p2pmed.node.audit.source import open_source
@@ -112,7 +113,7 @@ def faults(life: Life, database: Path) -> list[str]:
     simulation = life.village.simulation
     who = audit._Who(simulation._manifest, simulation.network_id)
     try:
-        audit._database(source, findings, who, (), lambda stage: None)
+        audit._database(source, findings, who, kinds(), lambda stage: None)
     finally:
         source.close()
     return [f"{found.where}: {found.what}" for found in findings.found]

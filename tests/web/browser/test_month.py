@@ -14,6 +14,7 @@ from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
+from p2pmed.testing import until
 from p2pmed.web.server import serve_http
 
 from .test_taps import Thumb
@@ -41,6 +42,7 @@ async def test_a_nurse_closes_a_month_and_the_county_sees_it(browser, tmp_path):
         serve_http(mu, 0) as port,
         serve_http(county, 0) as county_port,
     ):
+        await until(lambda: county.status()["entries"], "the county's first entry is on its disk")
         await export_bundle(county, tmp_path / "down")
         await import_bundle(mu, tmp_path / "down")
         names = (PatientName(text="Wang Mei"),)

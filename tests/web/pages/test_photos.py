@@ -103,7 +103,7 @@ async def test_a_clinic_needs_no_scanner_for_packs(clinic: Any, symbol: str) -> 
     assert "unknown here" in (await sent(clinic, "/medicines", pack_with(symbol, "Z9")))[1]
     status, page = await sent(clinic, "/medicines", photograph())
     assert (status, "no code was found" in page) == (400, True)
-    await clinic.node.drugs.dispense(GTIN, "A1", made.patient)
+    await clinic.node.drugs.dispense(GTIN, "A1", made.patient, because="It is no penicillin.")
     await clinic.post("/patients")
     assert (await sent(clinic, "/mine", b"%PDF", act="open", pin="4711"))[0] == 403
     _, page = await sent(clinic, "/mine", photograph(made.card.text), act="open", pin="4711")
