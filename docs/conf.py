@@ -16,13 +16,17 @@ import command_line
 import python_names
 import transaction_types
 
-from p2pmed.functions import hooks
+from p2pmed.functions import hooks, parameters, views
+from p2pmed.functions.sheet_tables import Sheet
+from p2pmed.kinds.tables import Table
 from p2pmed.ledger.transaction import Entry
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk
 
-# That module imports them for type checkers only, so that it loads quickly; autodoc needs them.
+# These modules import the types for checkers only, so that they load quickly; autodoc needs them.
 vars(hooks).update(Entry=Entry, Wire=Wire, Disk=Disk)
+vars(parameters).update(Sheet=Sheet)
+vars(views).update(Table=Table, Entry=Entry)
 
 REFERENCE = Path(__file__).parent / "reference"
 (REFERENCE / "command-line.md").write_text(command_line.page(), encoding="utf-8")

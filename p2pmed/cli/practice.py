@@ -148,7 +148,7 @@ def _enrol(home: Path, parsed: argparse.Namespace, site: str) -> None:
 
 
 async def _furnish(home: Path, scratch: Path, parsed: argparse.Namespace) -> None:
-    """People with records, the starter set, stock, a waiting room, and a policy for who waits."""
+    """Make patients with records, the starter set, stock, and insured people who are waiting."""
     from p2pmed.cli.demo.day import write_day
     from p2pmed.cli.demo.morning import open_clinic
     from p2pmed.node.node import open_node

@@ -261,7 +261,7 @@ class Rules:
         try:
             outcome, layer = self._run(each, act, view, Exception)
         except Exception:
-            raise
+            raise  # the clause below is only for what is no ordinary error
         except BaseException as stop:
             # SystemExit or the like. If the command raises it, it does so again, on every node
             # and after every restart. If a signal handler did, it must not get into the state.

@@ -119,7 +119,7 @@ async def _wishes(site: Site, patient: bytes, typed: Typed) -> list[Wish]:
 async def _form(
     site: Site, request: web.Request, typed: Typed, status: int = 200, fault: str = ""
 ) -> web.StreamResponse:
-    """The form of a visit, or of who has come, with what was typed already."""
+    """The form for a visit or an arrival, filled with what was already entered."""
     person = await site.person(request)
     before, age = await before_visit(site, person), person.chart.age
     at_door, medicines = request.path.endswith("/arrive"), site.node.medicines

@@ -281,7 +281,7 @@ def _is_count(search: Search) -> bool:
 
 
 def _singles_out(search: Search) -> bool:
-    """Whether a search says whose records it means, by an id or by who they are."""
+    """Whether a search names a patient, by an id or by personal details."""
     names = {each.parameter.name for each in search.conditions}
     if search.type == PATIENT:
         return not names.isdisjoint(WHO)

@@ -395,8 +395,9 @@ class Drugs:
     async def _judged(
         self, patient: bytes, named: str, answered: str, second: Second, prescription: bytes | None
     ) -> tuple[Judged | None, str]:
-        """What the gate says, and the answer to it with who agrees; ``None`` for a prescription's
-        own name, which has passed the gate there.
+        """Return the gate's findings, and the reason for overriding them with its countersigner.
+
+        The findings are ``None`` for a prescription's own pseudonym, which was checked earlier.
 
         Raises ``Against`` if there is something, and nobody has ``answered`` for it.
         """
