@@ -38,6 +38,13 @@ class Size(Value, kw_only=True):
     """Registered in the home of the records bench."""
     filled: str = ""
     """A folder that ``big_home`` has filled: the records bench measures a copy of it instead."""
+    lone: int = 200
+    """Lone transactions whose bytes are counted: enough for some checkpoints."""
+    residents: int = 500
+    visits: int = 60
+    """Patients that a village's clinic has, and those of its day."""
+    imported: int = 5_000
+    """Patients of the import whose bytes are counted: seven transactions each."""
     packs: int = 10_000
     """In the home of the supply bench."""
     claims: int = 2_000

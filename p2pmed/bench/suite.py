@@ -21,6 +21,7 @@ from p2pmed.bench.single import bundle_bench, catch_up_bench, import_bench, open
 from p2pmed.bench.size import FULL, QUICK, Size
 from p2pmed.bench.starting import start_bench
 from p2pmed.bench.supply import supply_bench
+from p2pmed.bench.writes import sd_card_bench, written_bench
 from p2pmed.errors import ConfigError
 from p2pmed.values import Value, replace
 
@@ -45,8 +46,10 @@ BENCHES: Final[Mapping[str, Bench]] = {
     "claims": claims_bench,
     "life": life_bench,
     "county": county_bench,
+    "written": written_bench,
+    "sd-card": sd_card_bench,
 }
-BY_NAME_ONLY: Final = frozenset({"claims", "life", "county"})
+BY_NAME_ONLY: Final = frozenset({"claims", "life", "county", "written", "sd-card"})
 """Benches that a run leaves out unless they are named."""
 SUITES: Final[Mapping[str, Size]] = {"quick": QUICK, "full": FULL}
 

@@ -15,9 +15,11 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from p2pmed.bench.meter import Card
 from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.errors import P2pmedError
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
+from p2pmed.values import asdict
 
 WORKER: Final = "p2pmed.bench.worker"
 ANSWER_BYTES_MAX: Final = 64 * 1024 * 1024
@@ -26,6 +28,8 @@ NODE_S: Final = 5.0
 """Waited longer for each node: a machine may have many more processes than cores."""
 LOOK_S: Final = 0.05
 END_S: Final = 10.0
+SETTLE_S: Final = 0.01
+SETTLED_S: Final = 300.0
 
 
 class Process:
@@ -115,8 +119,9 @@ async def gather_all(starting: Iterable[Coroutine[Any, Any, Process]]) -> list[P
 class Village:
     """Nodes of one network."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, folder: Path, *, metered: bool = False) -> None:
+        self._folder, self._metered = folder, metered
+        self._grown: list[str] = []
         self._homes = 0
         self.nodes: list[Process] = []
         self.connect_s = 0.0
@@ -148,9 +153,28 @@ class Village:
     async def grow(self, count: int) -> None:
         """Start ``count`` nodes with a patient each; all connected."""
         homes = [str(self.home()) for _ in range(count)]
-        self.nodes += await gather_all(start(WORKER, {"home": home}) for home in homes)
+        self._grown += homes
+        await self._start(homes, None)
+        if not self._metered:
+            await self.ask_all("register")
+
+    async def restart(self, card: Card) -> None:
+        """End all nodes, and start them again, each on a simulated card of its own."""
+        await self.close()
+        await self._start(self._grown, card)
+
+    async def _start(self, homes: Sequence[str], card: Card | None) -> None:
+        common = {"metered": self._metered, "card": card and asdict(card)}
+        self.nodes += await gather_all(start(WORKER, {"home": home, **common}) for home in homes)
         await self.connect()
-        await self.ask_all("register")
+
+    async def settle(self) -> None:
+        """Wait until all nodes hold the same number of entries, and all of these are final."""
+        end = time.monotonic() + SETTLED_S
+        while len({n for each in await self.ask_all("progress") for n in each.values()}) > 1:
+            if time.monotonic() > end:
+                raise P2pmedError("the nodes that were to be measured do not come together")
+            await asyncio.sleep(SETTLE_S)
 
     async def connect(self) -> None:
         """Let every node dial those before it; wait until all see each other."""
@@ -199,9 +223,14 @@ class Village:
 
 
 @asynccontextmanager
-async def village(folder: Path, count: int, *, engine: str = "") -> AsyncIterator[Village]:
-    """``count`` connected nodes, in one ledger if ``engine`` names one."""
-    made = Village(folder)
+async def village(
+    folder: Path, count: int, *, engine: str = "", metered: bool = False
+) -> AsyncIterator[Village]:
+    """``count`` connected nodes, in one ledger if ``engine`` names one.
+
+    Nodes that are ``metered`` count their writes, which slows them, and begin without a patient.
+    """
+    made = Village(folder, metered=metered)
     try:
         await made.grow(count)
         if engine:

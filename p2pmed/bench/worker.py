@@ -19,12 +19,15 @@ import struct
 import sys
 import time
 from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.bench.load import records, registration
+from p2pmed.bench.meter import Card, Meter
+from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.records import RecordAdd
 from p2pmed.mesh.county import anchored_height
 from p2pmed.node.home.config import Config
@@ -46,8 +49,8 @@ _BYTES_ACKED: Final = 120
 class Worker:
     """Answers the questions of the process that started it."""
 
-    def __init__(self, node: Node) -> None:
-        self._node = node
+    def __init__(self, node: Node, meter: Meter, stack: AsyncExitStack) -> None:
+        self._node, self._meter, self._stack = node, meter, stack
         self._patient = b""
         self._arrivals: list[tuple[str, int, float]] = []
         self._listening: asyncio.Task[None] | None = None
@@ -76,8 +79,29 @@ class Worker:
             "cpu_s": time.process_time(),
             "rss_mb": _rss_mb(),
             "tcp_bytes": _tcp_bytes(),
-            "written_bytes": _written_bytes(),
+            "written_bytes": _io("write_bytes"),
         }
+
+    async def progress(self) -> dict[str, Any]:
+        """How many entries are here, and how many of them are final."""
+        replica = self._node.inner.replica
+        home, logs = replica.home, replica.logs.frontier()
+        final = sum(home.chain.ordered_next(lane) for lane, _ in logs) if home else 0
+        return {"entries": _entries(self._node), "final": final}
+
+    async def written(self) -> dict[str, Any]:
+        """What the meter has counted, beside the kernel's counters."""
+        return {
+            "files": dict(self._meter.written),
+            "flushes": self._meter.flushes.total(),
+            "entries": _entries(self._node),
+            "wchar": _io("wchar"),
+            "write_bytes": _io("write_bytes"),
+        }
+
+    async def waits(self) -> dict[str, Any]:
+        """When a thread waited for the simulated card."""
+        return {"waits": [*self._meter.waits]}
 
     async def dial(self, address: str) -> dict[str, Any]:
         """Connect to a peer."""
@@ -169,6 +193,28 @@ class Worker:
             begun.append((receipt[0].entry.author.hex(), receipt[0].entry.seq, start))
             await asyncio.sleep(pause_s)
         return {"begun": begun}
+
+    # --- as a clinic --------------------------------------------------------------------------
+
+    async def import_people(self, patients: int) -> dict[str, Any]:
+        """Register so many people, each with one visit and its search tokens."""
+        from p2pmed.bench.big_home import A_VISIT, fill
+
+        await self._node.search.keys.begin(IndexUse.SEARCH)
+        await fill(self._node, patients, patients * A_VISIT)
+        return {}
+
+    async def make_views(self) -> dict[str, Any]:
+        """Complete all views, as the first *Today* begins to."""
+        await self._node.views.refresh(*self._node.views.declared())
+        return {}
+
+    async def serve(self) -> dict[str, Any]:
+        """Serve the pages until the worker ends; their port, and who can sign in."""
+        from p2pmed.web.server import serve_http
+
+        port = await self._stack.enter_async_context(serve_http(self._node, 0))
+        return {"port": port, "person": self._node.sessions.staff()[0].name}
 
     # --- waiting ------------------------------------------------------------------------------
 
@@ -286,13 +332,13 @@ def _rss_mb() -> float:
     return round(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e3, 1)
 
 
-def _written_bytes() -> int:
-    """Bytes that this process caused to be written to the disk; 0 where nobody counts them."""
+def _io(counter: str) -> int:
+    """One of the kernel's counters of this process's bytes; 0 where there are none."""
     try:
         lines = Path("/proc/self/io").read_text(encoding="ascii").splitlines()
     except OSError:
         return 0
-    return int(next(line.split()[1] for line in lines if line.startswith("write_bytes")))
+    return int(next(line.split()[1] for line in lines if line.startswith(counter)))
 
 
 def _tcp_bytes() -> int:
@@ -338,6 +384,12 @@ _QUESTIONS: Final[dict[str, Callable[..., Awaitable[dict[str, Any]]]]] = {
         "arrive",
         "anchored",
         "lone",
+        "progress",
+        "written",
+        "waits",
+        "import_people",
+        "make_views",
+        "serve",
     )
 }
 
@@ -350,8 +402,14 @@ async def main() -> None:
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
     settings = json.loads(await lines.readline())
     config = Config(host="127.0.0.1", port=0, discovery=False, mesh=ACCEPTS)
-    async with open_node(settings["home"], passphrase=PASSPHRASE, config=config) as node:
-        worker = Worker(node)
+    meter = Meter(Card(**settings["card"]) if settings.get("card") else None)
+    if settings.get("metered"):
+        meter.install()
+    async with (
+        open_node(settings["home"], passphrase=PASSPHRASE, config=config) as node,
+        AsyncExitStack() as stack,
+    ):
+        worker = Worker(node, meter, stack)
         _say({"ready_s": time.monotonic() - began, "rss_mb": _rss_mb(), "at": time.monotonic()})
         while line := await lines.readline():
             try:

@@ -32,13 +32,19 @@ def add(commands: Any) -> None:
         nargs="*",
         metavar="NAME",
         help="crypto, codec, disk, import, submit, consensus, gossip, catch-up, bundle, open, "
-        "idle, records, supply, start, fraud (default: these); claims, life, county",
+        "idle, records, supply, start, fraud (default: these); claims, life, county, written, "
+        "sd-card",
     )
     parser.add_argument("--suite", choices=("quick", "full"), default="quick")
     parser.add_argument("--engine", choices=("bft", "raft"), help="of `consensus` (default: both)")
     parser.add_argument("--nodes", type=int, help="of `consensus`, `gossip` and `idle`")
-    parser.add_argument("--entries", type=int, help="of `open`, `catch-up` and `bundle`")
-    parser.add_argument("--patients", type=int, help="of `records` (by name alone 50,000)")
+    parser.add_argument(
+        "--entries", type=int, help="of `open`, `catch-up`, `bundle`; lone ones of `written`"
+    )
+    parser.add_argument(
+        "--patients", type=int, help="of `records` (by name alone 50,000), `written` and `sd-card`"
+    )
+    parser.add_argument("--visits", type=int, help="of `written` and `sd-card`")
     parser.add_argument("--filled", help="of `records`: copy this folder of p2pmed.bench.big_home")
     parser.add_argument("--villages", type=int, help="of the intake of `county`")
     parser.add_argument("--each", type=int, help="transactions of each of these villages")
@@ -77,6 +83,10 @@ def _chosen(parsed: argparse.Namespace, size: Size) -> Size:
         ("nodes", "nodes", 1, VALIDATORS_MAX),
         ("entries", "stored", 10, 10**7),
         ("patients", "patients", 10, 10**6),
+        ("entries", "lone", 10, 10**7),
+        ("patients", "residents", 10, 10**6),
+        ("patients", "imported", 10, 10**6),
+        ("visits", "visits", 1, 10_000),
         ("villages", "villages", 1, VILLAGES_MAX),
         ("each", "each", 1, 10**6),
         ("many", "many", 0, VILLAGES_MAX - 1),

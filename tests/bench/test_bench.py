@@ -31,6 +31,10 @@ TINY = Size(
     nodes=2,
     idle_s=0.1,
     patients=20,
+    lone=3,
+    residents=5,
+    visits=5,
+    imported=5,
     villages=2,
     each=60,
     many=12,
@@ -70,7 +74,7 @@ async def test_the_skeleton_of_raft_stores_and_agrees() -> None:
     assert len(measured.times) > 0
 
 
-LONG = ("county", "life", "records")
+LONG = ("county", "life", "records", "written", "sd-card")
 """Benches that fill a home first, so that even their smallest size takes long."""
 
 
