@@ -1,7 +1,8 @@
 """The one loop that drives a core: asks the clock before the queue, carries effects out in order.
 
-A flood of events must not starve a deadline, so the deadline is looked at before an event, once
-in each millisecond (no clock here is finer, and asking costs as much as a short step); and must
+One wake-up takes all events that wait; sockets and the disk get what they caused when it is over,
+so one frame for each peer and one commit. A flood of events must not starve a deadline, so the
+deadline is looked at before an event, once in each millisecond (no clock here is finer); and must
 not starve the rest of the program, so the loop is given back after ``SLICE_MS``.
 """
 
@@ -28,7 +29,8 @@ class Driver(Generic[EventT, EffectT]):
 
     ``eased`` is called when the loop is given back and when nothing is left to do: whoever holds
     back events while ``inbox`` is full may look again. ``failed`` is awaited when the engine or
-    an effect raised, while events wait: it returns if the engine can go on, or raises.
+    an effect raised, while events wait: it returns if the engine can go on, or raises. ``join`` is
+    the inbox's.
     """
 
     def __init__(
@@ -39,19 +41,23 @@ class Driver(Generic[EventT, EffectT]):
         perform: Callable[[EffectT], None],
         eased: Callable[[], None] = lambda: None,
         failed: Callable[[Exception], Awaitable[None]] | None = None,
+        join: Callable[[EventT, EventT], EventT | None] | None = None,
     ) -> None:
         self._engine = engine
         self._clock = clock
         self._perform = perform
         self._eased = eased
         self._failed = failed
-        self.inbox: Inbox[EventT] = Inbox()
-        self._wake = asyncio.Event()
+        self.inbox: Inbox[EventT] = Inbox(join)
+        self._asleep: asyncio.Future[None] | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = 0
 
     def put(self, event: EventT, peer: bytes | None = None, size: int = 0) -> None:
         """Queue an event, of ``peer`` or of our own; from the loop's own thread."""
         self.inbox.put(event, peer, size)
-        self._wake.set()
+        if self._asleep is not None:
+            self._wake()
 
     def carry_out(self, effects: Sequence[EffectT]) -> None:
         """Perform effects that did not come from an event (a start)."""
@@ -67,40 +73,54 @@ class Driver(Generic[EventT, EffectT]):
                 if self._failed is None:
                     raise
                 await self._failed(error)
+            finally:
+                self._stop_timer()
 
     async def _drive(self) -> None:
-        clock, engine = self._clock, self._engine
-        slice_end = clock.now() + SLICE_MS
-        asked_at = deadline = None
-        waited = False  # after the last step: the deadline is still that
+        clock, engine, inbox, perform = self._clock.now, self._engine, self.inbox, self._perform
+        loop = asyncio.get_running_loop()
+        now = clock()
+        slice_end = now + SLICE_MS
+        asked_at = None
         while True:
-            now = clock.now()
-            if self.inbox and now == asked_at:  # nothing is due before the clock moves
-                self.carry_out(engine.step(self.inbox.take(), now))
-                continue
-            deadline, waited = deadline if waited else engine.deadline, False
-            if deadline is not None and deadline <= now:
-                self.carry_out(engine.step(DeadlineReached(), now))
-            elif self.inbox:
-                asked_at = now
-                self.carry_out(engine.step(self.inbox.take(), now))
-            else:
-                self._eased()
-                await self._wait(None if deadline is None else (deadline - now) / 1_000)
-                waited = True
-                slice_end = clock.now() + SLICE_MS
-                continue
-            if clock.now() >= slice_end:
+            if now != asked_at or not inbox:  # nothing is due before the clock moves
+                deadline = engine.deadline
+                while not inbox and (deadline is None or deadline > now):
+                    self._eased()
+                    self._asleep = loop.create_future()
+                    self._wake_at(deadline, now)
+                    await self._asleep
+                    now = clock()
+                    slice_end = now + SLICE_MS
+                    if not inbox:  # its owner may have stepped the engine meanwhile
+                        deadline = engine.deadline
+                asked_at = now if deadline is None or deadline > now else None
+            for effect in engine.step(DeadlineReached() if asked_at is None else inbox.take(), now):
+                perform(effect)
+            if (now := clock()) >= slice_end:
                 self._eased()
                 await asyncio.sleep(0)
-                slice_end = clock.now() + SLICE_MS
+                now = clock()
+                slice_end = now + SLICE_MS
 
-    async def _wait(self, seconds: float | None) -> None:
-        self._wake.clear()
-        loop = asyncio.get_running_loop()
-        timer = None if seconds is None else loop.call_later(seconds, self._wake.set)
-        try:
-            await self._wake.wait()
-        finally:
-            if timer is not None:
-                timer.cancel()
+    def _wake(self) -> None:
+        asleep, self._asleep = self._asleep, None
+        if asleep is not None and not asleep.done():
+            asleep.set_result(None)
+
+    def _wake_at(self, deadline: int | None, now: int) -> None:
+        """One timer, moved only to be earlier: most deadlines move on before they come."""
+        if deadline is not None and (self._timer is None or deadline < self._timer_at):
+            self._stop_timer()
+            self._timer_at = deadline
+            loop = asyncio.get_running_loop()
+            self._timer = loop.call_later((deadline - now) / 1_000, self._on_timer)
+
+    def _on_timer(self) -> None:
+        self._timer = None
+        self._wake()
+
+    def _stop_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None

@@ -22,9 +22,13 @@ OF_PEER_BYTES_MAX: Final = 1024 * 1024
 
 
 class Inbox(Generic[EventT]):
-    """Bounded by its writer: ``is_full`` is to be asked before more of a peer is read."""
+    """Bounded by its writer: ``is_full`` is to be asked before more of a peer is read.
 
-    def __init__(self) -> None:
+    ``join(last, event)`` may give one event in place of two own ones that follow each other.
+    """
+
+    def __init__(self, join: Callable[[EventT, EventT], EventT | None] | None = None) -> None:
+        self._join = join
         self._own: deque[EventT] = deque()
         self._of: dict[bytes, deque[tuple[EventT, int]]] = {}
         self._bytes: dict[bytes, int] = {}
@@ -46,7 +50,11 @@ class Inbox(Generic[EventT]):
     def put(self, event: EventT, peer: bytes | None = None, size: int = 0) -> None:
         """Queue an event: of ``peer``, with a message of ``size`` bytes, or of our own."""
         if peer is None:
-            self._own.append(event)
+            both = self._join(self._own[-1], event) if self._own and self._join else None
+            if both is None:
+                self._own.append(event)
+            else:
+                self._own[-1] = both
             return
         if peer not in self._of:
             self._of[peer], self._bytes[peer] = deque(), 0

@@ -27,11 +27,19 @@ class Submissions:
     def __init__(self, inner: Inner) -> None:
         self._inner = inner
         self._turn = asyncio.Lock()
+        self._in_line = 0
+        """Submissions that have the lock, or wait for it."""
 
     async def submit(self, drafts: tuple[Draft, ...], local: LocalRows | None) -> events.Reply:
         """Write ``drafts``, all or none; others wait while a long one is signed."""
-        async with self._turn:
-            signed = await self._signed(drafts) if len(drafts) > LONG else ()
+        signed: tuple[Entry, ...] = ()
+        if self._in_line or len(drafts) > LONG:
+            self._in_line += 1
+            try:
+                async with self._turn:
+                    signed = await self._signed(drafts) if len(drafts) > LONG else ()
+            finally:
+                self._in_line -= 1
         return await self._inner.ask(lambda request: events.Submit(request, drafts, local, signed))
 
     async def _signed(self, drafts: Sequence[Draft]) -> tuple[Entry, ...]:

@@ -39,6 +39,7 @@ from p2pmed.node.core.events import (
     Notify,
     Reply,
     SignaturesChecked,
+    Submits,
 )
 from p2pmed.node.core.replica import Replica
 from p2pmed.sync.attachments.events import Done
@@ -117,22 +118,27 @@ class Lives:
         """The replica's step. Raises ``Ended``."""
         if self._fatal and isinstance(event, Frame) and hash_bytes(event.message) in self._fatal:
             return ()
-        effects = self.guard(lambda replica: replica.step(event, now), event)
+        self._disk.mark()
+        try:
+            effects = self.replica.step(event, now)
+        except Exception as error:  # as in ``guard``
+            raise self._ended(event, error) from error
         if not effects and isinstance(event, Frame):
             self._vain(event.peer)
         return effects
 
-    def guard(
-        self, work: Callable[[Replica], Sequence[NodeEffect]], event: NodeEvent | None = None
-    ) -> Sequence[NodeEffect]:
+    def guard(self, work: Callable[[Replica], Sequence[NodeEffect]]) -> Sequence[NodeEffect]:
         """Let the replica do ``work``, all or nothing. Raises ``Ended``."""
         self._disk.mark()
         try:
             return work(self.replica)
         except Exception as error:  # whatever it was: ``begin_anew`` decides who pays for it
-            if not isinstance(error, StorageError):
-                self._disk.undo()
-            raise Ended(event, error) from error
+            raise self._ended(None, error) from error
+
+    def _ended(self, event: NodeEvent | None, error: Exception) -> Ended:
+        if not isinstance(error, StorageError):
+            self._disk.undo()
+        return Ended(event, error)
 
     async def begin_anew(self, ended: Ended) -> tuple[bytes | None, list[NodeEffect]]:
         """The next life: whose fault it was, and the last words of the old one.
@@ -150,7 +156,7 @@ class Lives:
             type(ended.event).__name__,
             blamed.hex()[:12] if blamed else "nobody",
         )
-        if isinstance(ended.event, Frame):
+        if isinstance(ended.event, Frame) and ended.event.peer == blamed:
             self._fatal.append(hash_bytes(ended.event.message))
         await self._disk.commit()
         words = self._last_words(former, now)
@@ -195,4 +201,5 @@ def is_answer(event: NodeEvent) -> bool:
 def requests(waiting: Sequence[NodeEvent]) -> set[int]:
     """The callers' requests among events that wait."""
     asked = [event.event if isinstance(event, AboutFiles) else event for event in waiting]
+    asked += [each for event in waiting if isinstance(event, Submits) for each in event.each]
     return {event.request for event in asked if hasattr(event, "request")}

@@ -97,7 +97,9 @@ class Shell:
             perform=self._perform,
             eased=self._ease,
             failed=self._begin_anew,
+            join=events.joined,
         )
+        replica.has_more = self._driver.inbox.__bool__
         self._committer = Committer(disk.commit, persisted=self._persisted, failed=self._fail)
         self._verifier = Verifier(self._fail)
         self._checks: Counter[bytes | None] = Counter()
@@ -218,6 +220,7 @@ class Shell:
         if not isinstance(error, Ended):
             raise error
         blamed, words = await self.lives.begin_anew(error)
+        self.replica.has_more = self._driver.inbox.__bool__
         self._driver.carry_out(words)
         self._on_renewed(self.replica, requests(self._driver.inbox.sift(is_answer)))
         for peer in self.links.peers:

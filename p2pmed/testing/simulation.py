@@ -122,7 +122,8 @@ class SimNode(Mutable, eq=False):
     paused_until: int = 0
     """Until then the device stands still (``Simulation.pause``)."""
     held: list[NodeEvent] = field(default_factory=list)
-    """What happened to it meanwhile."""
+    """Its inbox: what happened to it meanwhile, or in the same millisecond."""
+    stepping: bool = False
     flushes_lie: bool = False
     """Whether the disk says *durable* before it is."""
     registry: Registry | None = None
@@ -381,6 +382,7 @@ class Simulation:
                 engines=self._plant.engines,
             )
             node.replica.snapshots.blocks_behind = self._blocks_behind
+            node.replica.has_more = lambda: bool(node.held)
             self._check_kept(node)
             return node.replica.start()
 
@@ -425,11 +427,7 @@ class Simulation:
     def resume(self, node: SimNode) -> None:
         """Resume a paused node; the events that waited for it happen now, in order."""
         node.paused_until = 0
-        held, node.held = node.held, []
-        life = node.life
-        for event in held:
-            if node.life == life:
-                self._step(node, event)
+        self._take_held(node)
         node.wake_at = None
         self._arm(node)
 
@@ -519,12 +517,27 @@ class Simulation:
         self.agenda.at(delay_ms, action)
 
     def _step(self, node: SimNode, event: NodeEvent) -> None:
-        replica = node.replica
-        if replica is None or self._stopped:
+        self._hold(node, event)
+        self._take_held(node)
+
+    def _hold(self, node: SimNode, event: NodeEvent) -> None:
+        if node.replica is not None and not self._stopped:
+            both = events.joined(node.held[-1], event) if node.held else None
+            node.held[len(node.held) - bool(both) :] = [both or event]
+
+    def _take_held(self, node: SimNode) -> None:
+        """One wake-up, as in ``aio/driver.py``: all that waits is stepped."""
+        if node.stepping:
             return
-        if self.agenda.now < node.paused_until:
-            node.held.append(event)
-            return
+        node.stepping = True
+        try:
+            while node.held and self.agenda.now >= node.paused_until and not self._stopped:
+                assert node.replica is not None  # its inbox ends with it
+                self._take(node, node.replica, node.held.pop(0))
+        finally:
+            node.stepping = False
+
+    def _take(self, node: SimNode, replica: Replica, event: NodeEvent) -> None:
         self.steps += 1
         now = self.agenda.now
         self.trace.update(f"{now} {node.name} {type(event).__name__}\n".encode())
@@ -729,7 +742,10 @@ class Simulation:
 
     def frame(self, number: int, source: int, message: bytes) -> None:
         """Internal: the simulated network delivers a frame to a node."""
-        self._step(self._devices[number], events.Frame(self._devices[source].key, message))
+        node = self._devices[number]
+        if not node.held:  # after all else that arrives in this millisecond
+            self.agenda.at(0, lambda: self._take_held(node))
+        self._hold(node, events.Frame(self._devices[source].key, message))
 
     def refused(self, number: int, peer: int) -> None:
         """Internal: the simulated network reports that a connection attempt failed."""

@@ -251,22 +251,51 @@ class Admission:
         The caller's functions run in here: what they raise is the caller's, and nothing of the
         submission was staged by then.
         """
+        if (signed := self._signed(turn, submit)) is not None:
+            self._append(turn, *signed, submit.request)
+
+    def submit_all(self, turn: Turn, submits: Sequence[events.Submit]) -> None:
+        """``submit`` each; what follows from their storing is done once for all."""
+        if any(isinstance(d.body, Revocation) for each in submits for d in each.drafts):
+            for submit in submits:  # the node writes entries of its own between them
+                self.submit(turn, submit)
+            return
+        written: list[Entry] = []
+        replies: list[events.Reply] = []
+        for submit in submits:
+            if (signed := self._signed(turn, submit)) is None:
+                continue
+            entries, rows = signed
+            for entry in entries:
+                self._logs.append(entry, last=False)
+            for key, value in rows:
+                self._world.disk.stage(Space.LOCAL, key, value)
+            written += entries
+            replies.append(events.Reply(submit.request, tuple(entries), len(entries)))
+        if written:
+            self._logs.stage_rows((self._own.key,))
+            self._when_stored(turn, written, None, None)
+        turn.when_durable(lambda later: later.effects.extend(replies))
+
+    def _signed(
+        self, turn: Turn, submit: events.Submit
+    ) -> tuple[list[Entry], Sequence[tuple[bytes, bytes | None]]] | None:
+        """A submission's entries and rows; ``None`` if it was answered with an error."""
         if self._is_full and not all(
             isinstance(d.body, Revocation | RootsRetire) for d in submit.drafts
         ):
             turn.effects.append(events.Reply(submit.request, error=_full()))
-            return
+            return None
         try:
             for draft in submit.drafts:
                 if isinstance(draft.body, Revocation) and not draft.is_repeated:
                     self._tell_held(turn, draft.body.subject)
-            entries, rows = self._sign(submit.drafts, submit.local, submit.signed)
+            return self._sign(submit.drafts, submit.local, submit.signed)
         except (StorageError, InvariantError):
             raise
         except Exception as error:
             turn.effects.append(events.Reply(submit.request, error=error))
-            return
-        self._append(turn, entries, rows, submit.request)
+            return None
 
     def _tell_held(self, turn: Turn, device: bytes, revocation: Entry | None = None) -> None:
         """Say how much of a device's logs is here, before or after it is revoked."""

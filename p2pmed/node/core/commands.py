@@ -23,6 +23,8 @@ def carry_out(replica: Replica, turn: Turn, command: events.NodeEvent) -> None:
         match command:
             case events.Submit():
                 replica.admission.submit(turn, command)
+            case events.Submits(each):
+                replica.admission.submit_all(turn, each)
             case events.FoundMesh(request, propose):
                 replica.meeting.decide(turn, request, propose)
             case events.AcceptOffer(request, proposer):

@@ -58,6 +58,8 @@ __all__ = [
     "SignaturesChecked",
     "SnapshotPlaced",
     "Submit",
+    "Submits",
+    "joined",
 ]
 
 # --- events in ------------------------------------------------------------------------------
@@ -105,6 +107,13 @@ class Submit(Value):
     """What only this node notes, given the new ids: durable together with the entries."""
     signed: tuple[Entry, ...] = ()
     """The drafts, signed beforehand; they are taken if the log has not grown since."""
+
+
+class Submits(Value):
+    """Submissions that waited together: one step writes them, and each has its own answer."""
+
+    each: tuple[Submit, ...]
+    drafts: int
 
 
 class FoundMesh(Value):
@@ -202,6 +211,7 @@ class Prune(Value):
 
 Command: TypeAlias = (
     Submit
+    | Submits
     | FoundMesh
     | AcceptOffer
     | FollowLedger
@@ -218,6 +228,21 @@ Command: TypeAlias = (
 NodeEvent: TypeAlias = (
     LinkUp | LinkDown | Frame | Persisted | SignaturesChecked | DeadlineReached | Command | Leave
 )
+
+JOINED_DRAFTS_MAX = 64
+"""Signed in one step: about 10 ms."""
+
+
+def joined(last: NodeEvent, event: NodeEvent) -> NodeEvent | None:
+    """One event in place of two that wait behind each other; ``None`` if they stay two."""
+    if type(event) is not Submit:
+        return None
+    if type(last) is Submit:
+        last = Submits((last,), len(last.drafts))
+    if type(last) is not Submits or (drafts := last.drafts + len(event.drafts)) > JOINED_DRAFTS_MAX:
+        return None
+    return Submits((*last.each, event), drafts)
+
 
 # --- effects out ----------------------------------------------------------------------------
 

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Final, cast, get_args
 
 from p2pmed.errors import DecodeError, RottenRow
 from p2pmed.gossip.events import Received as Gossiped
-from p2pmed.gossip.messages import GossipMessage, More, Resume, Want
+from p2pmed.gossip.messages import GossipMessage, Have, HaveAt, More, Push, Resume, Want
 from p2pmed.gossip.overlay_messages import OverlayMessage
 from p2pmed.node.core.anchor_proofs import AnchorAsk, AnchorProofs
 from p2pmed.node.core.branches import BranchAsk, BranchEntries
+from p2pmed.node.core.budgets import PRICES
 from p2pmed.node.core.comparing import CompareMessage
 from p2pmed.node.core.messages import ConsensusFrame, NodeMessage, decode_message
 from p2pmed.node.core.missing_keys import LooseAsk, LooseKeys
@@ -34,6 +35,10 @@ QUESTIONS: Final = (Want, Resume, More, BodyAsk, chains.ChainAsk)
 """Answered by reading logs or blocks, and by nothing else."""
 GOSSIP: Final = frozenset(get_args(GossipMessage | OverlayMessage))
 """Most of what comes: its type is looked up, not compared with all others."""
+FREQUENT: Final = frozenset({ConsensusFrame, Push, Have, HaveAt})
+"""They come with every transaction. None has a price in ``budgets.py``: gossip and the engines
+count them by themselves."""
+assert FREQUENT.isdisjoint(PRICES)
 
 
 def hear(node: Replica, turn: Turn, peer: bytes, raw: bytes) -> None:
@@ -45,7 +50,8 @@ def hear(node: Replica, turn: Turn, peer: bytes, raw: bytes) -> None:
     except DecodeError as error:
         turn.drop(peer, str(error))
         return
-    if not node.spreading.budgets.admits(peer, message, turn.now):
+    turn.is_frequent = type(message) in FREQUENT
+    if not turn.is_frequent and not node.spreading.budgets.admits(peer, message, turn.now):
         return
     if node.narrowing.passes_over(turn, peer, message):
         return

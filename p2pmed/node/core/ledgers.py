@@ -173,10 +173,9 @@ class Ledgers:
 
     @property
     def deadline(self) -> Instant | None:
-        """When an ask for blocks runs out, the home's engine acts, or its seat speaks."""
-        home = self.home.deadline if self.home else None
+        """When an ask for blocks runs out, or its seat speaks; the home has its own."""
         parts = self.seating.deadline, self.resuming.deadline, self.moving.deadline
-        return earliest(self.chains.deadline, home, *parts)
+        return earliest(self.chains.deadline, *parts)
 
     def on_deadline(self, turn: Turn) -> None:
         """Ask others, and let the home's engine act, as far as it is time to."""

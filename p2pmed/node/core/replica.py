@@ -18,6 +18,10 @@ Here events find their part, and each part owns what it decides:
 Each part knows those above it in this table; what goes up the table is a function given at
 birth. A part puts its effects into the turn (``step.py``), so their order is the order of calls.
 
+Two things are done for each wake-up of the driver, not for each event. Consensus looks for work
+when no further event waits (``WORK_MS``); and while transactions flow, only gossip and the home
+ledger are asked for their deadlines after every event (``OTHERS_MS``).
+
 What is synced before what is said:
 
 ==========================================  ============================================
@@ -36,7 +40,8 @@ its link; the disk's fault stops the node; a rule's "no" is a verdict.
 
 from __future__ import annotations
 
-from typing import Any, ClassVar
+from collections.abc import Callable
+from typing import Any, ClassVar, Final
 
 from p2pmed.engine import DeadlineReached, Instant, Persisted, earliest
 from p2pmed.gossip import events as gossip
@@ -83,6 +88,12 @@ from p2pmed.world import World
 
 __all__ = ["MUTED", "Identity", "Replica"]
 
+WORK_MS: Final = 4
+"""While events wait, consensus is told of what changed after so long at the latest."""
+OTHERS_MS: Final = 10
+"""The parts beside a transaction's path are asked for their deadlines once in so long while only
+frequent events come. What such an event gave them to do begins at most twice so late."""
+
 
 class Replica:
     """One node. Its drivers are the asyncio shell and the simulator."""
@@ -114,6 +125,13 @@ class Replica:
         self.flushes = Flushes()
         self.turn = Turn(world.clock.now())
         """The last step's."""
+        self.has_more: Callable[[], bool] = bool
+        """Whether further events wait for it; set by its driver."""
+        self._work: tuple[Instant, bytes | None] | None = None
+        """When consensus has to look for work, and on account of which peer."""
+        self._others: tuple[Instant | None, Instant] | None = None
+        """The deadline of the parts beside a transaction's path, and when they were asked."""
+        self._others_stale = False
         self.logs = Logs(world.disk, identity.network)
         self.trust = Trust(
             identity=identity,
@@ -346,6 +364,19 @@ class Replica:
     @property
     def deadline(self) -> Instant | None:
         """The earliest of all that this node waits for."""
+        if self._others is None:
+            self._others, self._others_stale = (self._others_deadline(), self.turn.now), False
+        others, asked_at = self._others
+        home = self.ledgers.home
+        return earliest(
+            others,
+            Instant(asked_at + 2 * OTHERS_MS) if self._others_stale else None,
+            self.gossip.deadline,
+            home.deadline if home else None,
+            self._work[0] if self._work else None,
+        )
+
+    def _others_deadline(self) -> Instant | None:
         return earliest(
             self.spreading.deadline,
             self.ledgers.deadline,
@@ -367,6 +398,7 @@ class Replica:
             case Persisted(token):
                 self.flushes.done(turn, token)
             case events.SignaturesChecked(token, good):
+                turn.is_frequent = True
                 self.admission.on_checked(turn, token, good)
             case DeadlineReached():
                 for part in self._parts:
@@ -376,21 +408,40 @@ class Replica:
             case events.LinkDown(peer):
                 self._on_link_down(turn, peer)
             case _:
+                turn.is_frequent = isinstance(event, events.Submit | events.Submits)
                 carry_out(self, turn, event)
         return self._finish(turn)
 
     def _finish(self, turn: Turn) -> list[NodeEffect]:
         """Let consensus act on what changed, then ask for one flush of all that was staged."""
-        self.spreading.tell_grown(turn)
-        if turn.work and self.home is not None:
-            turn.work = False
-            self.home.work(turn)
-            self.anchoring.fetch_wanted(turn)
+        if turn.grown:
+            self.spreading.tell_grown(turn)
+        if turn.work or self._work:
+            self._look_for_work(turn)
         self.admission.seek_branches(turn)
         self.shredding.review(turn)
         self.ledgers.time.save_along(turn)
         self.flushes.ask(turn)
+        if turn.is_frequent and self._others and turn.now < self._others[1] + OTHERS_MS:
+            self._others_stale = True
+        else:
+            self._others = None
         return turn.effects
+
+    def _look_for_work(self, turn: Turn) -> None:
+        """Let consensus act, once for all the events that waited together."""
+        due, cause = self._work or (Instant(turn.now + WORK_MS), None)
+        if turn.work:
+            cause = turn.cause
+        if turn.now < due and self.has_more():
+            self._work = due, cause
+            return
+        self._work, turn.work = None, False
+        if (home := self.ledgers.home) is not None:
+            own, turn.cause = turn.cause, cause or turn.cause  # who is blamed if it fails
+            home.work(turn)
+            self.anchoring.fetch_wanted(turn)
+            turn.cause = own
 
     def send_refused(self, peer: bytes, now: Instant) -> list[NodeEffect]:
         """The queue to ``peer`` was full: gossip repairs it later."""

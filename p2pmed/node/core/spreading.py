@@ -80,9 +80,8 @@ class Spreading:
 
     @property
     def deadline(self) -> Instant | None:
-        """The earliest of the gossip engine, urgent entries, comparisons and openings."""
+        """The earliest of urgent entries, comparisons and openings; gossip has its own."""
         return earliest(
-            self._gossip.deadline,
             self._admission.urgent.deadline,
             self._comparing.deadline,
             self.openings.deadline,
@@ -118,14 +117,13 @@ class Spreading:
 
     def tell_grown(self, turn: Turn) -> None:
         """Hand on what has become durable, one event for what one source gave."""
-        if turn.grown:
-            self._narrowed.grew(turn, turn.grown)
-            self._admission.urgent.grew(turn, turn.grown)
-            self.openings.grew(turn, turn.grown)
-            if any(grew.source is None and self._is_others(grew) for grew in turn.grown):
-                self._comparing.imported(turn.now)
-            for grew in _merged(turn.grown):
-                self.spread(turn, grew)
+        self._narrowed.grew(turn, turn.grown)
+        self._admission.urgent.grew(turn, turn.grown)
+        self.openings.grew(turn, turn.grown)
+        if any(grew.source is None and self._is_others(grew) for grew in turn.grown):
+            self._comparing.imported(turn.now)
+        for grew in _merged(turn.grown):
+            self.spread(turn, grew)
 
     # --- what happens -----------------------------------------------------------------------
 

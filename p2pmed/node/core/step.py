@@ -28,6 +28,8 @@ class Turn:
         self.staged = False
         self.work = False
         """Something changed that consensus may act on."""
+        self.is_frequent = False
+        """Whether its event is of those that come with every transaction."""
         self.grown: list[Grew] = []
         """What is durable since the last turn, for gossip to tell at the end of this one."""
         self._spelled: dict[int, tuple[Any, bytes]] = {}
