@@ -21,7 +21,8 @@ from typing import Any, Final, TypeAlias
 import aiohttp
 from aiohttp import web
 
-from p2pmed.engine import DeadlineReached
+from p2pmed.engine import DeadlineReached, Instant
+from p2pmed.errors import LocalProtocolError
 from p2pmed.transport.channel import Channel, State
 from p2pmed.transport.events import (
     ChannelEvent,
@@ -60,6 +61,8 @@ class Meter:
     """Bytes in all, and how many a second lately."""
 
     SPAN_S: Final = 10.0
+    FADES_MS: Final = 50
+    """What came within so long counts as having come at once: half a percent off at most."""
 
     def __init__(self) -> None:
         self.total = 0
@@ -69,8 +72,9 @@ class Meter:
     def add(self, size: int, now: int) -> None:
         """Count ``size`` bytes."""
         self.total += size
-        self._level = self._level * self._faded(now) + size
-        self._at = now
+        if now - self._at >= self.FADES_MS:
+            self._level, self._at = self._level * self._faded(now), now
+        self._level += size
 
     def per_s(self, now: int) -> int:
         """Bytes a second, over about the last ten seconds."""
@@ -115,7 +119,11 @@ class Connection:
         self._room = room
         self._delivered = 0
         self._outbox: deque[bytes] = deque()
-        self._wake = asyncio.Event()
+        self._idle: asyncio.Future[None] | None = None
+        """What the writer waits for while nothing is to be written."""
+        self._leaving_since: float | None = None
+        """When the frame that is being written was begun, by the loop's clock."""
+        self._watch: asyncio.TimerHandle | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at: int | None = None
 
@@ -126,11 +134,20 @@ class Connection:
 
     def send(self, message: bytes, *, control: bool, idle: bool = False) -> bool:
         """Queue a message; ``False`` if it does not fit. Never waits."""
-        if not self.channel.fits(len(message), control=control, idle=idle):
+        if self.reason:
             return False
-        self.channel.step(SendMessage(message, control, idle), self._clock.now())
-        self._wake.set()
+        try:  # queueing takes no note of the time
+            self.channel.step(SendMessage(message, control, idle), self.since)
+        except LocalProtocolError:
+            return False
+        if self._idle is not None:
+            self._wake()
         return True
+
+    def _wake(self) -> None:
+        idle, self._idle = self._idle, None
+        if idle is not None and not idle.done():
+            idle.set_result(None)
 
     def close(self, reason: str) -> None:
         """End the channel; ``run`` returns soon after."""
@@ -140,10 +157,16 @@ class Connection:
 
     def feed(self, event: ChannelEvent) -> None:
         """Step the channel and carry out what it asks, in order."""
-        for effect in self.channel.step(event, self._clock.now()):
-            if isinstance(effect, FrameOut):
+        self._step(event, self._clock.now())
+        if self._outbox or self.reason or self.channel.pending:
+            self._wake()
+        self._arm()
+
+    def _step(self, event: ChannelEvent, now: Instant) -> None:
+        for effect in self.channel.step(event, now):
+            if type(effect) is FrameOut:
                 self._outbox.append(effect.frame)
-            elif isinstance(effect, Deliver):
+            elif type(effect) is Deliver:
                 if self.reason:
                     continue  # closed by what an earlier message made our side do
                 self._delivered += 1
@@ -153,9 +176,6 @@ class Connection:
             elif isinstance(effect, Closed):
                 self.reason = effect.reason
                 self._on_closed(self, effect.reason)
-        if self._outbox or self.reason or self.channel.pending:
-            self._wake.set()
-        self._arm()
 
     async def run(self, ws: WebSocket, greeting: bytes = b"") -> None:
         """Drive the channel over ``ws`` until it ends.
@@ -191,12 +211,18 @@ class Connection:
     # --- the two halves ---------------------------------------------------------------------
 
     async def _read(self, ws: WebSocket) -> None:
+        binary = aiohttp.WSMsgType.BINARY
         while not self.reason:
             message = await ws.receive()
-            if message.type is aiohttp.WSMsgType.BINARY:
-                self.received.add(len(message.data), self._clock.now())
-                before = self._delivered
-                self.feed(FrameIn(message.data))
+            if message.type is binary:
+                now, before = self._clock.now(), self._delivered
+                self.received.add(len(message.data), now)
+                if not self.established:
+                    self.feed(FrameIn(message.data))
+                else:  # it gives nothing to write and no earlier deadline, unless it is the end
+                    self._step(FrameIn(message.data), now)
+                    if self.reason:
+                        self._wake()
                 # Else what waits would grow without end.
                 await self._room(self.channel.peer, self._delivered - before)
             elif message.type in _ENDS:
@@ -205,28 +231,50 @@ class Connection:
                 self.close("not a binary message")
 
     async def _write(self, ws: WebSocket) -> None:
+        try:
+            async with asyncio.timeout(None) as patience:
+                await self._write_all(ws, patience)
+        except TimeoutError:
+            self._outbox.clear()
+            self.close("slow reader")
+        except (ConnectionError, aiohttp.ClientError):
+            self._outbox.clear()
+            self.close("connection lost")
+        finally:
+            if self._watch is not None:
+                self._watch.cancel()
+
+    async def _write_all(self, ws: WebSocket, patience: asyncio.Timeout) -> None:
+        loop, channel, outbox = asyncio.get_running_loop(), self.channel, self._outbox
         while True:
-            while self._outbox:
-                frame = self._outbox.popleft()
-                self.sent.add(len(frame), self._clock.now())
-                try:
-                    async with asyncio.timeout(SEND_STALL_S):
-                        await ws.send_bytes(frame)
-                except TimeoutError:
-                    self._outbox.clear()
-                    self.close("slow reader")
+            now = self._clock.now()
+            if not outbox:
+                self._step(_WRITABLE, now)
+                self._arm()
+            if outbox:
+                frame = outbox.popleft()
+                self.sent.add(len(frame), now)
+                self._leaving_since = loop.time()
+                if self._watch is None:
+                    self._watch = loop.call_later(SEND_STALL_S, self._on_watch, patience)
+                await ws.send_bytes(frame)
+                self._leaving_since = None
+            if not (outbox or channel.pending):
+                if self.reason:
                     return
-                except (ConnectionError, aiohttp.ClientError):
-                    self._outbox.clear()
-                    self.close("connection lost")
-                    return
-            if self.reason:
-                return
-            if self.channel.pending:
-                self.feed(Writable())
-                continue
-            self._wake.clear()
-            await self._wake.wait()
+                self._idle = loop.create_future()
+                await self._idle
+
+    def _on_watch(self, patience: asyncio.Timeout) -> None:
+        """End the writer if its frame is stuck. A timer for each frame costs more than sending."""
+        self._watch, loop = None, asyncio.get_running_loop()
+        if self._leaving_since is None:
+            return
+        due = self._leaving_since + SEND_STALL_S
+        if due <= loop.time():
+            patience.reschedule(due)
+        else:
+            self._watch = loop.call_at(due, self._on_watch, patience)
 
     # --- the deadline -----------------------------------------------------------------------
 
@@ -256,6 +304,7 @@ class Connection:
             self._arm()
 
 
+_WRITABLE: Final = Writable()
 _ENDS: Final = {
     aiohttp.WSMsgType.CLOSE: "connection lost",
     aiohttp.WSMsgType.CLOSING: "connection lost",

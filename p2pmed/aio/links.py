@@ -593,7 +593,7 @@ class Links:
     def _on_deliver(self, connection: Connection, message: bytes) -> None:
         peer = connection.channel.peer
         assert peer is not None  # nothing is delivered before
-        self._emit(Frame(peer, message))
+        self._on_event(Frame(peer, message))
 
     def _on_closed(self, connection: Connection, reason: str) -> None:
         peer = connection.channel.peer

@@ -131,12 +131,15 @@ class Budgets:
         """Take the cost of what was done already; how long until the bucket has paid for it."""
         left = self._left(peer, now) - self._price(message) * 1_000
         self._buckets[peer] = left, now
-        return max(0, -left // self._per_s)
+        return -left // self._per_s if left < 0 else 0
 
     def _left(self, peer: Hashable, now: Instant) -> int:
         """What is in the peer's bucket, which is out of the table now."""
         most = self._burst * 1_000
-        left, counted_at = self._buckets.pop(peer, (most, now))
-        while len(self._buckets) >= BUDGETS_MAX:
-            del self._buckets[next(iter(self._buckets))]
-        return min(most, left + (now - counted_at) * self._per_s)
+        known = self._buckets.pop(peer, None)
+        if known is None:
+            while len(self._buckets) >= BUDGETS_MAX:
+                del self._buckets[next(iter(self._buckets))]
+            return most
+        left = known[0] + (now - known[1]) * self._per_s
+        return min(left, most)

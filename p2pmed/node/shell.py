@@ -273,14 +273,16 @@ class Shell:
         await self._disk.commit()
 
     def _on_link(self, event: wire.LinkEvent) -> None:
+        if type(event) is wire.Frame:
+            peer, message = event.peer, event.message
+            self._driver.put(events.Frame(peer, message), peer, len(message))
+            return
         if not self.online and isinstance(event, wire.LinkUp):
             self.links.drop(event.peer, "this node is off the network")
             if not event.inbound:
                 self.finder.dial_failed(event.address, "off the network", event.peer)
             return
         match event:
-            case wire.Frame(peer, message):
-                self._driver.put(events.Frame(peer, message), peer, len(message))
             case wire.LinkUp(peer, chain, address, inbound, start, version):
                 host = address if inbound else address.rpartition(":")[0]
                 near = is_near(host, self.finder.interfaces)
@@ -306,11 +308,11 @@ class Shell:
 
     def _is_crowded(self, peer: bytes | None) -> bool:
         """Whether ``peer`` gives more than this machine gets done."""
-        return not self.stopped.done() and (
+        return (
             self._driver.inbox.is_full(peer)
-            or self._checks[peer] >= CHECKS_OF_PEER_MAX
+            or self._checks.get(peer, 0) >= CHECKS_OF_PEER_MAX
             or self._disk.staged_bytes >= STAGED_BYTES_MAX
-        )
+        ) and not self.stopped.done()
 
     async def _room(self, peer: bytes | None) -> None:
         """Wait until what was read of ``peer`` is worked off, so that it waits too."""
@@ -329,11 +331,15 @@ class Shell:
     # --- out ----------------------------------------------------------------------------------
 
     def _perform(self, effect: NodeEffect) -> None:
-        match effect:
-            case events.SendFrame(peer, message, control, idle):
-                self._send(peer, message, control, idle)
-            case Persist(token):
-                self._committer.request(token)
+        match effect:  # the frequent ones first, and without patterns of fields, which are slow
+            case events.SendFrame():
+                self._send(effect.peer, effect.message, effect.control, effect.idle)
+            case events.Notify():
+                self._on_notice(effect.notice)
+            case events.Reply():
+                self._on_reply(effect)
+            case Persist():
+                self._committer.request(effect.token)
             case events.CheckSignatures(token, checks):
                 life, of = self.lives.number, self.replica.turn.cause
                 self._checks[of] += len(checks)
@@ -341,10 +347,6 @@ class Shell:
             case events.FileWork(work) if self._files is not None:
                 files, life = self._files, self.lives.number
                 self._filing.do(lambda: work.do(files), lambda got: self._filed(life, work, got))
-            case events.Notify(notice):
-                self._on_notice(notice)
-            case events.Reply():
-                self._on_reply(effect)
             case events.DialPeer(peer, address):
                 with contextlib.suppress(P2pmedError):  # closing, or no address: others are asked
                     self.links.dial(address, expected_peer=peer)

@@ -33,7 +33,7 @@ from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
 from typing import Final
 
-from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
+from p2pmed.engine import DeadlineReached, Entropy, Instant
 from p2pmed.errors import (
     CredentialError,
     InvariantError,
@@ -61,6 +61,7 @@ from p2pmed.transport.events import (
 )
 from p2pmed.transport.lanes import Assembly, Outbound
 from p2pmed.transport.messages import (
+    LANE_KINDS,
     MORE,
     Hello,
     Kind,
@@ -109,6 +110,11 @@ class State(Enum):
     """Responder: message 2 is out, message 3 with the peer's proof is due."""
     OPEN = "open"
     CLOSED = "closed"
+
+
+_OPEN: Final = State.OPEN
+_CLOSED: Final = State.CLOSED
+"""Asked for with every message; to look a member up costs as much as a call."""
 
 
 class Move(Enum):
@@ -175,7 +181,7 @@ class Channel:
         self._send = CipherState(None)
         self._receive = CipherState(None)
         self._out = Outbound()
-        self._lanes = {Kind.BULK: Assembly(), Kind.CTRL: Assembly()}
+        self._lanes: dict[int, Assembly] = {Kind.BULK: Assembly(), Kind.CTRL: Assembly()}
         self._packed = Packing()
         self._message_bytes_max = FRAME_BYTES_MAX
         self._version = 0
@@ -225,23 +231,20 @@ class Channel:
     @property
     def pending(self) -> bool:
         """Whether ``Writable`` would yield a frame."""
-        return self._state is State.OPEN and (bool(self._out) or self._alive_due)
+        return self._state is _OPEN and (self._alive_due or bool(self._out))
 
     @property
     def deadline(self) -> Instant | None:
         """The end of the handshake's time, then the next sign of life, ours or the peer's."""
-        if self._state is State.CLOSED:
-            return None
-        if self._state is not State.OPEN:
-            return self._handshake_until
-        silent = Instant(self._heard_at + PEER_SILENT_MS)
-        alive = None if self._alive_due else Instant(self._said_at + ALIVE_MS)
-        return earliest(silent, alive)
+        if self._state is not _OPEN:
+            return None if self._state is _CLOSED else self._handshake_until
+        silent, alive = self._heard_at + PEER_SILENT_MS, self._said_at + ALIVE_MS
+        return Instant(silent if self._alive_due or silent < alive else alive)
 
     def fits(self, size: int, *, control: bool, idle: bool = False) -> bool:
         """Whether ``SendMessage`` of ``size`` bytes would be taken now."""
         return (
-            self._state is State.OPEN
+            self._state is _OPEN
             and 0 < size <= self._message_bytes_max
             and self._out.fits(size, control=control, idle=idle)
         )
@@ -254,7 +257,7 @@ class Channel:
         Raises ``LocalProtocolError`` for a ``SendMessage`` that does not fit and for
         ``Opened`` twice; the state is unchanged. After ``Closed`` every event is ignored.
         """
-        if self._state is State.CLOSED:
+        if self._state is _CLOSED:
             return ()
         effects: list[ChannelEffect] = []
         try:
@@ -322,7 +325,7 @@ class Channel:
     def _on_frame(self, frame: bytes, now: Instant, effects: list[ChannelEffect]) -> None:
         if not 0 < len(frame) <= NOISE_FRAME_BYTES_MAX:
             raise RemoteProtocolError("a frame of impossible size")
-        if self._state is State.OPEN:
+        if self._state is _OPEN:
             self._on_transport(frame, now, effects)
         elif self._state is State.LISTENING:
             self._read_empty(frame)
@@ -423,12 +426,10 @@ class Channel:
         plaintext = self._receive.decrypt(b"", frame)
         self._frames_received += 1
         self._heard_at = now
-        self._move(Move.FRAME)
-        for chunk in parse_chunks(plaintext):
-            if chunk.kind < Kind.ALIVE:
-                more = bool(chunk.kind & MORE)
-                lane = self._lanes[Kind(chunk.kind - more)]
-                message = lane.add(chunk.body, more=more)
+        for chunk in parse_chunks(plaintext):  # ``Move.FRAME`` leaves it open
+            if chunk.kind < LANE_KINDS:
+                more = chunk.kind & MORE
+                message = self._lanes[chunk.kind - more].add(chunk.body, more=more == MORE)
                 if message is not None:
                     effects.append(Deliver(message))
             elif chunk.kind == Kind.PACKED and self._version >= PACKS:

@@ -69,7 +69,7 @@ class _Lane:
                 self.queue.popleft()
                 self.queued_bytes -= len(message) + MESSAGE_OVERHEAD_BYTES
                 self.sent = 0
-                if self.kind is Kind.BULK and left >= PART_BYTES_MIN:
+                if left >= PART_BYTES_MIN and self.kind is Kind.BULK:
                     break
                 continue
             if space >= PART_BYTES_MIN:
@@ -102,32 +102,30 @@ class Outbound:
         """The peer takes packed messages."""
         self._bulk.packing = Packing()
 
-    def _lane(self, *, control: bool, idle: bool) -> _Lane:
-        return self._control if control else self._idle if idle else self._bulk
-
     def fits(self, size: int, *, control: bool, idle: bool = False) -> bool:
         """Whether a message of ``size`` bytes may be queued.
 
         The figure counts what a message costs beside its bytes, so the largest message
         still fits into an empty lane: the bound is on what is already there.
         """
-        lane = self._lane(control=control, idle=idle)
+        lane = self._control if control else self._idle if idle else self._bulk
         return not lane.queue or (
             lane.queued_bytes + size + MESSAGE_OVERHEAD_BYTES <= lane.bytes_max
         )
 
     def push(self, message: bytes, *, control: bool, idle: bool = False) -> None:
         """Queue one message that ``fits``; an ``idle`` one waits for all others."""
-        lane = self._lane(control=control, idle=idle)
+        lane = self._control if control else self._idle if idle else self._bulk
         lane.queue.append(message)
         lane.queued_bytes += len(message) + MESSAGE_OVERHEAD_BYTES
 
     def fill(self) -> list[bytes]:
         """Chunks for one frame, control first; empty if nothing waits."""
         chunks: list[bytes] = []
-        waiting = self._bulk.queue or self._idle.queue
-        share = FRAME_FILL_BYTES * 3 // 4 if waiting else FRAME_FILL_BYTES
-        used = self._control.take(share, chunks)
+        if not (self._bulk.queue or self._idle.queue):
+            self._control.take(FRAME_FILL_BYTES, chunks)
+            return chunks
+        used = self._control.take(FRAME_FILL_BYTES * 3 // 4, chunks)
         used += self._idle.take(FRAME_FILL_BYTES - used, chunks, begun=True)
         if not self._idle.sent:
             used += self._bulk.take(FRAME_FILL_BYTES - used, chunks)

@@ -22,6 +22,7 @@ size beyond the frame: each is the peer's fault. Byte-exact: ``spec/channel.md``
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator
 from enum import IntEnum
 from typing import Annotated, Final
@@ -34,6 +35,9 @@ from p2pmed.transport.noise import PLAINTEXT_BYTES_MAX
 from p2pmed.wire.codec import Bytes16, Bytes32, Bytes64, Wire
 
 CHUNK_HEAD_BYTES: Final = 3
+_HEAD: Final = struct.Struct(">BH")
+LANE_KINDS: Final = 4
+"""The kinds below this are parts of messages."""
 MORE: Final = 1
 """Added to the kind of a lane: the message goes on in a later chunk."""
 
@@ -119,7 +123,7 @@ class Chunk(msgspec.Struct, frozen=True):
 
 def write_chunk(kind: int, body: bytes) -> bytes:
     """The bytes of one chunk; ``body`` fits into a frame."""
-    return bytes((kind,)) + len(body).to_bytes(2, "big") + body
+    return _HEAD.pack(kind, len(body)) + body
 
 
 def parse_chunks(plaintext: bytes) -> Iterator[Chunk]:
@@ -131,11 +135,12 @@ def parse_chunks(plaintext: bytes) -> Iterator[Chunk]:
         body = at + CHUNK_HEAD_BYTES
         if body > end:
             raise RemoteProtocolError("a chunk cut off in its head")
-        kind = plaintext[at]
-        after = body + int.from_bytes(plaintext[at + 1 : body], "big")
+        kind, size = _HEAD.unpack_from(plaintext, at)
+        after = body + size
         if after > end:
             raise RemoteProtocolError("a chunk longer than its frame")
-        _check_chunk(kind, after - body, last=after == end)
+        if kind >= LANE_KINDS or not size:
+            _check_chunk(kind, size, last=after == end)
         yield Chunk(kind, plaintext[body:after])
         at = after
 

@@ -15,8 +15,9 @@ Rules:
 * whatever a peer sends raises ``RemoteProtocolError`` at worst, and then the handshake is over.
 
 Not here: pre-shared keys, other patterns, fragmentation, identity. ``channel.py`` adds those
-of them that p2pmed has. Primitives: libsodium through ``nacl.bindings``, HMAC of the standard
-library. A pre-shared key would lock out a clinic that returns after the key was changed.
+of them that p2pmed has. Primitives: X25519 of libsodium, the cipher of ``cryptography`` (a short
+frame costs a quarter of what it does through ``nacl.bindings``), HMAC of the standard library.
+A pre-shared key would lock out a clinic that returns after the key was changed.
 No maintained library fits. Checked against independent implementations:
 ``tests/transport/test_noise.py``.
 """
@@ -25,10 +26,12 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+import struct
 from typing import Final
 
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from nacl import bindings
-from nacl.exceptions import CryptoError
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import InvariantError, LocalProtocolError, RemoteProtocolError
@@ -42,8 +45,7 @@ NONCE_LAST: Final = 2**64 - 2
 """2**64 - 1 is kept for ``rekey`` (section 5.1)."""
 
 _REKEY_NONCE: Final = bytes(4) + b"\xff" * 8
-_encrypt = bindings.crypto_aead_chacha20poly1305_ietf_encrypt
-_decrypt = bindings.crypto_aead_chacha20poly1305_ietf_decrypt
+_nonce_bytes: Final = struct.Struct("<4xQ").pack
 
 assert len(PROTOCOL_NAME) == KEY_BYTES  # exactly one hash long: section 5.2 uses it as it is
 
@@ -80,10 +82,11 @@ class KeyPair:
 class CipherState:
     """A key and a counter (section 5.1)."""
 
-    __slots__ = ("_key", "_nonce")
+    __slots__ = ("_cipher", "_key", "_nonce")
 
     def __init__(self, key: bytes | None, nonce: int = 0) -> None:
         self._key = key
+        self._cipher = None if key is None else ChaCha20Poly1305(key)
         self._nonce = nonce
 
     @property
@@ -101,11 +104,11 @@ class CipherState:
 
         Raises ``InvariantError`` when the counter is used up.
         """
-        if self._key is None:
+        if self._cipher is None:
             return plaintext
         if self._nonce > NONCE_LAST:
             raise InvariantError("a channel key has no nonce left")
-        sealed: bytes = _encrypt(plaintext, ad, self._nonce_bytes(), self._key)
+        sealed = self._cipher.encrypt(_nonce_bytes(self._nonce), plaintext, ad)
         self._nonce += 1
         return sealed
 
@@ -114,27 +117,25 @@ class CipherState:
 
         Raises ``RemoteProtocolError`` if it is not, or the counter is used up.
         """
-        if self._key is None:
+        if self._cipher is None:
             return sealed
         if self._nonce > NONCE_LAST:
             raise RemoteProtocolError("a channel key has no nonce left")
         if len(sealed) < TAG_BYTES:
             raise RemoteProtocolError("shorter than a tag")
         try:
-            plaintext: bytes = _decrypt(sealed, ad, self._nonce_bytes(), self._key)
-        except CryptoError:
+            plaintext = self._cipher.decrypt(_nonce_bytes(self._nonce), sealed, ad)
+        except InvalidTag:
             raise RemoteProtocolError("a tag that does not hold") from None
         self._nonce += 1
         return plaintext
 
     def rekey(self) -> None:
         """Replace the key one way (section 4.2, REKEY); the counter goes on."""
-        if self._key is None:
+        if self._cipher is None:
             raise LocalProtocolError("there is no key to replace")
-        self._key = _encrypt(bytes(KEY_BYTES), b"", _REKEY_NONCE, self._key)[:KEY_BYTES]
-
-    def _nonce_bytes(self) -> bytes:
-        return bytes(4) + self._nonce.to_bytes(8, "little")
+        self._key = self._cipher.encrypt(_REKEY_NONCE, bytes(KEY_BYTES), b"")[:KEY_BYTES]
+        self._cipher = ChaCha20Poly1305(self._key)
 
 
 class SymmetricState:

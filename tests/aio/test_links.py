@@ -409,7 +409,7 @@ async def test_garbage_on_an_open_link_ends_it() -> None:
         await connect(one, two)
         connection, _ = one.links._links[two.key]
         connection._outbox.append(os.urandom(64))
-        connection._wake.set()
+        connection._wake()
         await two.until(lambda: bool(two.of(LinkDown)))
         assert two.of(LinkDown) == [LinkDown(one.key, "a tag that does not hold")]
         await one.until(lambda: one.of(LinkDown) != [])
