@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from io import StringIO
+from itertools import zip_longest
 from string import ascii_letters, digits
 from typing import Any, Final, TypeAlias
 from unicodedata import normalize
@@ -62,6 +63,8 @@ class Table(Value, kw_only=True):
     rows: tuple[tuple[str, dict[str, str]], ...]
     """How each is named in a refusal, and its cells by column."""
     left_out: LeftOut
+    unread: tuple[tuple[str, ...], ...] = ()
+    """For each row, its cells in ``left_out.columns``."""
 
 
 def left_out_lines(answer: Mapping[str, Any]) -> list[str]:
@@ -125,7 +128,7 @@ def find_table(
         raise ConfigError("table: several sheets have such a table", hint="keep one in a copy")
     lines = list(lines_of(sheet, separator))
     head = next((cells for number, cells in lines if number >= start), [])
-    names, rows = _names(head, columns, needed), []
+    names, rows, unread = _names(head, columns, needed), [], []
     skipped = [at for at, cells in lines if at < start and not cells[0].startswith("sep=")]
     for number, cells in [line for line in lines if line[0] >= start][1:]:
         where = f"table: line {number}"
@@ -139,6 +142,8 @@ def find_table(
             skipped.append(number)
         else:
             rows.append((where, {name: row[name] for name in columns}))
+            pairs = zip_longest(names, cells, fillvalue="")
+            unread.append(tuple(cell for name, cell in pairs if name not in columns))
     others = tuple(head[at] or str(at + 1) for at, name in enumerate(names) if name not in columns)
     decided = decide_dates([row for _, row in rows], dates)
     left_out = LeftOut(
@@ -148,7 +153,7 @@ def find_table(
         sheets=len(sheets) - 1,
         date=next(iter(decided.items()), ()),
     )
-    return Table(rows=tuple(rows), left_out=left_out)
+    return Table(rows=tuple(rows), left_out=left_out, unread=tuple(unread))
 
 
 def decide_dates(rows: Sequence[dict[str, str]], columns: Sequence[str]) -> dict[str, str]:

@@ -2,7 +2,8 @@
 
 ``due.py`` finds who is to be told what, and ``texts.py`` has the sentences, which name no illness.
 ``spool.py`` is the daemon's folder, and ``rows.py`` what this device remembers of it.
-``understanding.py`` reads what comes in, and ``resources.py`` is what stands in the record.
+``understanding.py`` reads what comes in, ``danger_words.py`` ranks it, and ``resources.py`` is
+what stands in the record.
 """
 
 from __future__ import annotations

@@ -68,6 +68,8 @@ class ModemStatus(Value, kw_only=True):
     """In the last three days."""
     unsorted: int
     """Messages that came, and are in no record."""
+    urgent: int = 0
+    """Of those, how many may be urgent; 0 while the node is locked."""
 
 
 class Exchanged(Value, kw_only=True):
@@ -102,11 +104,14 @@ class UnsortedMessage(Discreet, kw_only=True):
     message: bytes
     sender: str
     came: Moment
+    """When it was sent, if the network has said so."""
     text: str
     patients: tuple[Sender, ...]
+    urgent: bool = False
+    """Whether a word or a number in it may mean danger."""
 
 
 class Unsorted(Discreet):
-    """All such messages, the oldest first."""
+    """All such messages: those that may be urgent first, then the oldest."""
 
     messages: tuple[UnsortedMessage, ...]

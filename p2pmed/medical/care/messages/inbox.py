@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
@@ -15,6 +16,7 @@ from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction
 from p2pmed.identity.sealing import wrap
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
+from p2pmed.medical.care.messages.danger_words import is_about_the_frail, names_danger
 from p2pmed.medical.care.messages.due import AHEAD_DAYS, Occasions
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import ERASED, HEEDED, IN, NUMBER
@@ -47,7 +49,9 @@ class Inbox:
         self._occasions = occasions
         self._tried: set[bytes] = set()
         """Those that wait for a person, as far as this session has found."""
-        node.sessions.at_lock.append(self._tried.clear)
+        self.urgent: set[bytes] = set()
+        """Of those, the ones that may be urgent."""
+        node.sessions.at_lock += [self._tried.clear, self.urgent.clear]
 
     def keys(self) -> list[bytes]:
         """Of all messages that wait."""
@@ -96,6 +100,7 @@ class Inbox:
         await self._node.desk.flush()
 
     def _unstage(self, key: bytes) -> None:
+        self.urgent.discard(key)
         for prefix in (IN, HEEDED):
             self._node.desk.disk.stage(Space.LOCAL, prefix + key, None)
 
@@ -136,8 +141,23 @@ class Inbox:
             for patient in senders:
                 desk.disk.stage(Space.LOCAL, NUMBER + patient, self.sealed(number))
             await desk.flush()
+            if number and await self._may_be_urgent(message, senders):
+                self.urgent.add(key)
             self._tried.add(key)
         return filed
+
+    async def _may_be_urgent(self, message: Arrived, patients: Sequence[bytes]) -> bool:
+        """By its words and numbers, for any of these patients; without one, for anybody."""
+        watch, said, at_ms = self._node.monitoring, understand(message.text), self.sent_ms(message)
+        lines = [Line({e: value}, at_ms) for e, value in (*said.numbers.items(), *said.perhaps)]
+        people: list[bytes | None] = [*patients]
+        if not people or is_about_the_frail(message.text):
+            people.append(None)
+        for patient in people:
+            would_alarm, frail = await watch.foresee(patient, lines)
+            if would_alarm or names_danger(message.text, frail=frail):
+                return True
+        return False
 
     async def _suspend(self, key: bytes, message: Arrived) -> None:
         """End messages to a wrong number; once, since a person may renew a consent meanwhile."""
@@ -171,7 +191,7 @@ class Inbox:
 
     async def file(self, key: bytes, message: Arrived, patient: bytes) -> None:
         """Put a message into a patient's record. Raises ``ConfigError`` or ``Denied``."""
-        node, said, at_ms = self._node, understand(message.text), self._sent_ms(message)
+        node, said, at_ms = self._node, understand(message.text), self.sent_ms(message)
         if said.stop:
             await self._stop(key, [patient])
             return
@@ -183,13 +203,14 @@ class Inbox:
         written = Together(node, patient)
         written.local.append((IN + key, None))
         about = About(patient=patient, visit="", at=local_time(at_ms))
+        text = message.text.strip()
         if said.numbers:
+            if said.says_more:
+                written.add(fhir.incoming(about, text, understood=True))
             line = Line(said.numbers, at_ms)
             await node.monitoring.save(written, patient, [line], fhir.BY_TEXT.display)
         else:  # a number beside other words may be somebody else's, of another day, or no reading
-            guesses = [Line({name: value}, at_ms) for name, value in said.perhaps]
-            urgent = bool(guesses) and await node.monitoring.would_alarm(patient, guesses)
-            text = message.text.strip()
+            urgent = not understood and await self._may_be_urgent(message, [patient])
             written.add(fhir.incoming(about, text, understood=understood, urgent=urgent))
             await written.write()
         await self.drop(key)  # nothing was written if the record had these readings
@@ -209,7 +230,7 @@ class Inbox:
         names = self._occasions.names(patient)
         return any(self._node.views.query(TEXTED, sql, [each, since]) for each in names)
 
-    def _sent_ms(self, message: Arrived) -> int:
+    def sent_ms(self, message: Arrived) -> int:
         """By the network's clock, if that can be; else when it came."""
         came = min(message.came_ms, self._node.desk.now_ms())
         with contextlib.suppress(ValueError, OverflowError, OSError):

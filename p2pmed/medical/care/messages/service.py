@@ -34,7 +34,7 @@ from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
 from p2pmed.medical.care.messages.spool import STAGED, Spool
 from p2pmed.medical.care.messages.texts import NAMELESS, Occasion, Tongue, text_for
-from p2pmed.medical.care.messages.understanding import dialled, is_same_number
+from p2pmed.medical.care.messages.understanding import dialled, distinct, is_same_number
 from p2pmed.medical.care.visits.agenda import DAYS
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.resources import About
@@ -131,6 +131,7 @@ class Messages:
             queued=found.count(Fate.QUEUED),
             failed=found.count(Fate.FAILED),
             unsorted=len(self._inbox.keys()),
+            urgent=len(self._inbox.urgent),
         )
 
     async def keep(self) -> None:
@@ -383,8 +384,7 @@ class Messages:
     async def numbers(self, patient: bytes) -> list[str]:
         """The patient's telephone numbers, as a modem dials them."""
         person = (await self._node.visits.people([patient])).get(patient)
-        dialable = map(dialled, person.phone.split(", ") if person else ())
-        return list(dict.fromkeys(filter(None, dialable)))
+        return distinct(person.phone.split(", ") if person else ())
 
     @act(example="3f2a")
     async def stop(self, patient: Patient) -> Receipt:
@@ -425,7 +425,8 @@ class Messages:
                 UnsortedMessage(
                     message=key,
                     sender=message.sender,
-                    came=Moment(message.came_ms),
+                    came=Moment(self._inbox.sent_ms(message)),
+                    urgent=key in self._inbox.urgent,
                     text=message.text,
                     patients=tuple(
                         Sender(patient=e.patient, name=e.name, birth_date=e.birth_date)
@@ -433,7 +434,7 @@ class Messages:
                     ),
                 )
             )
-        return Unsorted(tuple(found))
+        return Unsorted(tuple(sorted(found, key=lambda each: not each.urgent)))
 
     @act(example="77c0 --patient 3f2a", words=words.unsorted, does="Save")
     async def sort(

@@ -7,6 +7,7 @@ how soon a person must read it, and are never recorded.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 from unicodedata import category, decimal, normalize
 
@@ -32,10 +33,11 @@ _WRONG: Final = re.compile(
 )
 _YES: Final = re.compile("1|yes|ok|是|好的?|نعم|ဟုတ်ကဲ့|oui|s[ií]")
 _CALLED: Final = {
-    "upper": "blood pressure|pressure|bp|血压|ضغط الدم|الضغط|ضغط|"
+    "upper": "blood pressure|pressure|b[./]?p|血压|ضغط الدم|الضغط|ضغط|"
     "သွေးပေါင်ချိန်|သွေးပေါင်|tension|ta|presi[oó]n",
-    "pulse": "pulse|hr|脉搏|心率|النبض|نبض|pouls|pulso",
-    "sugar": "blood sugar|sugar|glucose|血糖|السكر|سكر|သွေးချို|glyc[eé]mie|glucosa|az[uú]car",
+    "pulse": "pulse(?: rate)?|pul|heart rate|hr|脉搏|心跳|心率|النبض|نبض|pouls|pulso",
+    "sugar": "(?:blood )?(?:sugar|glucose)(?: level)?|[fr]b[sg]|ppbs|b[sg]|血糖|السكر|سكر|"
+    "သွေးချို|glyc[eé]mie|glucosa|az[uú]car",
     "oxygen": "oxygen|spo2|血氧|ال[أا]كسجين|[أا]كسجين|oxyg[eè]ne|ox[ií]geno",
     "weight": "weight|wt|体重|الوزن|وزن|ကိုယ်အလေးချိန်|poids|peso",
     "temperature": "temp[eé]rature|temperatura|temp|体温|الحرارة|حرارة|ကိုယ်အပူချိန်",
@@ -65,11 +67,46 @@ _READING: Final = re.compile(
 )
 _TWO_NUMBERS: Final = re.compile(
     rf"(?:(?<![a-z])(?:{_CALLED['upper']}) ?[:=]? ?(\d{{2,3}})(?: ?[-\\] ?| (?:over |sur |على )?)"
-    r"|(?:血压 ?:? ?)?(?:高压|收缩压) ?:? ?(\d{2,3})[ ,、]{0,2}(?:低压|舒张压) ?:? ?)"
+    r"|(?:(?:血压|bp) ?:? ?)?(?:高压|收缩压|(?<![a-z])sys(?:tolic)?) ?[:=]? ?(\d{2,3})[ ,、]{0,2}"
+    r"(?:低压|舒张压|dia(?:stolic)?) ?[:=]? ?)"
     r"(\d{2,3})(?![\d/-]|[.,:٫]\d)"
 )
 """A pressure without its slash, which is hard to find on a simple phone."""
 _PRESSURE: Final = re.compile(rf"(?!{_DATE})\d{{2,3}}/\d{{2,3}}")
+_MEAL: Final = (
+    "fasting|random|(?:before|after) (?:food|meals?|breakfast|lunch|dinner|eating)|"
+    "空腹|[餐饭][前后]|صائم|(?:قبل|بعد) ال[أا]كل|[aà] jeun|en ayunas"
+)
+_BESIDE: Final = re.compile(
+    rf"(?<![a-z])(?:(?P<meal>{_MEAL})|today|now|今天|现在|اليوم|aujourd['’]hui|hoy|hello|"
+    "good (?:morning|evening)|thanks|thank you|你好|谢谢|شكرا|bonjour|merci|hola|gracias)(?![a-z])"
+)
+"""Words that change neither whose number it is, nor its day, nor what was measured."""
+_SPLIT: Final = re.compile(r"\d[ \0]*\0[ \0]*\d")
+"""Such a word between two numbers, which must not become one reading without it."""
+_NAMES: Final = "|".join(_CALLED.values())
+_REWRITTEN: Final = tuple(
+    (re.compile(pattern), plain)
+    for pattern, plain in (
+        (r" ?\( \) ?", " "),
+        (rf"(?:(?<![a-z])my |我的? ?)(?={_NAMES})", ""),
+        (r"(?<![a-z])(?:ma (?=tension|glyc)|mi (?=presi|glucosa|az))", ""),  # "Ma bp" is Mother's
+        (rf"(?<![a-z])({_NAMES})(?: (?:is|est|es) | ?[是为] ?)(?=\d)", r"\1 "),
+        (rf"^(?={_PRESSURE.pattern}(?![\d/]))", "bp "),
+        (r"(\d\d/\d{2,3}(?: ?mmhg)?[ ,;]{1,2})pr?(?= ?[:=]? ?\d)", r"\1pulse"),
+        (r"(?<![a-z])t(?= ?[:=]? ?(?:3[4-9]|4[0-2])(?!\d))", "temp"),
+        (r"(?<![a-z\d])o2(?=[ :=]{1,3}(?:[5-9]\d|100)(?!\d))", "oxygen"),
+    )
+)
+"""Everyday ways to write a reading. One letter is a name only where nothing else can be meant."""
+_NEAR: Final = re.compile(
+    rf"(?<![a-z])(?:{'|'.join(f'(?P<{name}>{called})' for name, called in _CALLED.items())})"
+    rf"(?![a-z])(?:(?!(?<![a-z])(?:{_NAMES})(?![a-z]))\D){{1,24}}?(?P<value>{_VALUE})"
+    r"(?! ?(?:days?|weeks?|months?|hours?|times?|tablets?|pills?|[天周次片]))"
+)
+"""A number some words behind a name: "sugar very low 2.1"."""
+_PAIR: Final = re.compile(r"(?<![\d/.,:])([12]\d\d)(?=[^\d.:]{1,5}([4-9]\d|1\d\d)(?![\d/:]))")
+"""Two numbers that may be a pressure, also where a modem has lost the words."""
 
 
 class Understood(Discreet, kw_only=True):
@@ -85,6 +122,8 @@ class Understood(Discreet, kw_only=True):
     """What looks like a reading in a message that is not whole."""
     is_whole: bool = False
     """Whether nothing else stands in it."""
+    says_more: bool = False
+    """Whether a message with readings says what they do not keep, such as "fasting"."""
 
 
 def understand(text: str) -> Understood:
@@ -97,23 +136,31 @@ def understand(text: str) -> Understood:
         return Understood(stop=is_stop, yes=not is_stop, is_whole=True)
     if _PRESSURE.fullmatch(word):
         return Understood(numbers={"upper": word}, is_whole=True)
-    written = _POINT.sub(".", plain)
+    has_meal = any(each["meal"] for each in _BESIDE.finditer(plain))
+    written = " ".join(_POINT.sub(".", _BESIDE.sub(" ", plain)).split()).lstrip(" ,.!")
+    for pattern, instead in _REWRITTEN:
+        written = pattern.sub(instead, written)
     guessed = _POINT_PERHAPS.sub(r"\1.\2", _THIRD.sub(r"\1 ", _WHEN.sub(r"\1 ", written)))
     plain = _TWO_NUMBERS.sub(
         lambda pair: f"bp {pair[1] or pair[2]}/{pair[3]}", " ".join(guessed.split())
     )
     matches = list(_READING.finditer(plain))
-    found = tuple(
-        (next(name for name in _CALLED if each[name]), re.sub(" ?/ ?", "/", each["value"]))
-        for each in matches
-    )
-    rest = _READING.sub("", plain).strip(" .,;。、،؛။၊")
+    found = tuple(map(_named, matches))
+    rest = _READING.sub("", plain).strip(" .,;!()。、،؛။၊")
     is_all = 0 < len(dict(found)) == len(found) and not rest and len(text) <= CHARS_MAX
+    is_all &= not _SPLIT.search(_BESIDE.sub("\0", word))
     if is_all and guessed == written and not any(map(_lacks_a_part, matches)):
-        return Understood(numbers=dict(found), is_whole=True)
-    pairs = (("upper", each) for each in _PRESSURE.findall(_READING.sub(" ", plain)))
-    perhaps = tuple(dict.fromkeys((*found, *pairs)))[:GUESSES_MAX]
-    return Understood(perhaps=perhaps, wrong_number=not perhaps and bool(_WRONG.search(word)))
+        return Understood(numbers=dict(found), is_whole=True, says_more=has_meal)
+    others = _READING.sub("\0" * 6, plain)
+    found += tuple(("upper", each) for each in _PRESSURE.findall(others))
+    is_wrong = not found and bool(_WRONG.search(word))
+    found += tuple(map(_named, _NEAR.finditer(others)))
+    found += tuple(("upper", "/".join(e)) for e in _PAIR.findall(plain) if int(e[0]) > int(e[1]))
+    return Understood(perhaps=tuple(dict.fromkeys(found))[:GUESSES_MAX], wrong_number=is_wrong)
+
+
+def _named(reading: re.Match[str]) -> tuple[str, str]:
+    return next(name for name in _CALLED if reading[name]), re.sub(" ?/ ?", "/", reading["value"])
 
 
 def _lacks_a_part(reading: re.Match[str]) -> bool:
@@ -128,6 +175,15 @@ def dialled(number: str) -> str:
     digits = "".join(str(decimal(each)) for each in number if each.isdecimal())
     is_number = DIGITS_MIN <= len(digits) <= 15 and not any(map(str.isalpha, number))
     return ("+" if number.strip().startswith("+") else "") + digits if is_number else ""
+
+
+def distinct(numbers: Iterable[str]) -> list[str]:
+    """Each telephone once, with the country's code if one of its spellings has that."""
+    found: list[str] = []
+    for number in sorted(filter(None, map(dialled, numbers)), key=lambda e: e[0] != "+"):
+        if not any(is_same_number(number, each) for each in found):
+            found.append(number)
+    return found
 
 
 def is_same_number(one: str, other: str) -> bool:

@@ -17,6 +17,7 @@ OCCASIONS: Final = {
     "reading": say("A reading from home is late"),
     "vaccine": say("Late for a vaccine"),
 }
+URGENT: Final = say("This message may be urgent: call now")
 WHY: Final = {
     "no-modem": "",
     "no-consent": say("Has not agreed to messages"),
@@ -61,6 +62,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         if answer["folder"]
         else say("There is no modem: reminders are a list to call."),
         *([say("cannot read and write {0}", answer["unusable"])] if answer["unusable"] else []),
+        *([URGENT] if answer.get("urgent") else []),
         say("with the modem: {0}; failed: {1}; waiting for a person: {2}", *counts),
     ]
 
@@ -86,5 +88,6 @@ def unsorted(answer: Mapping[str, Any]) -> list[str]:
     lines = []
     for each in answer["messages"]:
         lines.append(_line(each["message"][:8], each["sender"], each["text"] or say("(no text)")))
+        lines += [say("  {0}", URGENT)] * bool(each.get("urgent"))
         lines += (say("  {0}", _line(e["patient"][:8], e["name"])) for e in each["patients"])
     return lines or [say("No message waits.")]

@@ -153,6 +153,15 @@ def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
         yield from (AdviceLine(topic=topic, text=text, source=source) for text, source in fitting)
 
 
+def unchecked(chart: Chart) -> tuple[str, ...]:
+    """The patient's illnesses of which the advice knows nothing: it may not fit them."""
+    known = (OWN_DIET, HEART, HEART_FAILURE, FRAIL, GUT, EATING, DIABETES, HYPERTENSION)
+    items = () if chart.died else chart.problems.items
+    return tuple(
+        dict.fromkeys(e.name for e in items if not any(i.is_in(e.resource) for i in known))
+    )
+
+
 def _has(chart: Chart, *illnesses: Illness) -> bool:
     return any(each.is_in(item.resource) for item in chart.problems.items for each in illnesses)
 

@@ -105,6 +105,8 @@ class Advice(Discreet, kw_only=True):
     lines: tuple[AdviceLine, ...]
     closed: bool
     """Whether records are closed to this reader, so that it may not fit."""
+    unchecked: tuple[str, ...] = ()
+    """Illnesses of which the advice knows nothing. For the staff: they may be secret."""
 
 
 class Monitored(Discreet, kw_only=True):

@@ -1,8 +1,11 @@
-"""Reads the table that a meter's program exports, or that a family filled in. Pure."""
+"""Reads the table that a meter's program exports, or that a family filled in. Pure.
+
+Rule: a column is left out only if it is known not to change what a line's numbers mean. Any other
+word in a line refuses the file, since it may name a unit, another test or another person.
+"""
 
 from __future__ import annotations
 
-import csv
 import re
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
@@ -10,7 +13,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.sheet_tables import Sheet
-from p2pmed.functions.table_files import Table, find_table
+from p2pmed.functions.table_files import Table, find_table, lines_of
 from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.care.monitoring.resources import NAMES
 from p2pmed.medical.care.visits.units import NEVER_GUESSED, OTHERS, OURS
@@ -44,6 +47,7 @@ _ABOUT: Final = {
     "user": "(?:user|person|patient)(?:[ _]?(?:id|no|name))?|用户|utilisateur|usuario|المستخدم",
     "type": "(?:(?:test|measurement|reading)[ _])?type|类型|项目|tipo|النوع",
     "half": "am ?[/_]? ?pm|上午/下午",
+    "zone": "time[ _]?zone(?:[ _]?offset)?|zone|tz|(?:(?:utc|gmt|time)[ _]?)?offset|时区",
 }
 """Columns that say what a line's numbers mean, and whose they are."""
 _OF_UNITS: Final = re.compile(r"(?<![a-z])(?:unit[sé]?|unidad)(?![a-z])|单位|وحدة", re.IGNORECASE)
@@ -61,16 +65,38 @@ _DASH: Final = re.compile(r"(?<=\d{4}) - (?=\d\d?:\d\d)")
 """Between a date and its hour."""
 _WITH_DECIMALS: Final = ("sugar", "weight", "temperature")
 _OF_WORDS: Final = re.compile("not[ea]|comment|remar|memo|备注|ملاحظ", re.IGNORECASE)
+_HARMLESS: Final = re.compile(
+    "device|model|serial|source|^id$|[ _]id$|uuid|irregular|movement|cuff|posit|posture|^arm$|"
+    "truread|^mode$|measurement mode|categor|classif|level|colou?r|medic|insulin|drug|^tags?$|"
+    "symptom|mood|weekday|^day$|设备|型号|来源|用药|星期",
+    re.IGNORECASE,
+)
+"""Columns whose words, like those of a note, are about something else than the numbers."""
+_FIGURE: Final = re.compile(r"[-–\d.,]*\s?(?:%|kg|lbs?|kcal|cm|g|mmhg)?|true|false|yes|no|是|否")
+"""Another measurement of the same meter, or a flag."""
+_CHANGING: Final = re.compile(
+    "control|(?<![a-z])qc(?![a-z])|质控|valid|error|delet|exclu|guest|member|profile|user|zone|"
+    "offset|utc|gmt|^(?:hours?|minutes?)$",
+    re.IGNORECASE,
+)
+"""Columns in which even a number or a flag says whose, of when or how good a reading is."""
+_A_ZONE: Final = re.compile(r"(?i:utc|gmt)|^[-+]\d|^[A-Z]{2,3}T$")
+_CLEAR_ZONE: Final = re.compile(
+    r"z|utc|gmt|(utc|gmt)? ?[-+]((0?\d|1[0-4])(:[0-5]\d)?|(0\d|1[0-4])(00|30|45))", re.IGNORECASE
+)
+"""Not ``480``, whose sign programs disagree on, nor ``CST``, which is several."""
+_PULSE_PRESSURE: Final = re.compile("pulse[ _]pressure", re.IGNORECASE)
+_BARE_UNITS: Final = "mmol/l|mg/dl|mmhg|kg|lbs?|bpm"
 _NOTHING: Final = ("", "null", "n/a", "nan")
 _HEADS: Final = {
     name: re.compile(
         rf'(?:^|(?<=[,;\t"\ufeff])) ?(?:{called}) ?'
-        r'(?:[(\[（]([^,;\t"\n)\]）]{1,12})[)\]）])? ?(?=[,;\t"\r\n])',
+        rf'(?:[(\[（]([^,;\t"\n)\]）]{{1,20}})[)\]）]|_?({_BARE_UNITS}))? ?(?=[,;\t"\r\n])',
         re.IGNORECASE | re.MULTILINE,
     )
     for name, called in (_CALLED | _ABOUT).items()
 }
-"""A column's name, and the unit in brackets behind it."""
+"""A column's name, and the unit behind it."""
 
 
 def read_device_file(text: str) -> Table:
@@ -82,7 +108,8 @@ def read_device_file(text: str) -> Table:
     for name, pattern in _HEADS.items():
         if found := pattern.search(lines[at]):
             lines[at] = lines[at][: found.start()] + name + lines[at][found.end() :]
-            units[name] = found[1] or ""
+            units[name] = found[1] or found[2] or ""
+    lines[at] = _PULSE_PRESSURE.sub("PP", lines[at])  # no slip for "pulse"
     text = "".join(lines) + text[HEAD_CHARS:]
     text = _DASH.sub(" ", text)
     columns = (*SHEET.columns, *(name for name in _ABOUT if name in units))
@@ -97,7 +124,9 @@ def read_device_file(text: str) -> Table:
             say("table: more than {0} lines", LINES_MAX), hint="export a shorter time"
         )
     _refuse_split_numbers(text.splitlines(), at)
+    _refuse_unknown_words(table)
     for where, row in table.rows:
+        row["zone"] = _zone(row.get("zone", ""), units, where)
         if any(len(cell) > CELL_MAX for cell in row.values()):
             raise ConfigError(say("{0}: a cell is too long for a reading", where))
         kind = row.get("type", "").strip("-– ")
@@ -138,10 +167,42 @@ def _refuse_strangers(table: Table, lines: Sequence[str], head: int) -> None:
             )
 
 
+def _refuse_unknown_words(table: Table) -> None:
+    """Columns that are not read, and may change what the others mean."""
+    for at, name in enumerate(table.left_out.columns):
+        is_changing = bool(_CHANGING.search(name))
+        if not is_changing and (_OF_WORDS.search(name) or _HARMLESS.search(name)):
+            continue
+        for (where, _), cells in zip(table.rows, table.unread, strict=True):
+            cell = cells[at].casefold()[:CELL_MAX]
+            if cell.strip("-– ") in _NOTHING:
+                continue
+            if is_changing:
+                is_known = cell in ("0", "false", "no") and not re.match("(?i)(is.?)?valid", name)
+            else:
+                is_known = bool(_FIGURE.fullmatch(cell) or _TYPES.fullmatch(cell))
+            if not is_known:
+                raise ConfigError(
+                    say("{0}: the column {1} is not understood", where, repr(name)),
+                    hint="if it changes nothing about the readings, delete it in a copy",
+                )
+
+
+def _zone(cell: str, units: Mapping[str, str], where: str) -> str:
+    """A line's time zone as ``zone_s`` reads it, or that in a column's name; else empty."""
+    named = (units.get(each, "") for each in ("time", "date"))
+    zone = cell or next((e for e in named if _A_ZONE.search(e)), "")
+    if zone and not _CLEAR_ZONE.fullmatch(zone):
+        raise ConfigError(say("{0}: which time zone is this?", where), hint="write it as +06:30")
+    return zone
+
+
 def _refuse_split_numbers(lines: Sequence[str], head: int) -> None:
     """``3,9`` between commas is 3, and its 9 would vanish in a column that is not read."""
-    rows = [next(csv.reader([e[:HEAD_CHARS].replace("\0", "")]), []) for e in lines[head:]]
-    names = [each.strip() for each in rows[0]]
+    # The mark keeps the empty cells at the end of a line, which show that it has one too many.
+    marked = "\n".join(f"{each[:HEAD_CHARS]},end".replace("\0", "") for each in lines[head:])
+    rows = [cells[:-1] for _, cells in lines_of(marked, ",", singly=True)]
+    names = rows[0]
     for at, (name, beside) in enumerate(pairwise(names)):
         if name not in _WITH_DECIMALS or beside in SHEET.columns:
             continue

@@ -10,7 +10,7 @@ from typing import Any, Final, TypeAlias
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.monitoring.resources import NAMES, SYSTEM, Measure
+from p2pmed.medical.care.monitoring.resources import NAMES, SYSTEM, Measure, rounded
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE
 from p2pmed.medical.care.visits.facts import SAME, is_from_home
 from p2pmed.medical.care.visits.numbers import METER_WORDS, shown
@@ -49,6 +49,12 @@ class Taken(Discreet, kw_only=True, tag=1):
     doubted: bool
     device: str
     mine: bool
+
+    @property
+    def identity(self) -> tuple[object, ...]:
+        """What it has in common with its copy; a time that cannot be stands with the device."""
+        when = self.device if self.device.endswith("?)") else (self.day, self.at)
+        return self.measure, when, self.text
 
 
 class Dealt(Discreet, tag=2):
@@ -191,4 +197,4 @@ def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
     least, _, _, most = usual().limits(name, None)
     if _inner(quantity, "comparator") or not least <= value <= most:
         return None, quantity_text(quantity)
-    return value, shown(value)
+    return value, shown(rounded(name, value))

@@ -30,7 +30,7 @@ from p2pmed.medical.care.monitoring.facts import (
 )
 from p2pmed.medical.care.monitoring.resources import Measure
 from p2pmed.medical.care.monitoring.thresholds import THRESHOLDS, Threshold, Urgency
-from p2pmed.medical.care.visits.danger import ADULT_MONTHS, find_danger
+from p2pmed.medical.care.visits.danger import ADULT_MONTHS, BABY_MONTHS, find_danger
 from p2pmed.medical.care.visits.numbers import Reading
 from p2pmed.medical.care.visits.units import in_our_unit
 from p2pmed.medical.care.visits.usual import Level, usual
@@ -79,10 +79,22 @@ class History:
         self._dealt = {name for each in every if isinstance(each, Dealt) for name in each.records}
         self.died = any(each.died for each in born)
         self.plans = [each for each in every if isinstance(each, Plan)]
-        self.readings = sorted(
-            (each for each in every if isinstance(each, Taken)),
-            key=lambda each: (each.day, each.at, each.record),
-        )
+        self.readings = self._once(each for each in every if isinstance(each, Taken))
+
+    def _once(self, readings: Iterable[Taken]) -> list[Taken]:
+        """The oldest first. Copies count once, by whichever way, place or registration they came.
+
+        Equal values without an hour may be two readings.
+        """
+        found: dict[object, Taken] = {}
+        for each in sorted(readings, key=lambda each: (each.day, each.at, each.record)):
+            key = (each.identity, each.doubted, b"" if each.at else each.record)
+            first = found.setdefault(key, each)
+            if self.is_dealt_with(each):
+                self._dealt.add(first.record[:8].hex())
+            if each.mine and not first.mine:
+                found[key] = replace(first, mine=True)
+        return list(found.values())
 
     def age(self, day: int) -> Age:
         """On a day."""
@@ -131,6 +143,11 @@ class History:
             _may_be_low_sugar(reading) or _is_off_the_scale(reading)
         )
         return may_be_grave or any(self._single(reading))
+
+    def is_frail(self, day: int) -> bool:
+        """Whether the patient is pregnant, has just given birth, or is a young baby."""
+        age = self.age(day)
+        return self._holds("pregnant", day) or (age.is_known and age.may_be(0, BABY_MONTHS))
 
     def _holds(self, who: str, day: int) -> bool:
         on, age = EPOCH + timedelta(days=day), self.age(day)
@@ -276,6 +293,7 @@ def _summary(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 HOME: Final = View(
     name="home",
+    version=2,
     tables={"home_fact": "fact BLOB", "home_listed": "day INT"},
     record=_facts,
     summary=_summary,

@@ -15,9 +15,9 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring.answers import ReadingsSaved
 from p2pmed.medical.care.monitoring.device_files import CHARS_MAX
 from p2pmed.medical.care.monitoring.judging import History
-from p2pmed.medical.care.monitoring.resources import Done, Measure
+from p2pmed.medical.care.monitoring.resources import Done, Measure, rounded
 from p2pmed.medical.care.monitoring.thresholds import UNCONFIRMED
-from p2pmed.medical.care.monitoring.words import MAY_NOT_FIT
+from p2pmed.medical.care.monitoring.words import MAY_NOT_FIT, UNCHECKED
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.web.pages.charts import Chart, chart
 from p2pmed.web.pages.site import Site
@@ -101,7 +101,7 @@ def _charts(history: History) -> Iterator[Chart]:
                     moment += 1
                 days[moment] = day_text(each.day)
                 values[moment] = {
-                    int(name == "lower"): (f"{value.normalize():f}", float(value))
+                    int(name == "lower"): (f"{rounded(name, value).normalize():f}", float(value))
                     for name, value in each.values.items()
                 }
         if len(values) > 1:
@@ -126,6 +126,7 @@ async def _page(
         handle=site.handles.handle,
         typed=typed,
         unconfirmed=UNCONFIRMED,
+        unchecked=UNCHECKED,
         may_not_fit=MAY_NOT_FIT,
         **{"fault": None, "saved": None} | told,
     )

@@ -9,9 +9,10 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.functions.typed_numbers import measured
 from p2pmed.medical.care.visits.numbers import Question, Reading, read_numbers, shown
 from p2pmed.medical.care.visits.resources import About, numbers
-from p2pmed.medical.care.visits.units import in_our_unit
+from p2pmed.medical.care.visits.units import OURS, in_our_unit
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.typed_fields import fhir_json, reference
@@ -70,6 +71,22 @@ DONE_WORDS: Final = {
 }
 
 
+def rounded(name: str, value: Decimal) -> Decimal:
+    """Without the digits that a program's arithmetic adds: two decimals, a baby's weight three."""
+    return round(value, 3 if name == "weight" and value < 10 else 2)
+
+
+def _converted(name: str, text: str) -> Decimal | None:
+    """What ``text`` is in our unit and with few decimals; ``None`` if it is so already."""
+    if (value := in_our_unit(name, text)) is not None:
+        return round(value, 2 if name == "weight" else 1)
+    meanings, unit = measured(text)
+    is_plain = len(meanings) == 1 and abs(meanings[0]) < 1_000
+    if is_plain and unit.casefold() in ("", *OURS[name]):
+        return short if (short := rounded(name, meanings[0])) != meanings[0] else None
+    return None
+
+
 def read_typed(
     typed: Mapping[str, str], age: Age, *, sure: bool = False, doubted: bool = False
 ) -> list[Reading]:
@@ -78,9 +95,9 @@ def read_typed(
     ``doubted``: none of them counts as confirmed.
     """
     converted = {
-        name: shown(round(value, 2 if name == "weight" else 1))
+        name: shown(value)
         for name, text in typed.items()
-        if (value := in_our_unit(name, text)) is not None
+        if (value := _converted(name, text)) is not None
     }
     found = []
     for each in read_numbers({**typed, **converted}, months=age, last={}, sure=sure):
@@ -95,7 +112,7 @@ def read_typed(
 
 def observations(about: About, readings: Sequence[Reading], device: str) -> Iterator[bytes]:
     """The Observations of a visit, with the patient as their performer."""
-    converted = {e.name: e.typed for e in readings if in_our_unit(e.name, e.typed) is not None}
+    converted = {e.name: e.typed for e in readings if _converted(e.name, e.typed) is not None}
     for names, raw in numbers(about, readings):
         notes = [{"text": f"typed: {converted[name]}"} for name in names if name in converted]
         yield fhir_json(

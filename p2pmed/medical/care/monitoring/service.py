@@ -6,6 +6,7 @@ No reading is dropped: one that cannot be true is kept as it came, and raises an
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
@@ -13,11 +14,13 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, Patient, Record, When
-from p2pmed.functions.finding import day_text, moment_ms
+from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
+from p2pmed.functions.typed_dates import read_stamp, zone_s
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring import resources as fhir
 from p2pmed.medical.care.monitoring import words
-from p2pmed.medical.care.monitoring.advice import advice_for
+from p2pmed.medical.care.monitoring.advice import advice_for, unchecked
 from p2pmed.medical.care.monitoring.answers import (
     Advice,
     DueReading,
@@ -41,6 +44,8 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, Moment, replace
 
@@ -110,28 +115,47 @@ class Monitoring:
         """Record the readings in a meter's file; those that are there already count once."""
         found, lines = await self._node.desk.by_size(len(table), read_device_file, table), []
         for where, row in found.rows:
-            when = f"{row['date']} {row['time']}".strip()
-            if not row["date"]:
-                raise ConfigError(say("{0}: not a date", where))
-            at_ms = moment_ms(self._node.desk.days, when, where)
-            lines.append(Line({name: row[name] for name in NAMES}, at_ms))
-        saved = await self.save(Together(self._node, patient), patient, lines, device)
+            lines.append(Line({name: row[name] for name in NAMES}, self._when(row, where)))
+        written = Together(self._node, patient)
+        saved = await self.save(written, patient, lines, device, is_file=True)
         return replace(saved, left_out=found.left_out)
 
+    def _when(self, row: Mapping[str, str], where: str) -> int:
+        """A line's time. No part of its date is made up, and its zone counts."""
+        days, when = self._node.desk.days, f"{row['date']} {row['time']}".strip()
+        stamp = read_stamp(when)
+        if not row["date"] or (stamp is not None and not stamp.date):
+            raise ConfigError(say("{0}: not a date", where))
+        if stamp is None:
+            at_ms = moment_ms(days, when, where)
+            return at_ms if ":" in when else days.begins_ms(calendar_day(days, when, where))
+        zone = zone_s(row["zone"]) if stamp.zone_s is None else stamp.zone_s
+        if zone is None:
+            return moment_ms(days, when, where)
+        return calendar_day(days, stamp.date, where) * DAY_MS + (stamp.second - zone) * 1_000
+
     async def save(
-        self, written: Together, patient: bytes, lines: Sequence[Line], device: str
+        self,
+        written: Together,
+        patient: bytes,
+        lines: Sequence[Line],
+        device: str,
+        *,
+        is_file: bool = False,
     ) -> ReadingsSaved:
         """Write readings together with what ``written`` has already: all or nothing."""
         async with self._writing:  # the same file twice at once
             person, history = await self._living(patient), await self._history(patient)
-            there = {_identity(each): each.record for each in history.readings}
+            is_timed = any(each.at_ms is not None for each in lines)
+            gone = await self._gone(patient) if is_timed and (is_file or device) else []
+            there = {each.identity: each.record for each in (*gone, *history.readings)}
             new, known = list[Taken](), list[bytes]()
             for number, line in enumerate(lines, 1):
                 for raw, taken in self._observations(patient, line, history, device):
-                    if line.at_ms is not None and _identity(taken) in there:
-                        known.append(there[_identity(taken)])
+                    if line.at_ms is not None and taken.identity in there:
+                        known.append(there[taken.identity])
                         continue
-                    there[_identity(taken)] = b""
+                    there[taken.identity] = b""
                     new.append(taken)
                     written.add(raw)
                 if number % AT_ONCE == 0:
@@ -147,11 +171,31 @@ class Monitoring:
             alarms=_alarms(person, await self._history(patient)),
         )
 
-    async def would_alarm(self, patient: bytes, lines: Sequence[Line]) -> bool:
-        """Whether one of these would cross a threshold if it were true; nothing is written."""
-        history = await self._history(patient)
-        made = (each for line in lines for each in self._observations(patient, line, history, ""))
-        return any(history.is_alarming(taken) for _, taken in made)
+    async def _gone(self, patient: bytes) -> list[Taken]:
+        """Readings that were corrected or retracted: a meter keeps them, and sends them again."""
+        node, state = self._node, self._node.state()
+        rows = ((each, record_row(state, each)) for each in node.timelines.names(patient))
+        ids = {each for each, row in rows if row and (row.retracted or rivals_of(state, each))}
+        items = await node.timelines.of(patient, person=True, only=ids) if ids else []
+        facts = (
+            fact
+            for e in items
+            if e.kind == "Observation" and e.resource
+            for fact in facts_of(e.id, parse(e.resource, "x"), written_ms=e.recorded_ms, mine=True)
+        )
+        return [each for each in facts if isinstance(each, Taken)]
+
+    async def foresee(self, patient: bytes | None, lines: Sequence[Line]) -> tuple[bool, bool]:
+        """Whether a line would cross a threshold if true, and whether the patient is frail.
+
+        Nothing is written. Without a patient, or a record that opens, the lines may be anybody's.
+        """
+        history = History(())
+        with contextlib.suppress(Denied):
+            history = await self._history(patient) if patient else history
+        made = (each for line in lines for each in self._observations(bytes(16), line, history, ""))
+        would_alarm = any(history.is_alarming(taken) for _, taken in made)
+        return would_alarm, history.is_frail(self._node.desk.days.this_day())
 
     def _observations(
         self, patient: bytes, line: Line, history: History, device: str, *, sure: bool = False
@@ -173,15 +217,22 @@ class Monitoring:
     async def correct(self, reading: Record, value: Typed) -> ReadingsSaved:
         """Replace or confirm a reading, after asking the patient."""
         patient, history = await self._of_reading(reading)
-        old = next((each for each in history.readings if each.record == reading), None)
-        if old is None or not value.strip():
+        # A device may put a pressure and its pulse into one record: the other one is kept.
+        parts = [each for each in history.readings if each.record == reading]
+        if not parts or not value.strip():
             raise ConfigError("there is no reading in it", hint="`p2pmed monitoring show`")
-        line = Line({old.measure.first: value}, old.at or self._node.desk.days.begins_ms(old.day))
+        is_pair = bool(re.search(r"\d ?/ ?\d", value))
+        old = min(parts, key=lambda e: ((e.measure is Measure.PRESSURE) != is_pair, not e.doubted))
+        at_ms = old.at or self._node.desk.days.begins_ms(old.day)
+        line = Line({old.measure.first: value}, at_ms)
         [(raw, taken)] = self._observations(patient, line, history, old.device, sure=True)
         if taken.doubted:
             raise ConfigError(_question(taken, history) or "a number is needed")
         written = Together(self._node, patient)
         written.add(raw, instead=reading, reason="asked-again")
+        others = Line({each.measure.first: each.text for each in parts if each is not old}, at_ms)
+        for raw, _ in self._observations(patient, others, history, old.device):
+            written.add(raw, about=reading)
         receipt = (await written.write())[-1]
         alarms = _alarms(await self._person(patient), await self._history(patient))
         return ReadingsSaved(receipt=receipt, saved=1, doubted=0, known=0, alarms=alarms)
@@ -308,8 +359,9 @@ class Monitoring:
     def advice_of(self, opened: Opened, history: History) -> Advice:
         """The advice for a record that is open already."""
         alarmed = any(e.topic and e.urgency is not Urgency.SOON for e in history.alarms())
-        lines = advice_for(self._node.charts.of(opened), alarmed=alarmed)
-        return Advice(lines=tuple(lines), closed=opened.closed)
+        chart = self._node.charts.of(opened)
+        lines = tuple(advice_for(chart, alarmed=alarmed))
+        return Advice(lines=lines, closed=opened.closed, unchecked=unchecked(chart))
 
     def history_of(self, opened: Opened) -> History:
         """The readings of a record that is open already, and what they are judged by."""
@@ -369,12 +421,6 @@ class Monitoring:
         """As FHIR writes it; a day that came without an hour stays a day."""
         days, text = self._node.desk.days, local_time(at_ms)
         return text[:10] if at_ms == days.begins_ms(days.begun(at_ms)) else text
-
-
-def _identity(reading: Taken) -> tuple[object, ...]:
-    """What a reading has in common with its copy; a time that cannot be stands with the device."""
-    when = reading.device if reading.device.endswith("?)") else (reading.day, reading.at)
-    return reading.measure, when, reading.text
 
 
 def _reading(each: Taken) -> HomeReading:

@@ -12,6 +12,7 @@ from p2pmed.sentences import joined, say
 Answer = Mapping[str, Any]
 URGENCY: Final = {"now": say("Now"), "today": say("Today"), "soon": say("Soon")}
 MAY_NOT_FIT: Final = say("Some entries are closed here, so this advice may not fit.")
+UNCHECKED: Final = say("This advice was not checked against")
 LISTED: Final = 30
 
 
@@ -61,6 +62,8 @@ def advice(answer: Answer) -> list[str]:
         say("{0}: {1} ({2})", say(each["topic"]), say(each["text"]), say(each["source"]))
         for each in answer["lines"]
     ]
+    if answer.get("unchecked"):
+        lines.append(say("{0}: {1}", UNCHECKED, ", ".join(answer["unchecked"])))
     return [*lines, *([MAY_NOT_FIT] if answer["closed"] else []), UNCONFIRMED]
 
 

@@ -40,6 +40,8 @@ WITHOUT_CLOSED: Final = say(
     "Entries of the closed categories, if there are any, are not in this copy."
 )
 """In every such copy, so that it tells nothing."""
+ASK_FIRST: Final = say("If you have an illness, ask your clinician whether this advice fits you.")
+"""In every copy too: the advice knows only some illnesses."""
 
 
 class TakeHome:
@@ -109,7 +111,7 @@ class TakeHome:
                 (say(each.section.title), lines or [say("nothing in the records at hand")])
             )
         delicate = tuple(str(line) for _, lines in headings for line in lines if hints_at(line))
-        headings.append((say("Advice"), advice_lines(_plain(advice))))
+        headings.append((say("Advice"), [*advice_lines(_plain(advice)), ASK_FIRST]))
         remarks = notes({"closed": printed.summary.closed}) + [WITHOUT_CLOSED] * (not with_closed)
         sheet = Sheet(
             person=printed.person,

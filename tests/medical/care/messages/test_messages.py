@@ -11,10 +11,11 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical import Correction, ShredReason
+from p2pmed.medical.care.messages.danger_words import names_danger
 from p2pmed.medical.care.messages.rows import OUT
 from p2pmed.medical.care.messages.spool import FOLDERS, Spool
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
-from p2pmed.medical.care.messages.understanding import dialled, is_same_number, understand
+from p2pmed.medical.care.messages.understanding import dialled, distinct, is_same_number, understand
 from p2pmed.medical.care.monitoring.resources import Measure
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.clinic_time import local_time
@@ -81,7 +82,26 @@ def leave(spool, to="sent"):
         ("bp 150/95 bp 140/90", {"upper": "150/95"}, False),
         ("bp 150/95/80", {"upper": "150/95"}, False),
         ("sugar 2h 15.5", {"sugar": "15.5"}, False),
-        ("sugar 2 hours after food 15.5", {}, False),
+        ("sugar 2 hours after food 15.5", {"sugar": "15.5"}, False),
+        ("Fasting sugar 6.1", {"sugar": "6.1"}, True),
+        ("sugar (fasting) 6.1", {"sugar": "6.1"}, True),
+        ("FBS 110 mg/dl", {"sugar": "110 mg/dl"}, True),
+        ("我的空腹血糖是6.1", {"sugar": "6.1"}, True),
+        ("BP 150/95 P 72", {"upper": "150/95", "pulse": "72"}, True),
+        ("150/95, PR 72", {"upper": "150/95", "pulse": "72"}, True),
+        ("SYS 150 DIA 95 PUL 72", {"upper": "150/95", "pulse": "72"}, True),
+        ("Hello, my BP is 150/95 today. Thanks!", {"upper": "150/95"}, True),
+        ("T 38.5 O2 93", {"temperature": "38.5", "oxygen": "93"}, True),
+        ("Ma bp 190/120", {"upper": "190/120"}, False),
+        ("sugar 5.5 before food 14.2", {"sugar": "5.5"}, False),
+        ("bp 150 now 95", {"upper": "150/95"}, False),
+        ("sugar 6.1 yesterday", {"sugar": "6.1"}, False),
+        ("is my sugar 6.1?", {"sugar": "6.1"}, False),
+        ("sugar very low 2.1", {"sugar": "2.1"}, False),
+        ("sugar high for 2 days", {}, False),
+        ("??185??115", {"upper": "185/115"}, False),
+        ("P 72", {}, False),
+        ("o2 2", {}, False),
         ("sugar 18:30 5.5", {"sugar": "5.5"}, False),
         ("sugar 7.30am: 12", {"sugar": "12"}, False),
         ("血糖2小时15.5", {"sugar": "15.5"}, False),
@@ -127,6 +147,7 @@ def test_numbers_are_the_same_with_and_without_the_countrys_code():
     assert is_same_number(dialled("09 555-0119 22"), "+959555011922")
     assert not is_same_number("+869555011922", "+959555011922")
     assert not is_same_number("5550119", "0945550119")
+    assert distinct(["09 555-0119 22", "+959555011922", "MPT"]) == ["+959555011922"]
     assert dialled("MPT") == dialled("106") == ""
 
 
@@ -370,3 +391,42 @@ async def test_a_message_that_waits_past_the_hours_does_not_leave_at_night(
     await texts.receive()
     assert leave(spool) == []
     assert [each.why for each in (await texts.due()).people] == ["failed"]
+
+
+def test_words_of_danger_are_found_in_each_language():
+    """A fever counts for a baby and in pregnancy."""
+    grave = (
+        "Chest pain!|I can’t breathe|我胸口疼|عندي نزيف|သတိလစ်နေတယ်|il s'est évanoui|no puedo respirar"
+    )
+    assert all(names_danger(each, frail=False) for each in (*grave.split("|"), "baby has fever"))
+    calm = ("What are the benefits?", "blood test tomorrow?", "fever")
+    assert not any(names_danger(each, frail=False) for each in calm)
+    assert names_danger("fever", frail=True)
+
+
+async def test_what_may_be_urgent_is_marked_whoever_sent_it(clinic, tmp_path):
+    """From a known, a shared or an unknown number; and "fasting" stays in the record."""
+    node = clinic.node
+    spool = await with_modem(node, tmp_path / "spool")
+    mei = await person(node, phone=NUMBER)
+    for name in ("Li", "Son"):
+        await person(node, name, phone="0005550120")
+    for text in ("hello", "sugar 2.1"):
+        comes(spool, text, sender="0005550120")
+    comes(spool, "she is unconscious", sender="0005550121")
+    comes(spool, "Emergency credit!", sender="MPT")
+    waiting = (await node.messages.unsorted()).messages
+    assert [each.urgent for each in waiting] == [True, True, False, False]
+    assert {each.text for each in waiting[:2]} == {"sugar 2.1", "she is unconscious"}
+    for path in ("/today", "/messages"):
+        assert "may be urgent" in await clinic.get(path)
+    for each in waiting[:2]:
+        await node.messages.sort(each.message.hex(), drop=True)
+    assert node.messages.status().urgent == 0
+    for text in ("thanks", "chest pain", "baby temp 38.2", "Fasting sugar 6.1"):
+        comes(spool, text)
+    await node.messages.receive()
+    asked = {each.text: each.level for each in (await node.visits.today()).asked}
+    assert asked == {"thanks": "", "chest pain": "first", "baby temp 38.2": "first"}
+    assert [each.text for each in (await node.monitoring.show(mei)).readings] == ["6.1 mmol/L"]
+    assert any(b"Fasting" in each.resource for each in await node.timelines.of(mei))

@@ -10,7 +10,7 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical import Correction, Demographics, PatientName
-from p2pmed.medical.care.monitoring.advice import advice_for
+from p2pmed.medical.care.monitoring.advice import advice_for, unchecked
 from p2pmed.medical.care.monitoring.device_files import read_device_file
 from p2pmed.medical.care.monitoring.facts import Born, Dealt, Diagnosed, Plan, Taken, facts_of
 from p2pmed.medical.care.monitoring.judging import History, median_text
@@ -19,6 +19,7 @@ from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import Age, chart_of
 from p2pmed.medical.record.typed_fields import DIED
+from p2pmed.values import replace
 
 DAY = 20_800
 ADULT = Born(birth_date="1960-01-01", gender="female", died=False)
@@ -207,6 +208,8 @@ def test_a_meters_file_is_read_by_its_own_names_and_units():
         ("weight,units", "9,st", {"weight": "9 st"}),
         ("glucose (mmol/L),unit", "25,mg/dL", {"sugar": "25 mmol/L mg/dL"}),
         ("Systole,heart_rate,bodyweight,User", "null,70,72.0,1", {"pulse": "70", "weight": "72.0"}),
+        ("Glucose mg/dL,meal,Device", "99,Before meal,Meter 3", {"sugar": "99 mg/dL"}),
+        ("sys,Pulse pressure,fat,Irregular heartbeat", "150,55,20%,Detected", {"upper": "150"}),
         ("glucose,Insulin (units),source", "5,8,user", {"sugar": "5"}),
     ],
 )
@@ -225,6 +228,12 @@ def test_a_unit_in_its_own_column_belongs_to_its_number(head, line, read):
         ("date,type,glucose\n2026-03-31,Fasting,5\n2026-03-31,Ketone,0.6\n", "line 3: .*Ketone"),
         ("date,time,period,sys\n2026-03-31,7:30,PM,140\n", "AM or PM"),
         ("date,glucose,meal\n2026-03-31,5,1\n2026-03-31,3,9,\n", "line 3: a comma"),
+        ("date,sugar,test\n2026-03-31,5,\n2026-03-31,0.6,Ketone\n", "line 3: the column 'test'"),
+        ("date,sugar,in\n2026-03-31,25,mg/dL\n", "the column 'in'"),
+        ("date,sys,who\n2026-03-31,190,wife\n", "the column 'who'"),
+        ("date,sugar,QC\n2026-03-31,5.0,0\n2026-03-31,2.4,1\n", "line 3: the column 'QC'"),
+        ("date,sys,Valid\n2026-03-31,190,false\n", "the column 'Valid'"),
+        ("date,sys,timezone\n2026-03-31 08:00,190,CST\n", "time zone"),
         ("date,temp,note\n2026-03-31,39,8\n", "line 2: a comma"),
     ],
 )
@@ -394,3 +403,71 @@ async def test_a_pregnancy_lowers_the_threshold_of_fever_and_insulin_adds_a_warn
     assert not (await node.monitoring.record(mei, temperature="38.2")).alarms
     await node.visits.record(mei, last_period=today - 150)
     assert [each.urgency for each in (await node.monitoring.alarms()).alarms] == ["today"]
+
+
+def test_copies_of_a_reading_count_once_and_are_closed_together():
+    """As from a gateway that sends again, or under two registrations; not without an hour."""
+    [day_only] = taken("sugar", "2.5")
+    one = replace(day_only, at=DAY * 86_400_000 + 1)
+    copy = replace(one, record=b"c" * 32)
+    assert len(History([one, copy]).readings) == 1
+    assert not History([one, copy, Dealt((copy.record[:8].hex(),))]).alarms()
+    assert len(History([day_only, replace(copy, at=0)]).readings) == 2
+
+
+def test_long_decimals_are_rounded_and_a_babys_grams_are_not():
+    """What was typed stays in a note."""
+    texts = [each.text for each in taken("weight", "69,61451247", "3.255", "70.10000001 kg")]
+    assert texts == ["69.61 kg", "3.255 kg", "70.1 kg"]
+    about = About(patient=bytes(16), visit="", at=day_text(DAY))
+    [raw] = observations(about, read_typed({"sugar": "5.5507"}, Age()), "")
+    assert b"5.55," in raw
+    assert b"typed: 5.5507" in raw
+
+
+def test_advice_names_the_illnesses_that_it_does_not_know():
+    """Unknown is not harmless."""
+    ill = [(text.encode(), condition(text)) for text in ("Gout", "Diabetes")]
+    assert unchecked(chart_of({"birthDate": "1960"}, ill, date(2026, 12, 20))) == ("Gout",)
+
+
+async def test_a_file_keeps_its_zone_and_brings_back_nothing_that_was_put_right(opened_at):
+    """A person may still type a retracted reading again."""
+    node = await opened_at("clinic")
+    mei, watch, day = await person(node), node.monitoring, node.desk.days.this_day() - 3
+    lines = f"{day_text(day)},08:07,210,120\n{day_text(day)},09:00,1300,80\n"
+    table = f"date,Time (UTC+8),sys,dia\n{lines}"
+    await watch.upload(mei, table)
+    slip, other = (await watch.show(mei)).readings
+    assert other.at == day * 86_400_000 + 7 * 60_000
+    await watch.correct(slip.record, "130/80")
+    await node.patients.retract(other.record, reason="wrong-patient")
+    again = await watch.upload(mei, table)
+    assert (again.saved, again.known, again.alarms) == (0, 2, ())
+    assert (await watch.record(mei, pressure="210/120", at=other.at)).saved == 1
+    for when in ("08:00", "2026-03"):
+        with pytest.raises(ConfigError, match="date"):
+            await watch.upload(mei, f"date,sugar\n{when},5\n")
+
+
+async def test_correcting_one_number_of_a_devices_record_keeps_the_other(opened_at):
+    """Its values are shown rounded, too."""
+    node = await opened_at("clinic")
+    mei = await person(node)
+    values = {"8480-6": (150, "mm[Hg]"), "8462-4": (95.000001, "mm[Hg]"), "8867-4": (720, "/min")}
+    sent = {
+        "resourceType": "Observation",
+        "status": "final",
+        "category": [{"coding": [{"code": "phd"}]}],
+        "code": {"text": "Blood pressure"},
+        "effectiveDateTime": day_text(node.desk.days.this_day()),
+        "component": [
+            {"code": {"coding": [{"code": code}]}, "valueQuantity": {"value": n, "code": unit}}
+            for code, (n, unit) in values.items()
+        ],
+    }
+    await node.patients.add(json.dumps(sent).encode(), patient=mei)
+    [alarm] = (await node.monitoring.alarms()).alarms
+    await node.monitoring.correct(alarm.reading.record, "72")
+    readings = (await node.monitoring.show(mei)).readings
+    assert {each.text.split()[0] for each in readings} == {"150/95", "72"}
