@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.node.core.attaching import WANTED
+from p2pmed.storage.reader import Reader
 from p2pmed.storage.shelf import FOLDER, Shelf, held_in
 from p2pmed.sync.attachments.neighbours import HELD
 from p2pmed.values import Value
@@ -52,7 +53,9 @@ class Choice(Value):
 
 def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
     """What only the ``home`` has, by its ``database``. Raises ``OSError`` or ``sqlite3.Error``."""
-    told, elsewhere = _names(database, WANTED), _names(database, HELD)
+    database.execute("BEGIN")
+    rows = Reader(database)
+    told, elsewhere = _names(rows, WANTED), _names(rows, HELD)
     held = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
     here = {name: size for name, size in held.items() if name in told - elsewhere}
     return Choice(here=here, elsewhere=len(told & elsewhere))
@@ -100,10 +103,7 @@ def put_files(source: sqlite3.Connection, home: Path) -> int:
     return whole
 
 
-def _names(database: sqlite3.Connection, prefix: bytes) -> set[bytes]:
+def _names(rows: Reader, prefix: bytes) -> set[bytes]:
     """Names of files that rows under ``prefix`` end with."""
-    rows = database.execute(
-        "SELECT DISTINCT substr(key, ?) FROM kv WHERE space = ? AND key >= ? AND key < ?",
-        (-HASH_BYTES, int(Space.LOCAL), prefix, prefix + b"\xff" * 65),
-    )
-    return {name for (name,) in rows}
+    found = rows.scan_unchecked(Space.LOCAL, prefix, prefix + b"\xff" * 65, limit=1 << 40)
+    return {key[-HASH_BYTES:] for key, _, _ in found}

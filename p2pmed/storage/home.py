@@ -36,7 +36,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from p2pmed.errors import ConfigError, DecodeError, DiskFull, InUse, P2pmedError, StorageError
-from p2pmed.storage.connections import Reader, open_reader
+from p2pmed.storage.connections import open_reader
 from p2pmed.storage.disks import must_keep_a_home
 from p2pmed.storage.files import (
     GATEWAY,
@@ -48,6 +48,7 @@ from p2pmed.storage.files import (
 )
 from p2pmed.storage.mark import Mark, Traces, drop_other_marks, look_at, make_mark
 from p2pmed.storage.memory import MemoryDisk
+from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import storage_error
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.wire import codec
@@ -397,6 +398,10 @@ def read_disk(path: Path) -> Iterator[Disk]:
     except sqlite3.Error as error:
         raise storage_error(error, "opening the database") from error
     with closing(connection):
-        connection.execute("BEGIN")
-        made = connection.execute("SELECT 1 FROM sqlite_schema WHERE name = 'kv'").fetchone()
-        yield ReadOnlyDisk(Reader(connection) if made else MemoryDisk())
+        try:
+            connection.execute("BEGIN")
+            made = connection.execute("SELECT 1 FROM sqlite_schema WHERE name = 'bulk'").fetchone()
+            rows = Reader(connection) if made else MemoryDisk()
+        except sqlite3.Error as error:
+            raise storage_error(error, "reading") from error
+        yield ReadOnlyDisk(rows)

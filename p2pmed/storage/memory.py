@@ -108,6 +108,11 @@ class SortedMap(Generic[V]):
         order = range(high - 1, low - 1, -1) if reverse else range(low, high)
         return map(self._keys.__getitem__, order)
 
+    def in_order(self) -> list[bytes]:
+        """All keys; the list is the map's own."""
+        self._settle()
+        return self._keys
+
     def _settle(self) -> None:
         if len(self._fresh) > FEW:
             self._keys += self._fresh

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from p2pmed.storage.connections import open_reader
+from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import storage_error
 from p2pmed.values import Value
 from p2pmed.world import Space
@@ -36,21 +37,10 @@ def measure(path: Path) -> Room:
     """Look at every row's length; a gigabyte takes seconds. Raises ``StorageError``."""
     try:
         with closing(open_reader(path)) as reader:
-            spaces = {}
-            for table in ("kv", "bulk"):
-                for space, rows, size in reader.execute(
-                    "SELECT space, count(*), sum(length(key) + length(value))"  # noqa: S608
-                    f" FROM {table} GROUP BY space"
-                ):
-                    spaces[Space(space)] = rows, size + ROW_BYTES * rows
-            local = {
-                start: (rows, size + ROW_BYTES * rows)
-                for start, rows, size in reader.execute(
-                    "SELECT substr(key, 1, 2), count(*), sum(length(key) + length(value))"
-                    " FROM kv WHERE space = ? GROUP BY 1",
-                    (int(Space.LOCAL),),
-                )
-            }
+            reader.execute("BEGIN")
+            rows = Reader(reader)
+            spaces = {space: sums for space in Space for sums in _sizes(rows, space, 0).values()}
+            local = _sizes(rows, Space.LOCAL, 2)
             page = reader.execute("PRAGMA page_size").fetchone()[0]
             pages = reader.execute("PRAGMA page_count").fetchone()[0]
             free = reader.execute("PRAGMA freelist_count").fetchone()[0]
@@ -60,17 +50,25 @@ def measure(path: Path) -> Room:
     return Room(spaces, local, page * pages, page * free, wal.stat().st_size if wal.exists() else 0)
 
 
+def _sizes(reader: Reader, space: Space, by: int) -> dict[bytes, tuple[int, int]]:
+    found = reader.sizes(space, b"", b"\xff" * 512, by=by)
+    return {start: (rows, size + ROW_BYTES * rows) for start, (rows, size) in found.items()}
+
+
 def sample(path: Path, space: Space, rows_max: int) -> Iterator[bytes]:
     """Values of at most ``rows_max`` rows of a bulky space, evenly from all of it."""
     try:
         with closing(open_reader(path)) as reader:
+            reader.execute("BEGIN")
+            recent = Reader(reader).recent[space].rows
             last = reader.execute("SELECT max(rowid) FROM bulk").fetchone()[0] or 0
-            step = max(1, last // rows_max)
+            step = max(1, (last + len(recent)) // rows_max)
             for at in range(1, last + 1, step):
                 row = reader.execute(
-                    "SELECT value FROM bulk WHERE rowid = ? AND space = ?", (at, int(space))
+                    "SELECT key, value FROM bulk WHERE rowid = ? AND space = ?", (at, int(space))
                 ).fetchone()
-                if row is not None:
-                    yield row[0]
+                if row is not None and row[0] not in recent:
+                    yield row[1]
+            yield from [value for value, _, _ in recent.values() if value is not None][::step]
     except sqlite3.Error as error:
         raise storage_error(error, "measuring the database") from error

@@ -3,9 +3,9 @@
 Rule: a connection is not used before ``harden`` has read back every setting that safety
 rests on; a file that is not ours, or is newer than we are, is refused and left untouched.
 
-Why two tables. Large values in a ``WITHOUT ROWID`` table fill the inner pages of its tree, and
-spill at a quarter of a page: a rowid table with a unique index is nearly three times as fast.
-For small rows one tree is faster than two.
+Why ``bulk`` stands apart. Large values in a ``WITHOUT ROWID`` table fill the inner pages of its
+tree, and spill at a quarter of a page: a rowid table with a unique index is nearly three times as
+fast. For small rows one tree is faster than two. ``journal.py`` explains ``fresh`` and ``runs``.
 
 Each row carries a CRC-32 over space, key and value, because SQLite does not notice a bit
 that flips inside a value. Rows are not compressed: signatures, hashes and sealed bodies are
@@ -25,14 +25,15 @@ from p2pmed.errors import DiskFull, StorageError
 from p2pmed.storage.files import write_refused
 from p2pmed.world import BULKY_SPACES, Space
 
-SCHEMA_VERSION: Final = 1
+SCHEMA_VERSION: Final = 2
 SCHEMA_KEY: Final = b"storage.schema"
 """META row, 4 bytes big-endian: the version again, where a copy of the rows keeps it."""
 
 APPLICATION_ID: Final = 0x70326D64
 """``p2md``, in the file's header: another program's database is refused."""
 
-PAGE_BYTES: Final = 8192
+PAGE_BYTES: Final = 4096
+"""Of a new file; one that a release before 0.3.0 made keeps its 8,192."""
 CACHE_KIB: Final = 8192
 """Page cache of each of the two connections."""
 BUSY_MS: Final = 5_000
@@ -41,7 +42,21 @@ BUSY_MS: Final = 5_000
 Migration = Callable[[sqlite3.Connection], None]
 """Brings a database from its version to the next; runs inside the one transaction."""
 
-MIGRATIONS: Final[Mapping[int, Migration]] = {}
+
+def _add_journal(connection: sqlite3.Connection) -> None:
+    """No row moves. ``kv`` is renamed, so that an older program fails and shows nothing stale."""
+    connection.execute("ALTER TABLE kv RENAME TO settled")
+    connection.execute(
+        "CREATE TABLE fresh (space INTEGER NOT NULL, key BLOB NOT NULL, value BLOB,"
+        " sum INTEGER NOT NULL)"
+    )
+    connection.execute(
+        "CREATE TABLE runs (run INTEGER NOT NULL, space INTEGER NOT NULL, key BLOB NOT NULL,"
+        " value BLOB NOT NULL, sum INTEGER NOT NULL, PRIMARY KEY (run, space, key)) WITHOUT ROWID"
+    )
+
+
+MIGRATIONS: Final[Mapping[int, Migration]] = {1: _add_journal}
 """By the version they start from. Version 1 is the first that was released."""
 
 _TABLES: Final = (
@@ -50,6 +65,7 @@ _TABLES: Final = (
     "CREATE TABLE bulk (space INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL,"
     " sum INTEGER NOT NULL, UNIQUE (space, key))",
 )
+"""Those of version 1, from which a new database is brought up like any other."""
 
 _SETTINGS: Final = (
     # name, value to set, value to read back
@@ -111,13 +127,18 @@ def may_lack_room(error: sqlite3.Error) -> bool:
 
 
 def table_of(space: Space) -> str:
-    """Where the rows of ``space`` are."""
-    return "bulk" if space in BULKY_SPACES else "kv"
+    """Where the rows of ``space`` are in a small home that was closed in order."""
+    return "bulk" if space in BULKY_SPACES else "settled"
 
 
 def checksum(space: Space, key: bytes, value: bytes) -> int:
     """CRC-32 of the value, continued from that of the key, which starts at the space."""
     return zlib.crc32(value, zlib.crc32(key, space))
+
+
+def deletion_sum(space: Space, key: bytes) -> int:
+    """The checksum of a row of the journal that says "deleted"."""
+    return checksum(space, key, b"") ^ 0xFFFF_FFFF
 
 
 def harden(connection: sqlite3.Connection, *, writer: bool, checkpoint_pages: int) -> None:
@@ -176,11 +197,10 @@ def migrate(
             for statement in _TABLES:
                 connection.execute(statement)
             connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
-        else:
-            for version in range(found, target):
-                migrations[version](connection)
+        for version in range(1 if found == -1 else found, target):
+            migrations[version](connection)
         if found != target:
-            _stamp(connection, target)
+            stamp(connection, target)
         connection.execute("COMMIT")
     except BaseException:
         if connection.in_transaction:
@@ -209,11 +229,12 @@ def _version(connection: sqlite3.Connection) -> int:
     return -1
 
 
-def _stamp(connection: sqlite3.Connection, version: int) -> None:
+def stamp(connection: sqlite3.Connection, version: int) -> None:
     """Write the version in the header and in META."""
     connection.execute(f"PRAGMA user_version = {version}")
     value = version.to_bytes(4, "big")
+    table = "kv" if version == 1 else "settled"
     connection.execute(
-        "INSERT OR REPLACE INTO kv (space, key, value, sum) VALUES (?, ?, ?, ?)",
+        f"INSERT OR REPLACE INTO {table} (space, key, value, sum) VALUES (?, ?, ?, ?)",  # noqa: S608
         (int(Space.META), SCHEMA_KEY, value, checksum(Space.META, SCHEMA_KEY, value)),
     )

@@ -3,13 +3,16 @@
 Rules:
 
 * **One writer.** One aiosqlite connection writes and checkpoints; its thread takes a whole
-  group commit in one call (``BEGIN IMMEDIATE``, upserts, deletes, ``COMMIT``), so that a
-  commit costs one hop and one flush however many rows it has.
+  group commit in one call (from ``BEGIN IMMEDIATE`` to ``COMMIT``), so that a
+  commit costs one hop and one flush however many rows it has. On a quick disk a small commit
+  saves the hop and runs on the loop's thread (``pace.py``).
+* **Sorted later.** A commit appends to the journal; folds and merges take turns with commits, a
+  slice at a time (``journal.py``). On a slow disk they wait for a pause.
 * **Reads wait for nobody.** They run on the caller's thread over one read-only connection:
   a point read costs some microseconds, a hop to a thread about fifty. In WAL mode a
   reader never waits for the writer. The overlay (``memory.py``) holds what is not committed.
 * **Erased is erased.** SQLite overwrites what is deleted with zeros (``secure_delete``). After
-  ``scrub`` the commit also folds the WAL away, so that its older frames are gone from the files.
+  ``scrub`` the commit also empties the journal and the WAL, so that no older row is in the files.
   Where another program reads the file, a backup for example, that is done once it has finished.
 * **Nothing half done.** A cancelled caller leaves its commit running to its end. A commit
   that fails is rolled back and poisons the disk: its rows may or may not be found at the
@@ -26,9 +29,10 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator, Coroutine
-from contextlib import asynccontextmanager, suppress
-from functools import partial
+import sys
+import time
+from collections.abc import AsyncIterator, Coroutine, Iterator
+from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -36,15 +40,17 @@ import aiosqlite
 
 from p2pmed.errors import ConfigError, StorageError
 from p2pmed.storage.connections import (
-    Reader,
     Writer,
     on_thread,
     open_reader,
     open_writer,
-    write_batch,
+    transact,
 )
 from p2pmed.storage.files import FILE_MODE, Ballast, disk_error, exclusive
-from p2pmed.storage.memory import Batch, Row, StagedMap
+from p2pmed.storage.journal import Journal, JournalLimits, Piece
+from p2pmed.storage.memory import Row, StagedMap
+from p2pmed.storage.pace import SMALL_BYTES, Pace
+from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import (
     BUSY_MS,
     may_lack_room,
@@ -57,7 +63,19 @@ from p2pmed.world import Space
 T = TypeVar("T")
 
 CHECKPOINT_PAGES: Final = 1_000
-"""Pages of WAL after which the writer checkpoints: 8 MiB, SQLite's own default count."""
+"""Pages of WAL after which the writer checkpoints: SQLite's own default."""
+SLOW_CHECKPOINT_PAGES: Final = 24
+"""The same on a slow disk: a twentieth of a second at 2 MB/s, in which nobody commits."""
+
+SLOW_SLICE_ROWS: Final = (8, 128)
+"""The fewest and the most rows that are sorted at a time on a slow disk."""
+SLOW_SLICE_S: Final = 0.04
+PAUSE_S: Final = 0.5
+"""On a slow disk rows are sorted only when no commit has come for so long."""
+QUIET_S: Final = 3_600.0
+"""After so long without a commit the journal is emptied: replaced rows do not stay for weeks."""
+
+LIMITS: Final = JournalLimits()
 
 BALLAST_BYTES: Final = 8 * 1024 * 1024
 """Kept back for the last commits on a full disk: one full block and its WAL frames."""
@@ -80,7 +98,13 @@ class SqliteDisk:
     """
 
     def __init__(
-        self, writer: aiosqlite.Connection, raw: Writer, reader: sqlite3.Connection, path: Path
+        self,
+        writer: aiosqlite.Connection,
+        raw: Writer,
+        reader: sqlite3.Connection,
+        path: Path,
+        checkpoint_pages: int,
+        limits: JournalLimits,
     ) -> None:
         self.path = path
         self.low = False
@@ -89,6 +113,15 @@ class SqliteDisk:
         self._raw = raw
         self._reader, self._rows = reader, Reader(reader)
         self._staged = StagedMap(self._rows)
+        self._journal = Journal(self._rows, limits, lambda: self.used_bytes)
+        self._pace = Pace()
+        self._checkpoint_pages = checkpoint_pages
+        self._slice_rows = SLOW_SLICE_ROWS[0]
+        self._committed_at = 0.0
+        self._sorting: asyncio.Task[None] | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        """For the pause or the quiet that sorting waits for."""
+        self._closing = False
         self._turn = asyncio.Lock()
         self._writing: set[asyncio.Task[Any]] = set()
         self._broken: StorageError | None = None
@@ -190,32 +223,112 @@ class SqliteDisk:
                 return 0
             batch, scrubbing = self._staged.seal(), self._scrubbing
             self._scrubbing = False  # what is erased from now on is for the next commit
-            try:
-                await self._write(batch)
-                if scrubbing and not await self._fold():
-                    self._fold_later()
-            except sqlite3.Error as error:
-                raise self._break(storage_error(error, "committing", written=self.path)) from error
-            except asyncio.CancelledError:  # the loop itself is ending
-                self._break(StorageError("the loop ended in the middle of a commit"))
-                raise
+            with self._breaking("committing"):
+                while self._journal.is_full(2) and (piece := self._journal.next_piece(sys.maxsize)):
+                    await self._write(piece)
+                at_once = self._pace.is_quick and batch.size_bytes <= SMALL_BYTES
+                took = await self._write(self._journal.append(batch), at_once=at_once)
+                self._note_pace(took, batch.size_bytes)
+                if scrubbing:
+                    await self._write(self._journal.settle())
+                    if not await self._fold():
+                        self._fold_later()
             self._refuse_if_broken()  # given up meanwhile: written, and told to nobody
             self._staged.done(batch)
+            self._committed_at = time.monotonic()
+            self._sort_when_due()
             return len(batch)
 
-    async def _write(self, batch: Batch) -> None:
-        """Write ``batch``; on a full disk release the ballast and write it once more.
+    @contextmanager
+    def _breaking(self, doing: str) -> Iterator[None]:
+        """A write that fails in here breaks the disk."""
+        try:
+            yield
+        except sqlite3.Error as error:
+            raise self._break(storage_error(error, doing, written=self.path)) from error
+        except StorageError as error:
+            raise self._break(error) from error.__cause__
+        except asyncio.CancelledError:  # the loop itself is ending
+            self._break(StorageError("the loop ended in the middle of a commit"))
+            raise
+
+    async def _write(self, piece: Piece, *, at_once: bool = False, spend: bool = True) -> float:
+        """Write ``piece``; on a full disk release the ballast and write it once more.
 
         Only a write that was refused is repeated. A failed flush never is: the kernel
         forgets what it could not write, so the second flush would lie.
         """
-        work = partial(write_batch, batch)
+        took = 0.0
+
+        def work(connection: Writer) -> None:
+            nonlocal took
+            took = transact(piece.write, connection)
+
         try:
-            await on_thread(self._writer, self._raw, work)
+            if at_once:
+                work(self._raw)
+            else:
+                await on_thread(self._writer, self._raw, work)
         except sqlite3.OperationalError as error:
-            if not may_lack_room(error) or not self.spend_ballast():
+            if not (spend and may_lack_room(error) and self.spend_ballast()):
                 raise
             await on_thread(self._writer, self._raw, work)
+        piece.done()
+        return took
+
+    def _note_pace(self, seconds: float, size: int) -> None:
+        was_slow = self._pace.is_slow
+        self._pace.note(seconds, size)
+        if self._pace.is_slow != was_slow:
+            pages = min(self._checkpoint_pages, sys.maxsize if was_slow else SLOW_CHECKPOINT_PAGES)
+            self._raw.execute(f"PRAGMA wal_autocheckpoint = {pages}")
+
+    def _sort_when_due(self) -> None:
+        """Begin to sort, or set the timer for it. On a disk that is low the room is for commits."""
+        if self._sorting or self._closing or self.low or self._broken is not None:
+            return
+        if self._journal.has_work:
+            wait = PAUSE_S if self._pace.is_slow and not self._journal.is_behind else 0.0
+        elif self._journal.has_rows:
+            wait = QUIET_S
+        else:
+            return
+        wait += self._committed_at - time.monotonic()
+        loop = asyncio.get_running_loop()
+        if wait <= 0:
+            self._sorting = self._begin(self._sort())
+        elif self._timer is None or self._timer.when() > loop.time() + wait + PAUSE_S:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer = loop.call_later(wait, self._timer_ran)
+
+    def _timer_ran(self) -> None:
+        self._timer = None
+        self._sort_when_due()
+
+    async def _sort(self) -> None:
+        """One slice; commits that wait come before the next."""
+        try:
+            async with self._turn:
+                if self._broken is None and not self._closing:
+                    with self._breaking("sorting rows"):
+                        await self._sort_slice()
+        finally:
+            self._sorting = None
+        self._sort_when_due()
+
+    async def _sort_slice(self) -> None:
+        is_gentle = self._pace.is_slow and not self._journal.is_behind
+        quiet = time.monotonic() - self._committed_at >= QUIET_S
+        self._journal.fill_filter()
+        piece = self._journal.next_piece(
+            self._slice_rows if is_gentle else sys.maxsize, quiet=quiet
+        )
+        if piece is not None:
+            took = await self._write(piece)
+            fewest, most = SLOW_SLICE_ROWS
+            rows = self._slice_rows + fewest if took < SLOW_SLICE_S else self._slice_rows // 2
+            self._slice_rows = max(fewest, min(most, rows))
 
     async def _fold(self) -> bool:
         """Fold the whole WAL into the file and cut it; ``False`` if another program reads it."""
@@ -272,29 +385,36 @@ class SqliteDisk:
             task.exception()  # its caller may have been cancelled; the disk remembers it
 
     async def _open(self, *, keep_ballast: bool) -> None:
-        """Move what the last run left in the WAL into the file, and take the ballast.
+        """Sort what the last run left in the journal, empty the WAL, and take the ballast.
 
         The second try of a full disk leaves in the (flushed) WAL what finds no room, so
         that what was committed can be read.
         """
         try:
             await _checkpoint(self._writer)
+            if self._reader.execute("SELECT 1 FROM fresh LIMIT 1").fetchone():
+                await self._write(self._journal.settle(), spend=False)
+                await _checkpoint(self._writer)
         except sqlite3.OperationalError as error:
             if keep_ballast or not may_lack_room(error):
                 raise
         self.low = not (keep_ballast and self._ballast.hold())
 
     async def _close(self) -> None:
-        """End the running commit, fold the WAL away, close both connections."""
+        """End the running commit, empty the journal and the WAL, close both connections."""
+        self._closing = True
         try:
             while self._writing:
                 await asyncio.wait(self._writing)
-            if self._fold_timer is not None:
-                self._fold_timer.cancel()
+            for timer in (self._fold_timer, self._timer):
+                if timer is not None:
+                    timer.cancel()
             if self._broken is None:
                 self._break(StorageError("the disk is closed"))
-                self._rows.close()
                 with suppress(sqlite3.Error, StorageError):  # the next open does it again
+                    if self._journal.has_rows and not self.low:
+                        await self._write(self._journal.settle(), spend=False)
+                    self._rows.close()
                     await _checkpoint(self._writer)
         finally:
             # On a broken disk the reader closes last: it cannot checkpoint, so that the
@@ -307,7 +427,11 @@ class SqliteDisk:
 
 @asynccontextmanager
 async def open_disk(
-    path: Path, *, create: bool, checkpoint_pages: int = CHECKPOINT_PAGES
+    path: Path,
+    *,
+    create: bool,
+    checkpoint_pages: int = CHECKPOINT_PAGES,
+    limits: JournalLimits = LIMITS,
 ) -> AsyncIterator[SqliteDisk]:
     """Open the database at ``path``; ``create`` makes it if it is not there.
 
@@ -322,7 +446,7 @@ async def open_disk(
     with exclusive(path.with_name(path.name + ".lock"), "database"):
         _ensure_file(path, create=create)
         try:
-            await _to_the_end(_connect(path, checkpoint_pages, opened))
+            await _to_the_end(_connect(path, checkpoint_pages, limits, opened))
             yield opened[-1]
         finally:
             for disk in opened:
@@ -341,7 +465,9 @@ def _ensure_file(path: Path, *, create: bool) -> None:
         raise disk_error(error, path) from error
 
 
-async def _connect(path: Path, checkpoint_pages: int, opened: list[SqliteDisk]) -> None:
+async def _connect(
+    path: Path, checkpoint_pages: int, limits: JournalLimits, opened: list[SqliteDisk]
+) -> None:
     """Open both connections; the disk is in ``opened`` if and only if it must be closed."""
 
     def set_up(connection: Writer) -> None:
@@ -352,7 +478,10 @@ async def _connect(path: Path, checkpoint_pages: int, opened: list[SqliteDisk]) 
         writer, raw = await open_writer(path)
         try:
             await on_thread(writer, raw, set_up)
-            disk = SqliteDisk(writer, raw, open_reader(path), path)
+            with ExitStack() as failing:
+                reader = failing.enter_context(closing(open_reader(path)))
+                disk = SqliteDisk(writer, raw, reader, path, checkpoint_pages, limits)
+                failing.pop_all()
         except BaseException:
             await writer.close()
             raise

@@ -15,10 +15,14 @@ import sys
 from pathlib import Path
 from random import Random
 
+from p2pmed.storage import runs
+from p2pmed.storage.journal import JournalLimits
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.world import Space
 
 COUNT_KEY = b"count"
+TINY = JournalLimits(rows=16, run_rows=4, small_file=0, slice_rows=9)
+"""So that a few commits are folded and merged, each in several slices."""
 Rows = dict[tuple[Space, bytes], bytes]
 
 
@@ -49,7 +53,7 @@ def apply(state: Rows, seed: int, number: int) -> None:
 
 
 async def main(path: Path, first: int, count: int, checkpoint_pages: int, seed: int) -> None:
-    async with open_disk(path, create=True, checkpoint_pages=checkpoint_pages) as disk:
+    async with open_disk(path, create=True, checkpoint_pages=checkpoint_pages, limits=TINY) as disk:
         os.write(1, b"open\n")
         for number in range(first, first + count):
             for space, key, value in batch(seed, number):
@@ -59,4 +63,5 @@ async def main(path: Path, first: int, count: int, checkpoint_pages: int, seed: 
 
 
 if __name__ == "__main__":
+    runs.FAN_IN = 2
     asyncio.run(main(Path(sys.argv[1]), *map(int, sys.argv[2:6])))

@@ -11,15 +11,19 @@ import os
 import sys
 from pathlib import Path
 
+from p2pmed.storage.journal import JournalLimits
 from p2pmed.storage.sqlite import open_disk
 from p2pmed.testing.disk import decode_log
 
 CHECKPOINT_PAGES = 100
+SMALL = JournalLimits(rows=96, run_rows=16, small_file=0, slice_rows=48)
 
 
 async def main(path: Path, log: Path) -> None:
     batches, _ = decode_log(log.read_bytes())
-    async with open_disk(path, create=True, checkpoint_pages=CHECKPOINT_PAGES) as disk:
+    async with open_disk(
+        path, create=True, checkpoint_pages=CHECKPOINT_PAGES, limits=SMALL
+    ) as disk:
         for batch in batches:
             for space, key, value in batch.ordered():
                 disk.stage(space, key, value)

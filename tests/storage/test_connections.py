@@ -12,14 +12,15 @@ import pytest
 
 from p2pmed.errors import StorageError
 from p2pmed.storage.connections import (
-    Reader,
     Writer,
     on_thread,
     open_reader,
     open_writer,
-    write_batch,
+    transact,
 )
+from p2pmed.storage.journal import Journal, JournalLimits
 from p2pmed.storage.memory import Batch
+from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import migrate
 from p2pmed.world import Space
 
@@ -31,11 +32,15 @@ def connection() -> Iterator[sqlite3.Connection]:
         yield connection
 
 
+def write_batch(batch, connection):
+    transact(Journal(Reader(connection), JournalLimits(), int).append(batch).write, connection)
+
+
 def test_a_batch_is_written_whole_or_not_at_all(connection: sqlite3.Connection) -> None:
     """A row that SQLite refuses takes the rows before it along, and no transaction stays open."""
     write_batch(Batch(1, {Space.META: {b"a": b"1"}}, 2), connection)
     refused = {Space.META: {b"a": b"2", b"b": b"2"}, Space.ENTRY: {b"c": b"x" * 100}}
-    connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 60)
+    connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 90)
     with pytest.raises(sqlite3.Error):
         write_batch(Batch(2, refused, 105), connection)
     connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 10**9)
@@ -57,18 +62,19 @@ def test_deletes_and_upserts_of_both_tables(connection: sqlite3.Connection) -> N
 def test_a_row_moved_to_another_key_is_rotten(connection: sqlite3.Connection) -> None:
     """The checksum covers key and space: a value under the wrong key is not believed."""
     write_batch(Batch(1, {Space.PEER: {b"a": b"1"}}, 2), connection)
-    connection.execute("UPDATE kv SET key = ? WHERE key = ?", (b"b", b"a"))
+    connection.execute("UPDATE fresh SET key = ? WHERE key = ?", (b"b", b"a"))
     with pytest.raises(StorageError, match="a row of PEER is rotten"):
         Reader(connection).get(Space.PEER, b"b")
 
 
 def test_a_failing_read_is_a_storage_error(connection: sqlite3.Connection) -> None:
     """SQLite's own error becomes ours, for a point read and a scan."""
-    connection.execute("DROP TABLE kv")
+    reader = Reader(connection)
+    connection.execute("DROP TABLE settled")
     with pytest.raises(StorageError, match="while reading"):
-        Reader(connection).get(Space.META, b"a")
+        reader.get(Space.META, b"a")
     with pytest.raises(StorageError, match="while reading"):
-        Reader(connection).scan(Space.META, b"", b"z", limit=1)
+        reader.scan(Space.META, b"", b"z", limit=1)
 
 
 async def test_work_runs_on_the_writers_thread(tmp_path: Path) -> None:

@@ -30,7 +30,6 @@ from p2pmed.medical import kinds
 from p2pmed.node.audit import home as audit
 from p2pmed.node.audit.findings import Findings
 from p2pmed.node.audit.source import open_source
-from p2pmed.storage import schema
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.sync import placing
 from p2pmed.testing.disk import decode_log
@@ -173,13 +172,10 @@ async def test_a_node_goes_on_from_every_power_cut(
 
 
 @pytest.mark.timeout(0 if IS_LONG else 120)
-async def test_a_migration_survives_every_power_cut(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_migration_survives_every_power_cut(tmp_path: Path) -> None:
     """Whatever a cut leaves of it, opening again brings every row to the new version."""
     if not power_cut.available():
         pytest.skip("strace is not installed, or may not trace here")
-    monkeypatch.setitem(schema.MIGRATIONS, 0, migrate_script.add_checksums)
     dice = Random(5)
     rows = {
         (space, dice.randbytes(40)): dice.randbytes(dice.choice((0, 20, 300, 9_000)))

@@ -11,6 +11,7 @@ import pytest
 
 from p2pmed.errors import DiskFull, StorageError
 from p2pmed.storage.schema import (
+    MIGRATIONS,
     SCHEMA_VERSION,
     checksum,
     harden,
@@ -54,7 +55,7 @@ def test_a_new_database_is_stamped(connection: sqlite3.Connection) -> None:
     """Header and META row both carry the version; a second run finds nothing to do."""
     assert migrate(connection) == -1
     assert version(connection) == SCHEMA_VERSION
-    query = "SELECT value FROM kv WHERE space = ? AND key = ?"
+    query = "SELECT value FROM settled WHERE space = ? AND key = ?"
     stored = connection.execute(query, (META, b"storage.schema")).fetchone()[0]
     assert stored == SCHEMA_VERSION.to_bytes(4, "big")
     assert migrate(connection) == SCHEMA_VERSION
@@ -69,11 +70,15 @@ def test_migrates_from_an_older_version(connection: sqlite3.Connection) -> None:
         steps.append(0)
         add_checksums(connection)
 
-    migrations = {0: first, 1: lambda _: steps.append(1)}
+    def second(connection):
+        steps.append(1)
+        MIGRATIONS[1](connection)
+
+    migrations = {0: first, 1: second}
     assert migrate(connection, target=2, migrations=migrations) == 0
     assert steps == [0, 1]
     assert version(connection) == 2
-    rows = connection.execute("SELECT value, sum FROM kv WHERE key = ?", (b"name",)).fetchall()
+    rows = connection.execute("SELECT value, sum FROM settled WHERE key = ?", (b"name",)).fetchall()
     assert rows == [(b"old value", checksum(Space.META, b"name", b"old value"))]
     assert migrate(connection, target=2, migrations=migrations) == 2
     assert steps == [0, 1]
@@ -101,7 +106,7 @@ async def test_a_newer_database_is_refused(tmp_path: Path) -> None:
     with closing(sqlite3.connect(path)) as connection:
         connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION + 1}")
     before = path.read_bytes()
-    with pytest.raises(StorageError, match="has schema 2, this program knows 1") as caught:
+    with pytest.raises(StorageError, match="has schema 3, this program knows 2") as caught:
         async with open_disk(path, create=False):
             pass
     assert "newer program" in caught.value.hint
@@ -170,5 +175,5 @@ def test_errors_in_plain_words(name: str, kind: type[StorageError], words: str) 
 
 def test_every_space_has_a_table() -> None:
     """Long values apart from short ones."""
-    assert {table_of(space) for space in Space} == {"kv", "bulk"}
+    assert {table_of(space) for space in Space} == {"settled", "bulk"}
     assert table_of(Space.ENTRY) == "bulk"

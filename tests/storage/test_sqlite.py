@@ -16,6 +16,7 @@ from random import Random
 import pytest
 
 from p2pmed.errors import ConfigError, DiskFull, StorageError
+from p2pmed.storage import pace
 from p2pmed.storage import sqlite as sqlite_module
 from p2pmed.storage.sqlite import SqliteDisk, open_disk
 from p2pmed.world import Space
@@ -100,7 +101,7 @@ async def test_settings_are_read_back_from_both_connections(tmp_path: Path) -> N
         assert await writer("wal_autocheckpoint") == 1_000
         assert reader("wal_autocheckpoint") == 0
         with pytest.raises(sqlite3.OperationalError, match="readonly"):
-            disk._reader.execute("DELETE FROM kv")
+            disk._reader.execute("DELETE FROM fresh")
 
 
 async def test_the_file_is_private(tmp_path: Path) -> None:
@@ -170,7 +171,7 @@ async def test_concurrent_commits_take_turns(tmp_path: Path) -> None:
         async def one(number: int) -> None:
             disk.stage(Space.LOCAL, row(number), b"x")
             written.append(await disk.commit())
-            found = disk._reader.execute("SELECT 1 FROM kv WHERE key = ?", (row(number),))
+            found = disk._reader.execute("SELECT 1 FROM fresh WHERE key = ?", (row(number),))
             assert found.fetchone() == (1,)
 
         async with asyncio.TaskGroup() as group:
@@ -194,8 +195,10 @@ async def test_reads_agree_while_a_commit_runs(tmp_path: Path) -> None:
             await task
 
 
-async def test_random_cancellation_never_halves_a_commit(tmp_path: Path) -> None:
+async def test_random_cancellation_never_halves_a_commit(tmp_path: Path, monkeypatch) -> None:
     """Cancelled at random moments, each commit is there whole or not yet, and order is kept."""
+    monkeypatch.setattr(pace, "QUICK_S", 0)
+    last_eight = "SELECT value FROM fresh WHERE space = 6 ORDER BY rowid DESC LIMIT 8"
     rng = Random(11)
     path = tmp_path / "node.db"
     cancelled = acknowledged = 0
@@ -212,7 +215,7 @@ async def test_random_cancellation_never_halves_a_commit(tmp_path: Path) -> None
                 acknowledged = number
             except asyncio.CancelledError:
                 cancelled += 1
-            committed = disk._reader.execute("SELECT value FROM kv WHERE space = 6").fetchall()
+            committed = disk._reader.execute(last_eight).fetchall()
             assert len(set(committed)) <= 1
             assert len(committed) in (0, 8)
             assert not committed or int.from_bytes(committed[0][0], "big") >= acknowledged
@@ -385,8 +388,8 @@ async def test_a_damaged_file_is_refused(tmp_path: Path) -> None:
         await disk.commit()
         await disk.check()
     raw = bytearray(path.read_bytes())
-    for page in range(2, len(raw) // 8192, 2):
-        raw[page * 8192 : page * 8192 + 200] = Random(1).randbytes(200)
+    for page in range(2, len(raw) // 4096, 2):
+        raw[page * 4096 : page * 4096 + 200] = Random(1).randbytes(200)
     path.write_bytes(raw)
     before = threading.active_count()
     with pytest.raises(StorageError, match="damaged"):
@@ -442,7 +445,7 @@ async def test_no_commit_waits_for_a_program_that_reads_what_was_erased(
         await disk.commit()
         slow = sqlite3.connect(path, isolation_level=None)
         slow.execute("BEGIN")
-        slow.execute("SELECT count(*) FROM kv").fetchone()
+        slow.execute("SELECT count(*) FROM settled").fetchone()
         disk.stage(Space.ENTRY, row(1), bytes(64))
         disk.scrub()
         async with asyncio.timeout(30):  # the reader is not done before

@@ -80,14 +80,13 @@ def test_the_recorded_run_is_what_it_should_be(run: list[power_cut.Op]) -> None:
     """The trace has every acknowledgement, flushes before each, and checkpoints into the file."""
     acks = [op.offset for op in run if op.kind == "ack"]
     assert acks == list(range(1, COMMITS + 1))
-    flushed = True
-    for op in run:
-        if op.kind == "write" and op.file == "node.db-wal":
-            flushed = False
-        elif op.kind == "sync" and op.file == "node.db-wal":
+    flushed = False
+    for op in run:  # a fold may have begun to write before the last commit is acknowledged
+        if op.kind == "sync" and op.file == "node.db-wal":
             flushed = True
         elif op.kind == "ack":
             assert flushed, f"batch {op.offset} was acknowledged before its flush"
+            flushed = False
     writes = [op for op in run if op.kind == "write" and op.file == "node.db"]
     checkpoints = [op for op in run if op.kind == "sync" and op.file == "node.db"]
     assert len(writes) > 50

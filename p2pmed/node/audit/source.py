@@ -18,7 +18,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from p2pmed.node.audit.findings import DO_ROW, Findings, place_name
-from p2pmed.storage.schema import APPLICATION_ID, SCHEMA_VERSION, checksum, table_of
+from p2pmed.storage.reader import Reader
+from p2pmed.storage.schema import APPLICATION_ID, SCHEMA_VERSION, checksum
 from p2pmed.world import BULKY_SPACES, Space
 
 PAGE_ROWS: Final = 512
@@ -35,14 +36,14 @@ class Source:
 
     def __init__(self, connection: sqlite3.Connection, findings: Findings) -> None:
         self._connection = connection
+        self._rows = Reader(connection)
         self._findings = findings
         self._unreadable: set[str] = set()
 
     def get(self, space: Space, key: bytes) -> bytes | None:
         """The row's value, or ``None`` if it is not there or cannot be read."""
-        statement = f"SELECT value FROM {table_of(space)} WHERE space = ? AND key = ?"  # noqa: S608
         try:
-            row = self._connection.execute(statement, (int(space), key)).fetchone()
+            row = self._rows.get_unchecked(space, key)
         except sqlite3.Error as error:
             self._damage(space.name, error)
             return None
@@ -52,19 +53,14 @@ class Source:
         self, space: Space, start: bytes, end: bytes, *, limit: int, reverse: bool = False
     ) -> list[Row]:
         """As ``world.Disk.scan``, without what cannot be read."""
-        order = "DESC" if reverse else "ASC"
-        statement = (
-            f"SELECT key, value FROM {table_of(space)} WHERE space = ? AND key >= ? AND key < ?"  # noqa: S608
-            f" ORDER BY key {order} LIMIT ?"
-        )
         try:
-            rows = self._connection.execute(statement, (int(space), start, end, limit)).fetchall()
+            rows = self._rows.scan_unchecked(space, start, end, limit=limit, reverse=reverse)
         except sqlite3.Error as error:
             self._damage(space.name, error)
             return []
         return [
             (key, value)
-            for key, value in rows
+            for key, value, _ in rows
             if isinstance(key, bytes) and isinstance(value, bytes)
         ]
 
@@ -80,23 +76,19 @@ class Source:
 
     def count(self, space: Space, prefix: bytes = b"") -> int:
         """How many rows there are."""
-        statement = (
-            f"SELECT count(*) FROM {table_of(space)} WHERE space = ? AND key >= ? AND key < ?"  # noqa: S608
-        )
         try:
-            row = self._connection.execute(statement, (int(space), prefix, prefix + END)).fetchone()
+            sizes = self._rows.sizes(space, prefix, prefix + END)
         except sqlite3.Error as error:
             self._damage(space.name, error)
             return -1
-        found: int = row[0]
-        return found
+        return sum(rows for rows, _ in sizes.values())
 
     def check_file(self) -> None:
         """SQLite's own walk over every page and index, and the version in the header."""
         try:
             application = self._connection.execute("PRAGMA application_id").fetchone()[0]
             version = self._connection.execute("PRAGMA user_version").fetchone()[0]
-            if (application, version) != (APPLICATION_ID, SCHEMA_VERSION):
+            if application != APPLICATION_ID or not 1 <= version <= SCHEMA_VERSION:
                 self._findings.add(
                     "node.db",
                     f"its header says schema {version} of application {application:#x}",
@@ -110,23 +102,31 @@ class Source:
 
     def sweep(self) -> None:
         """Every row's checksum, and that it stands where rows of its space stand."""
-        for table in ("kv", "bulk"):
-            statement = f"SELECT space, key, value, sum FROM {table} ORDER BY space, key"  # noqa: S608
+        recent = self._rows.recent
+        for table in self._rows.tables:
+            statement = f"SELECT space, key, value, sum FROM {table}"  # noqa: S608
             try:
                 for space, key, value, expected in self._connection.execute(statement):
-                    self._findings.counts["rows"] += 1
-                    self._check_row(table, space, key, value, expected)
+                    if space not in recent or key not in recent[space].rows:
+                        self._check_row(table, space, key, value, expected)
             except sqlite3.Error as error:
                 self._damage(f"table {table}", error)
+        for space, rows in recent.items():
+            for key, (value, expected, _) in rows.rows.items():
+                if value is not None:
+                    self._check_row("fresh", space, key, value, expected)
+        if self._rows.strays:
+            self._findings.add("table fresh", "a row of no known space")
 
     def _check_row(self, table: str, space: Any, key: Any, value: Any, expected: Any) -> None:
+        self._findings.counts["rows"] += 1
         if space not in Space.__members__.values() or not isinstance(key, bytes):
             self._findings.add(f"table {table}", f"a row of no known space ({space})")
         elif not isinstance(value, bytes):
             self._findings.add(
                 place_name(Space(space), key), "a value that is not bytes", at=(Space(space), key)
             )
-        elif (table == "bulk") != (Space(space) in BULKY_SPACES):
+        elif table != "fresh" and (table == "bulk") != (Space(space) in BULKY_SPACES):
             self._findings.add(place_name(Space(space), key), f"a row in the wrong table ({table})")
         elif checksum(Space(space), key, value) != expected:
             self._findings.add(
@@ -168,13 +168,13 @@ def open_source(database: Path, findings: Findings, *, alone: bool) -> Source | 
         connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()
         if alone:
             _check_length(connection, database, findings)
+        return Source(connection, findings)
     except sqlite3.Error as error:
         if connection is not None:
             connection.close()
         name = getattr(error, "sqlite_errorname", None) or type(error).__name__
         findings.add("node.db", f"the database cannot be opened ({name})")
         return None
-    return Source(connection, findings)
 
 
 def _check_length(connection: sqlite3.Connection, database: Path, findings: Findings) -> None:

@@ -24,6 +24,7 @@ Rules:
 * Attachments go with it that nobody else is known to hold (``backup_files.py``).
 * Loaded forms and pathways go with it (``backup_works.py``), in the row ``library``. That is text,
   which older programs pass over: they can still restore the rest.
+* The copy has schema 1, without journal and runs, so that every release restores it.
 * Whole or not there: temporary name, flush, read back from the medium, rename.
 
 Blocking; whoever has an event loop runs it in a thread.
@@ -61,6 +62,7 @@ from p2pmed.storage.files import (
     write_refused,
 )
 from p2pmed.storage.home import DATABASE, HomeFile, lock_home
+from p2pmed.storage.journal import as_first_schema
 from p2pmed.storage.new_file import flush_and_compare, keep_file, refuse_existing, temporary_name
 from p2pmed.storage.schema import (
     APPLICATION_ID,
@@ -240,7 +242,9 @@ def _copy(
         # A stick's file stands alone: no log beside it, and readable where nothing can be written.
         target.execute("PRAGMA journal_mode = DELETE")
         target.execute("PRAGMA synchronous = FULL")
+        target.execute("PRAGMA secure_delete = 1")
         target.execute("BEGIN")
+        as_first_schema(target)
         target.execute(_TABLE)
         target.executemany("INSERT INTO home_file VALUES (?, ?)", sorted(files.items()))
         add(target)

@@ -394,7 +394,9 @@ async def test_a_county_home(tmp_path: Path) -> None:
     assert told(audit_home(village)) == ""
     # Without the village's blocks the anchor cannot be executed again, and that is found.
     with closing(sqlite3.connect(county / "node.db")) as connection:
-        [home] = connection.execute("SELECT value FROM kv WHERE key = ?", (b"home",)).fetchone()
+        [home] = connection.execute(
+            "SELECT value FROM settled WHERE key = ?", (b"home",)
+        ).fetchone()
         connection.execute(
             "DELETE FROM bulk WHERE space = ? AND substr(key, 1, 32) <> ?",
             (int(Space.BLOCK), home),

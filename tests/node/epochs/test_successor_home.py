@@ -57,7 +57,7 @@ async def test_the_home_of_a_survivor_verifies(tmp_path: Path) -> None:
     with closing(sqlite3.connect(rotten / "node.db", isolation_level=None)) as database:
         of_elder = "substr(key, 1, 32) = ? AND space = ?"
         gone = database.execute(
-            f"DELETE FROM kv WHERE key = (SELECT max(key) FROM kv WHERE {of_elder})",
+            f"DELETE FROM settled WHERE key = (SELECT max(key) FROM settled WHERE {of_elder})",
             (old, int(Space.STATE)),
         )
         assert gone.rowcount == 1

@@ -1,0 +1,42 @@
+"""How fast the disk has been of late, which decides who flushes and how much is written at once."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final
+
+SMALL_BYTES: Final = 32 * 1024
+"""Up to here a commit costs little more than its flush."""
+QUICK_S: Final = 0.001
+"""A flush that is this short holds the event loop no longer than a hop to a thread can."""
+HICCUP_S: Final = 0.025
+SLOW_S: Final = 0.004
+SLOW_BYTES_A_S: Final = 20_000_000
+"""A disk is slow if every commit takes ``SLOW_S`` longer than it would at this rate."""
+SAMPLES: Final = 16
+SAMPLES_MIN: Final = 4
+
+
+class Pace:
+    """Judges a disk by its last commits. Until it has seen some, it is neither quick nor slow."""
+
+    def __init__(self) -> None:
+        self.is_quick = False
+        """Small commits may run on the event loop's thread."""
+        self.is_slow = False
+        """An SD card or the like: sorting and checkpoints must come in small pieces."""
+        self._small: deque[float] = deque(maxlen=SAMPLES)
+        self._late: deque[float] = deque(maxlen=SAMPLES)
+
+    def note(self, seconds: float, size: int) -> None:
+        """Writing and flushing ``size`` bytes of rows took so long."""
+        self._late.append(seconds - size / SLOW_BYTES_A_S)
+        self.is_slow = len(self._late) >= SAMPLES_MIN and min(self._late) > SLOW_S
+        if size <= SMALL_BYTES:
+            self._small.append(seconds)
+            times = sorted(self._small)
+            self.is_quick = (
+                len(times) >= SAMPLES_MIN
+                and times[len(times) // 2] < QUICK_S
+                and times[-1] < HICCUP_S
+            )
