@@ -80,6 +80,7 @@ TABLE: Final[_Table] = (
     (CARE, "reports.sign sums.give outbreaks.send outbreaks.contact outbreaks.follow"),
     ((*PRESCRIBER, *ADMINISTRATOR), "reserves.sign"),
     (CARE, "trials.consent trials.fill trials.missing trials.withdraw trials.safety"),
+    (CARE, "trials.retract"),
     (ADMINISTRATOR, "feedback.print feedback.publish"),
     (CARE, "episodes.* consult.* surgery.* forms.* pathways.* import.card"),
 )

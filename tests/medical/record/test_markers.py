@@ -137,6 +137,9 @@ async def arranged(planter: Planter, clinic: Any, county: Any, meet: Any) -> Non
     await drive(clinic, "traditional.record", ingredients=["Gui Zhi 9 g"], because="It is needed")
 
     await at_home(planter, clinic)
+    if trial := planter.known.get("trial"):
+        wrong = await clinic.trials.safety(patient, bytes.fromhex(trial), "not-serious", "An itch")
+        await drive(clinic, "trials.retract", entry=wrong.id.hex())
 
     name = PatientName(text="Wang Mei")
     who = Demographics(patient=clinic.patients.new_pseudonym(), names=(name,), birth_date="1968")

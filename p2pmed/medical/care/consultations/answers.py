@@ -75,3 +75,5 @@ class ConsultationCase(ConsultationRow, kw_only=True):
     attachments: tuple[AttachedFile, ...]
     answers: tuple[SaidBy, ...]
     asked: tuple[AskedOf, ...] = ()
+    warnings: tuple[str, ...] = ()
+    """That records which came along were withdrawn or corrected since."""

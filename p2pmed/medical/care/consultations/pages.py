@@ -239,6 +239,7 @@ async def _one(
         pictures=list(enumerate(shown)),
         xrays=await xrays_of(node, shown),
         asked=node.consultations.specialists(found),
+        outdated=node.consultations.warnings(found.id),
         specialists=_specialists(node),
         copies=[describe(parse(e.content, "record")).line() for e in files if e.type == FHIR_TYPE],
         by=node.desk.describe(found.row.author).name,

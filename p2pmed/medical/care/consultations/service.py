@@ -79,6 +79,7 @@ from p2pmed.medical.record.access.patient_keys import Hand
 from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.proofs import said
+from p2pmed.medical.record.records import record_row
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
@@ -395,7 +396,26 @@ class Consultations:
                 for e in answers
             ),
             asked=self.specialists(found),
+            warnings=self.warnings(consult),
         )
+
+    def outdated(self, consult: bytes) -> tuple[int, int]:
+        """How many of the records that came with a question were withdrawn, and corrected."""
+        node, asked = self._node, self._node.find(consult)
+        named = filter(None, map(node.find, asked.envelope.refs if asked else ()))
+        copied = (each.id for each in named if each.kind != "patient.register")
+        rows = [row for each in copied if (row := record_row(node.state(), each))]
+        withdrawn = sum(row.retracted for row in rows)
+        return withdrawn, sum(bool(row.superseded_by) for row in rows if not row.retracted)
+
+    def warnings(self, consult: bytes) -> tuple[str, ...]:
+        """A copy does not change with its record, so whoever reads it is told."""
+        withdrawn, corrected = self.outdated(consult)
+        lines = (
+            (withdrawn, say("Records that came along and were withdrawn since: {0}", withdrawn)),
+            (corrected, say("Records that came along and were corrected since: {0}", corrected)),
+        )
+        return tuple(line for count, line in lines if count)
 
     def withdrawn_lately(self) -> list[tuple[bytes, bytes]]:
         """Patient and id of this place's questions, closed ones too, that have lost an answer."""
@@ -555,6 +575,8 @@ class Consultations:
                 "the patient has not given leave to teach with this case",
                 hint="`p2pmed consult teach` with the patient's card",
             )
+        if self.outdated(consult)[0]:  # it may have been another patient's
+            raise Denied("a record that came with the question was withdrawn")
         return without_identifiers(self._node.desk, await self.question(consult))
 
     @act(example="77c0 lesson.json")

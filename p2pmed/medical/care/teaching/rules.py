@@ -20,6 +20,7 @@ from p2pmed.medical.care.consultations.rules import consult_row
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.delegation import delegation_holds, delegation_row
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import about_patient, patient_keys, wraps_fault
 from p2pmed.medical.record.proofs import Proof, is_proven, said
 from p2pmed.medical.record.sealed import Sealed
@@ -113,6 +114,11 @@ _ENDS: Final = Table("teaching_end", _EndRow, b"Ee")
 """Key: pseudonym (16) + target (32)."""
 
 
+def is_person_erased(state: Readable, patient: bytes) -> bool:
+    """Whether this registration is erased, or one that is linked to it."""
+    return any(is_erased(state, each) for each in person_of(state, patient))
+
+
 def consent_holds(state: Readable, patient: bytes, number: bytes, at_ms: int) -> bool:
     """Whether a consent is in force.
 
@@ -122,7 +128,7 @@ def consent_holds(state: Readable, patient: bytes, number: bytes, at_ms: int) ->
     row = consult_row(state, patient, terms.consult) if terms else None
     if terms is None or row is None or _ENDS.get(state, patient, number) is not None:
         return False
-    if row.teach_hlc >> 16 >= terms.at or is_erased(state, patient):
+    if row.teach_hlc >> 16 >= terms.at or is_person_erased(state, patient):
         return False
     if terms.under and not delegation_holds(state, patient, terms.under, at_ms):
         return False

@@ -52,6 +52,7 @@ from p2pmed.medical.care.teaching.rules import (
     Terms,
     case_stands,
     consent_holds,
+    is_person_erased,
 )
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
@@ -61,7 +62,6 @@ from p2pmed.medical.record.attachments import DICOM, attached_in
 from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.naming import doubtful
 from p2pmed.medical.record.proofs import said
-from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.record.typed_fields import fhir_json
 from p2pmed.sentences import error_text, say
@@ -125,6 +125,8 @@ class Teaching:
         self._island.must_treat()
         patient, now = found.patient, node.opener.now_ms()
         hand = speaking_for(card, patient, node.state(), now)
+        if is_person_erased(node.state(), patient):
+            raise ConfigError("a registration of this person was erased")
         if self.terms(found) is not None:
             hint = "to change it, take it back first: `p2pmed teaching revoke`"
             raise ConfigError("the patient has consented already", hint=hint)
@@ -155,8 +157,10 @@ class Teaching:
         """
         node, found = self._node, self._node.consultations.one(consult)
         patient, now = found.patient, node.opener.now_ms()
-        hand = speaking_for(card, patient, node.state(), now) if card else None
-        if not (hand or found.mine or is_of_this_place(node.desk, found.row.author)):
+        others = (each for each in node.linking.person(patient) if each != patient)
+        is_linked = card is not None and card.patient in others  # it ends them, but erases nothing
+        hand = speaking_for(card, patient, node.state(), now) if card and not is_linked else None
+        if not (hand or is_linked or found.mine or is_of_this_place(node.desk, found.row.author)):
             raise Denied("this case is not addressed to this device or its facility")
         numbers = [n for n, each in CONSENTS.scan(node.state(), patient) if each.consult == consult]
         if not numbers:
@@ -394,9 +398,7 @@ class Teaching:
 
     def _refuse_withdrawn(self, consult: bytes) -> None:
         """A record that was withdrawn may have been another patient's, who has not consented."""
-        state, asked = self._node.state(), self._node.find(consult)
-        rows = (record_row(state, each) for each in (asked.envelope.refs if asked else ()))
-        if any(row is not None and row.retracted for row in rows):
+        if self._node.consultations.outdated(consult)[0]:
             raise Denied("a record that came with the question was withdrawn")
 
     async def _write(self, folder: Path | None, files: Sequence[Attachment]) -> list[str]:

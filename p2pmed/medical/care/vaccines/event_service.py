@@ -156,7 +156,8 @@ class EventDesk:
             event=event,
             day=day_text(row.day),
             place=row.place,
-            vaccine=known.name if known else row.vaccine,
+            vaccine=(reaction.vaccine if reaction else "")
+            or (known.name if known else row.vaccine),
             lot=row.lot,
             serious=row.serious,
             held=row.held,

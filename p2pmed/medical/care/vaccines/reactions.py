@@ -6,7 +6,7 @@ from a key of the patient, so whoever reads the record finds and opens it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count
 from typing import TYPE_CHECKING, Final
@@ -54,9 +54,22 @@ def _reports(node: Records) -> Mapping[bytes, list[Entry]]:
     return found
 
 
-def _of(node: Records, patient: bytes) -> Iterator[tuple[bytes, Entry]]:
+def reported(
+    node: Records, patients: Iterable[bytes]
+) -> Iterator[tuple[bytes, Entry, VaccineEvent]]:
+    """The reports about each of the ``patients``, unopened."""
+    reports = _reports(node)
+    for patient in patients:
+        for _, entry in _of(node, patient, reports):
+            if isinstance(body := node.body(entry), VaccineEvent):
+                yield patient, entry, body
+
+
+def _of(
+    node: Records, patient: bytes, reports: Mapping[bytes, list[Entry]]
+) -> Iterator[tuple[bytes, Entry]]:
     """A patient's reports, each with its key."""
-    if not (reports := _reports(node)):
+    if not reports:
         return
     for under in (*open_keys(node, patient, Category.IMMUNIZATION), *closed_keys(node, patient)):
         for key, name in _secrets(under, patient):
@@ -66,13 +79,13 @@ def _of(node: Records, patient: bytes) -> Iterator[tuple[bytes, Entry]]:
 
 
 def _entries(node: Records, patient: bytes) -> list[Entry]:
-    return [entry for _, entry in _of(node, patient)]
+    return [entry for _, entry in _of(node, patient, _reports(node))]
 
 
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     await Islands(node, EVENT).announce(patient, entries, under=node.opener.leave(patient)[0])
     wanted, notes = {entry.id for entry in entries}, []
-    for key, entry in _of(node, patient):
+    for key, entry in _of(node, patient, _reports(node)):
         body = node.body(entry)
         if entry.id in wanted and isinstance(body, VaccineEvent):
             with suppress(DecodeError):

@@ -47,7 +47,7 @@ from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
 from p2pmed.medical.care.vaccines.products import Product, line_for, named, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore, shipped_schedule
-from p2pmed.medical.care.vaccines.reactions import next_secret
+from p2pmed.medical.care.vaccines.reactions import next_secret, reported
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
@@ -586,7 +586,19 @@ class Vaccines:
         if after is not None and _single(after) != _single(before):
             await self._rebook(before, -1)
             await self._rebook(after, 1)
-        return self._told(receipt, made, found, others)
+        told = self._told(receipt, made, found, others)
+        if vaccine or not_given or made.lot != before.lot:
+            return replace(told, doubts=(*told.doubts, *self._outdated(child.patient, before)))
+        return told
+
+    def _outdated(self, patient: bytes, dose: Dose) -> list[str]:
+        """A report keeps the vaccine and the lot that it was sent with, and holds that lot."""
+        lots = (body.lot for *_, body in reported(self._node, [patient]))
+        said = say(
+            "A reaction was reported with the earlier entry. Report it again, and ask the county "
+            "to give the first report the result entered-in-error."
+        )
+        return [said] if dose.lot in lots else []
 
     @act(example="77c0")
     async def undo(self, dose: Record) -> Receipt:

@@ -72,7 +72,8 @@ async def _answer(site: Site, typed: Form) -> Told:
         ticks = {name: Tick[typed[f"{name}_secret"].upper() or "BLANK"] for name in QUESTIONS}
     except KeyError:
         raise ConfigError("that page is not ours", hint="open the form again") from None
-    await site.node.feedback.answer(typed["secret"], text=typed["text_secret"], **ticks)
+    text, correct = typed["text_secret"], bool(typed["correct_secret"])
+    await site.node.feedback.answer(typed["secret"], text=text, correct=correct, **ticks)
     return Told(done=True)
 
 

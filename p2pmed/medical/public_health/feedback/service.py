@@ -5,6 +5,7 @@ full or empty, and a box is published only when nobody can draw from it any long
 
 Rows of ``Space.LOCAL``: ``feedback.week`` is the week of the last bag, while this device collects;
 ``feedback.out.`` are sealed answers for the next bag, ``feedback.own.`` those for this council.
+Their keys end in the slip's mark under this device's key, by which a second typing is noticed.
 """
 
 from __future__ import annotations
@@ -181,6 +182,7 @@ class Feedback:
         text: Annotated[
             str, Says(help="only the council reads it", limit=900, seen_by="county")
         ] = "",
+        correct: Annotated[bool, Says(help="it was typed in wrongly here")] = False,
     ) -> SlipTaken:
         """Take a slip that was filled in, anywhere but at the facility that it is about."""
         desk, ticks = self._desk, (respect, explained, waiting, medicines, harm)
@@ -195,8 +197,16 @@ class Feedback:
         sealed = slips.sealed(built(lambda: Slip(secret, ticks, text.strip())), council.box_key)
         async with self._writing:
             prefix = _OWN if is_own else _OUT
-            number = len(self._waiting(prefix)).to_bytes(4, "big")
-            desk.disk.stage(Space.LOCAL, prefix + number, sealed)
+            held, mark = self._waiting(prefix), slips.mark_of(desk.key, secret)
+            before = next((key for key in held if key.endswith(mark)), None)
+            if before and not correct:
+                hint = "if that was a typing error, say so (--correct)"
+                raise ConfigError("this slip was typed in here already", hint=hint)
+            if correct and not before:
+                hint = "the council can type it in, and that counts"
+                raise ConfigError("no answer of this slip waits here", hint=hint)
+            key = before or prefix + len(held).to_bytes(4, "big") + mark
+            desk.disk.stage(Space.LOCAL, key, sealed)
             await desk.flush()
         return SlipTaken(waiting=len(self._waiting(_OUT)))
 

@@ -7,12 +7,12 @@ the number of answers that it is made of. The times are start values that no cli
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.medical.public_health.outcomes.answers import OutcomeRow
 from p2pmed.sentences import say
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, replace
 
 BEFORE: Final = say("before")
 END: Final = say("at the end")
@@ -63,6 +63,19 @@ class Course(Discreet, kw_only=True):
             return {END: (max(self.day + 1, self.ends - AROUND_END[0]), self.ends + AROUND_END[1])}
         return {name: (self.day + a, self.day + b) for name, (a, b) in AFTER.items()}
 
+    @property
+    def purpose(self) -> str:
+        """What a rehabilitation is for; empty if nobody said."""
+        return self.title.partition(": ")[2]
+
+    def goes_on_in(self, first: int, last: int, purpose: str) -> bool:
+        """Whether a rehabilitation on these days is this one, begun again or prolonged."""
+        if self.day is None or self.ends is None:
+            return False
+        ours, theirs = (" ".join(each.casefold().split()) for each in (self.purpose, purpose))
+        touches = first <= self.ends + 1 and self.day <= last + 1
+        return first == self.day or (touches and (ours == theirs or not (ours and theirs)))
+
     def time_of(self, said: Said) -> str:
         """For which time an answer counts; empty if for none."""
         if self.day is None or said.day < self.day:
@@ -84,8 +97,12 @@ class Course(Discreet, kw_only=True):
     def state(self, time: str, today: int) -> str:
         """``answered``, ``due``, ``missed``, ``died``, ``closed``; empty before its time."""
         first, last = self.windows().get(time, (0, -1))
-        if today < first or self.day is None:
+        if self.day is None:
             return ""
+        if today < first:  # an early death must not wait for the time of asking
+            earlier = [e for e, (begins, _) in self.windows().items() if begins < first]
+            is_shown = any(self.state(each, today) == "died" for each in earlier)
+            return "died" if self.died is not None and not is_shown else ""
         if self.answer(time):
             return "answered"
         if not self.is_readable:
@@ -93,6 +110,24 @@ class Course(Discreet, kw_only=True):
         if self.died is not None and time != BEFORE and self.died <= last:
             return "died"
         return "due" if today <= last else "missed"
+
+
+def joined(courses: Iterable[Course]) -> list[Course]:
+    """One person's courses, with each rehabilitation once; the last of its entries says its end."""
+    found: list[Course] = []
+    for each in courses:
+        if each.day is not None and each.ends is not None:
+            for at, one in enumerate(found):
+                if one.goes_on_in(each.day, each.ends, each.purpose):
+                    first, said = min(one.day or each.day, each.day), (*one.said, *each.said)
+                    named = one if one.purpose or not each.purpose else each
+                    found[at] = replace(named, id=one.id, day=first, ends=each.ends, said=said)
+                    break
+            else:
+                found.append(each)
+        else:
+            found.append(each)
+    return found
 
 
 def rows(courses: Sequence[Course], today: int) -> Iterator[OutcomeRow]:

@@ -28,6 +28,11 @@ _ASKED: Final = {
 }
 
 
+def title_of(of: str) -> str:
+    """A rehabilitation's title, by what it is for."""
+    return f"Rehabilitation: {of}" if of else "Rehabilitation"
+
+
 def rehabilitation(patient: bytes, name: bytes, of: str, first: int, last: int) -> bytes:
     """A CarePlan. Its ``name`` stays when the record is amended."""
     return fhir_json(
@@ -35,7 +40,7 @@ def rehabilitation(patient: bytes, name: bytes, of: str, first: int, last: int) 
         identifier=[{"system": SYSTEM, "value": name.hex()}],
         status="active",
         intent="plan",
-        title=f"Rehabilitation: {of}" if of else "Rehabilitation",
+        title=title_of(of),
         subject=reference(patient),
         period={"start": day_text(first), "end": day_text(last)},
     )
@@ -83,7 +88,8 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     name = bytes.fromhex(plain(names[0]))
     if record.type == "CarePlan":
         first, last = (_day(members["period"][each]) for each in ("start", "end"))
-        yield "outcome_course", name, plain(members.get("title")), first, last, record.author
+        title = plain(members.get("title"))
+        yield "outcome_course", name, title, first, last, record.author, record.written_ms
         return
     said = {
         each["code"]["coding"][0]["code"]: each.get("valueInteger", each.get("valueBoolean"))
@@ -95,9 +101,10 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
 
 OUTCOMES: Final = View(
     name="outcomes",
+    version=2,
     tables={
         "outcome_person": "died INT",
-        "outcome_course": "course BLOB, title TEXT, first INT, last INT, author BLOB",
+        "outcome_course": "course BLOB, title TEXT, first INT, last INT, author BLOB, at_ms INT",
         "outcome_answer": "course BLOB, day INT, pain INT, work INT, regret INT, written_ms INT",
     },
     record=_rows,

@@ -82,15 +82,21 @@ class Outcomes:
         of: Annotated[str, Says(help="what it is for", limit=200)] = "",
         day: Day | None = None,
     ) -> Receipt:
-        """Begin a rehabilitation, with the day on which it should end."""
+        """Begin a rehabilitation, with the day on which it should end; again, to move that."""
         desk, first = self._node.desk, self._past(day)
         if until <= first:
             raise ConfigError("until: not later than since")
-        if day is not None and day_text(day) < (await self._node.charts.show(patient)).birth_date:
-            raise ConfigError("day: that is before the patient's birth")
-        if any(e.day == first and e.ends == until for e in await self._courses(patient)):
+        await self._must_live(patient, first)
+        same = [e for e in await self._courses(patient) if e.goes_on_in(first, until, of)]
+        if any(e.ends == until and (e.day or 0) <= first for e in same):
             raise ConfigError("this rehabilitation is in the record already")
-        plan = records.rehabilitation(patient, desk.entropy.token(16), of.strip(), first, until)
+        if len(same) > 1:
+            raise ConfigError(
+                say("this patient has {0} operations and rehabilitations to ask about", len(same)),
+                hint="say what it is for",
+            )
+        of = of.strip() or (same[0].purpose if same else "")  # so it is as closed as the first
+        plan = records.rehabilitation(patient, desk.entropy.token(16), of, first, until)
         return await self._node.patients.add(plan, patient=patient)
 
     @act(example="3f2a --pain 3 --work yes --regret no", words=words.kept)
@@ -111,8 +117,7 @@ class Outcomes:
         if pain is not None and not 0 <= pain <= records.PAIN_MAX:
             raise ConfigError("pain: a whole number from 0 to 10")
         one = _chosen(await self._courses(patient), course, asked)
-        if one.died is not None and asked > one.died:
-            raise ConfigError("the record says that this patient had died by then")
+        await self._must_live(patient, asked)
         can, regrets = (None if each is None else each == YesNo.YES for each in (work, regret))
         raw = records.answered(patient, one.id, asked, pain=pain, work=can, regret=regrets)
         together = Together(self._node, patient)
@@ -120,6 +125,13 @@ class Outcomes:
         [receipt] = await together.write()
         said = Said(asked, pain, can, regrets, self._node.desk.now_ms())
         return OutcomeKept(receipt=receipt, counts=one.time_of(said))
+
+    async def _must_live(self, patient: bytes, day: int) -> None:
+        chart, on = await self._node.charts.show(patient), day_text(day)
+        if on < chart.birth_date:
+            raise ConfigError("day: that is before the patient's birth")
+        if (died := chart.died[:10]) and (not died[:4].isdecimal() or died < on[: len(died)]):
+            raise ConfigError("the record says that this patient had died by then")
 
     def _past(self, day: int | None) -> int:
         today = self._node.desk.days.this_day()
@@ -164,18 +176,15 @@ class Outcomes:
             said[course].append(Said(*values))
         sql = """SELECT count(*), min(died), max(ours) FROM outcome_person JOIN registration
             USING (patient) WHERE person = (SELECT person FROM registration WHERE patient = ?)"""
-        found: dict[object, Course] = {}
+        found: dict[bytes, list[Course]] = defaultdict(list)
         for each in (*self._operations(), *self._rehabilitations()):
             if (names and each.patient not in names) or is_erased(node.state(), each.patient):
                 continue
             [(known, died, is_ours)] = views.query(OUTCOMES, sql, (each.patient,))
             if names or is_ours or each.place == own:
-                same: object = each.id
-                if each.ends is not None:  # begun under two registrations, or on two devices
-                    same = min(person_of(node.state(), each.patient)), each.day, each.ends
-                one = found.get(same) or replace(each, died=died, is_readable=bool(known))
-                found[same] = replace(one, said=(*one.said, *said[each.id]))
-        return list(found.values())
+                one = replace(each, died=died, is_readable=bool(known), said=tuple(said[each.id]))
+                found[min(person_of(node.state(), each.patient))].append(one)
+        return [each for some in found.values() for each in counting.joined(some)]
 
     def _operations(self) -> Iterator[Course]:
         node, title = self._node, say("Operation")
@@ -198,7 +207,7 @@ class Outcomes:
 
     def _rehabilitations(self) -> Iterator[Course]:
         sql = """SELECT course, record, patient, title, author, first, last FROM outcome_course
-            WHERE first AND last GROUP BY course"""
+            WHERE first AND last GROUP BY course ORDER BY at_ms"""
         for name, record, who, title, author, first, last in self._node.views.query(OUTCOMES, sql):
             place = self._node.desk.describe(author).place or ""
             yield Course(

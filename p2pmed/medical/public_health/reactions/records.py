@@ -26,6 +26,11 @@ from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in
 
 NAME_CHARS_MAX: Final = 80
 _PACK: Final = re.compile(r"(.*?)(?: \(allergy considered: .*\))?(?:, lot (.*))?, pack [^,]*")
+_NUMBER: Final = re.compile(r"(?:(?<![A-Z\d])|(?<=TEL))\d(?:[ ()./-]{0,2}\d){7,}(?![A-Z\d])")
+_DATED: Final = re.compile(
+    r"20\d\d[./-]?(?:0[1-9]|1[0-2])[\d./-]{2,8}|2\d(?:0[1-9]|1[0-2])[\d-]{4,5}"
+)
+_WORDS: Final = re.compile(r"@|[^\W\d]{3}[ .,]{1,3}[^\W\d]{3}|[\u4e00-\u9fff]{2}")
 
 
 class Seriousness(StrEnum):
@@ -40,9 +45,12 @@ class Seriousness(StrEnum):
     IMPORTANT = "medically-important"
 
 
-def event(patient: bytes, what: str, medicine: str, lot: str, serious: str, day: int) -> bytes:
-    """An AdverseEvent; what nobody knows is left out."""
-    suspect = filled(display=medicine, identifier={"system": LOT, "value": lot} if lot else None)
+def event(
+    patient: bytes, what: str, medicine: str, lot: str, serious: str, day: int, *, is_given: bool
+) -> bytes:
+    """An AdverseEvent; what nobody knows is left out. ``is_given``: the record has that lot."""
+    named = filled(use="official" if is_given else None, system=LOT, value=lot)
+    suspect = filled(display=medicine, identifier=named if lot else None)
     after = f" (after {medicine}{f', lot {lot}' if lot else ''})" if medicine else ""
     return fhir_json(
         resourceType="AdverseEvent",
@@ -59,6 +67,24 @@ def event(patient: bytes, what: str, medicine: str, lot: str, serious: str, day:
 def lot_key(lot: str) -> str:
     """One spelling of a lot; a hyphen between two digits may tell two lots apart, and stays."""
     return re.sub(r"\s|(?<!\d)-|-(?!\d)", "", unicodedata.normalize("NFKC", lot).upper())
+
+
+def may_name_somebody(lot: str) -> bool:
+    """Whether what was typed as a lot may be a telephone, a name or an address.
+
+    Many makers number their lots by year and month, so a long number that begins so is a lot.
+    """
+    plainly = unicodedata.normalize("NFKC", lot).upper().replace("批号", "")
+    numbers = ("".join(str(unicodedata.decimal(e, e)) for e in n) for n in _NUMBER.findall(plainly))
+    return bool(_WORDS.search(plainly)) or not all(map(_DATED.fullmatch, numbers))
+
+
+def after_vaccine(members: Mapping[str, Any]) -> Iterator[tuple[str, str, int]]:
+    """The vaccine, the day of the dose and the gravity, if it is a report that came with a dose."""
+    if members.get("resourceType") == "AdverseEvent":
+        for each, name, _ in suspected(members):
+            if each.get("type") == "Immunization":
+                yield name, plain(members.get("date"))[:10], _serious(members) or 0
 
 
 def given(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
@@ -98,7 +124,7 @@ def _serious(members: Mapping[str, Any]) -> int | None:
 
 
 def _rows(record: OpenedRecord) -> Iterator[Row]:
-    if record.type != "AdverseEvent" or not (record.ours or record.taken_over):
+    if record.type != "AdverseEvent":
         return
     members = parse(record.raw, "record")
     if members.get("actuality") == "potential" or not stands_in_summary(members):
@@ -107,13 +133,15 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     for each, name, batch in list(suspected(members)) or [({}, "", "")]:
         lots = (plain(e.get("value")) for e in objects([each.get("identifier")]) if _is_lot(e))
         medicine, lot = " ".join(name.split()), "".join(lots) or batch
-        yield "reaction", day, medicine[:NAME_CHARS_MAX], lot.upper()[:40], _serious(members)
+        is_given = any(e.get("use") == "official" for e in objects([each.get("identifier")]))
+        said = day, medicine[:NAME_CHARS_MAX], lot.upper()[:40], _serious(members)
+        yield "reaction", *said, record.ours or record.taken_over, is_given
 
 
 REACTIONS: Final = View(
     name="reactions",
-    version=2,
-    tables={"reaction": "day TEXT, medicine TEXT, lot TEXT, serious INT"},
+    version=3,
+    tables={"reaction": "day TEXT, medicine TEXT, lot TEXT, serious INT, is_own INT, is_given INT"},
     record=_rows,
 )
-"""Only what this facility wrote, so that a county counts each report once."""
+"""Only what ``is_own`` is counted, so that a county gets each report once."""

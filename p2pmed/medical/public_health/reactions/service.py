@@ -9,15 +9,17 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from datetime import datetime
 from functools import cache
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.finding import day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.medical.care.vaccines.reactions import reported
 from p2pmed.medical.oversight.reports.sealing import Cell, Sums
 from p2pmed.medical.public_health.reactions import records, words
 from p2pmed.medical.public_health.reactions.answers import (
@@ -29,7 +31,8 @@ from p2pmed.medical.public_health.reactions.answers import (
 )
 from p2pmed.medical.public_health.reactions.records import NAME_CHARS_MAX, REACTIONS, Seriousness
 from p2pmed.medical.record.access.by_hand import by_hand
-from p2pmed.medical.record.naming import Names
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.naming import GONE, Names
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
 
@@ -37,6 +40,10 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 DAYS: Final = 365
+AFTER_DOSE_DAYS: Final = 42
+"""So long after a dose, a report about its vaccine is taken for the one that came with it."""
+VOID: Final = ("entered-in-error", "duplicate")
+"""Results by which a county takes a report about a vaccine out of the counts."""
 LOOK_S: Final = 3_600.0
 _PERIOD: Final = "reactions"
 _NOBODY: Final = Names(())
@@ -76,17 +83,25 @@ class Reactions:
             raise ConfigError("day: that is before the patient's birth")
         names = await node.people.sure_names(patient)
         medicine, lot = self._listed(names.without(medicine.strip())), names.without(lot.strip())
+        began = today if day is None else day
+        standing = [members for _, members in (await node.charts.open(patient)).records]
+        self._refuse_second(standing, medicine, began, serious)
+        given = [pair for members in standing for pair in records.given(members)]
         if medicine and not lot:
-            given = (await self.suspects(patient)).given
             lots = {
                 of for name, of in given if self._listed(name).casefold() == medicine.casefold()
             }
             lot = lots.pop() if len(lots) == 1 else ""
-        began = today if day is None else day
-        raw = records.event(patient, what.strip(), medicine, lot, serious or "", began)
+        is_given = records.lot_key(lot) in {records.lot_key(of) for _, of in given}
+        said = patient, what.strip(), medicine, lot, serious or "", began
+        raw = records.event(*said, is_given=is_given)
         asked = (
             (medicine, say("Find out which medicine it was.")),
             (lot, say("Find out its lot.")),
+            (
+                is_given or not records.may_name_somebody(lot),
+                say("This lot may be a telephone number or a name, so the county does not get it."),
+            ),
             (serious, say("Find out whether it is serious.")),
         )
         return ReactionKept(
@@ -95,6 +110,19 @@ class Reactions:
             lot=lot,
             lacks=tuple(question for known, question in asked if not known),
         )
+
+    def _refuse_second(
+        self, standing: Iterable[Mapping[str, Any]], medicine: str, day: int, serious: str | None
+    ) -> None:
+        """The county gets no names, so it would count both. What is graver is always taken."""
+        first, grave = day_text(day - AFTER_DOSE_DAYS), records.gravity(serious) if serious else 0
+        for name, on, was in (each for one in standing for each in records.after_vaccine(one)):
+            is_same = medicine and self._substance(name) == self._substance(medicine)
+            if is_same and first <= on <= day_text(day) and was >= grave:
+                raise ConfigError(
+                    say("a reaction to the dose of {0} is reported already", on),
+                    hint="for another one, see `p2pmed vaccines reaction`",
+                )
 
     async def suspects(self, patient: bytes) -> Suspects:
         """The medicines and lots that a patient's record says were handed out."""
@@ -117,9 +145,9 @@ class Reactions:
             by_place[place].update(dict(_read(sums)))
             closed += sums.not_counted[0]
         for each in node.vaccines.events().events:
-            by_place[each.place][
-                each.day[:7], each.vaccine, each.lot.upper(), bool(each.serious)
-            ] += 1
+            if (each.classified or each.found) not in VOID:
+                key = each.day[:7], each.vaccine, each.lot.upper(), bool(each.serious)
+                by_place[each.place][key] += 1
         added = _added(by_place, since, cache(self._substance))
         counts = sorted(added, key=lambda e: (-e.serious, -e.reports, e.medicine))
         return ReactionCounts(
@@ -174,7 +202,7 @@ class Reactions:
         return records.gravity(seriousness)
 
     async def serious(self, patients: Iterable[bytes]) -> dict[bytes, list[tuple[str, int]]]:
-        """The day and gravity of each serious side effect that ``patients`` had here."""
+        """The day and gravity of each serious side effect of ``patients``, whoever recorded it."""
         views, found = self._node.views, defaultdict(list)
         await views.refresh(REACTIONS)
         sql = """SELECT one.patient, day, serious FROM reaction
@@ -182,17 +210,28 @@ class Reactions:
             JOIN registration AS one ON one.person = own.person WHERE serious"""
         for patient, day, gravity in views.query(REACTIONS, sql):
             found[patient].append((day, gravity))
-        return {each: found[each] for each in patients if each in found}
+        linked = {each: person_of(self._node.state(), each) for each in patients}
+        every = dict.fromkeys(one for some in linked.values() for one in some)
+        for patient, entry, body in reported(self._node, every):
+            written = datetime.fromtimestamp((entry.envelope.hlc >> 16) / 1_000).date().isoformat()
+            day = max(written, day_text(body.day))  # it has the day of the dose, and not its own
+            for each in linked.get(patient) or person_of(self._node.state(), patient):
+                found[each] += [(day, records.gravity(body.serious))] if body.serious else []
+        return {each: found[each] for each in linked if found.get(each)}
 
     async def _own(self, *, secrets: bool) -> tuple[Counter[_Key], int]:
         """This facility's reports, and how many records are left out."""
         views, counts = self._node.views, Counter[_Key]()
         await views.refresh(REACTIONS)
         closed = views.closed(REACTIONS, ours=True)
-        sql = """SELECT person, day, category, medicine, lot, serious FROM reaction
-            JOIN registration USING (patient) WHERE day >= ?"""
+        sql = """SELECT person, day, category, medicine, lot, serious, is_given FROM reaction
+            JOIN registration USING (patient) WHERE is_own AND day >= ?"""
         substance, same = cache(self._substance), defaultdict(list)
-        for *about, medicine, lot, serious in views.query(REACTIONS, sql, (self._since(),)):
+        sure = set[str]()
+        for *about, medicine, lot, serious, is_given in views.query(
+            REACTIONS, sql, (self._since(),)
+        ):
+            sure.update([records.lot_key(lot)] if is_given else ())
             same[(*about, substance(medicine))].append((medicine, lot, serious))
         for (_, day, category, _), said in same.items():
             if not secrets and category in SENSITIVE:
@@ -203,6 +242,8 @@ class Reactions:
                 lot, medicine = max((lot, medicine) for medicine, lot, _ in of_lot)
                 judged = max((bool(each) for *_, each in of_lot if each is not None), default=None)
                 medicine = medicine if secrets else _NOBODY.without(medicine)
+                if not secrets and key not in sure and records.may_name_somebody(lot):
+                    lot = GONE
                 counts[day[:7], medicine, lot, judged] += 1
         return counts, closed
 

@@ -19,6 +19,7 @@ __all__ = [
     "TrialRevealed",
     "TrialVersion",
     "TrialVisit",
+    "TrialWritten",
 ]
 
 
@@ -37,13 +38,15 @@ class TrialCounts(Value, kw_only=True):
     """Not due, because the participant had left."""
     late: int = 0
     corrected: int = 0
+    retracted: int = 0
+    """Entries of any kind that their site took back; they are revealed all the same."""
     unconsented: int = 0
     """Without a consent to their version, or without its approval."""
     revealed: int = 0
     withheld: int = 0
     erased: int = 0
     other_withheld: int = 0
-    """Protocols, consents, reasons and safety reports."""
+    """Protocols, consents, reasons, safety reports, and what was retracted."""
 
 
 class TrialGap(Value, kw_only=True):
@@ -137,6 +140,17 @@ class TrialVisit(Value, kw_only=True):
     state: str
 
 
+class TrialWritten(Value, kw_only=True):
+    """An entry of a participant that can be retracted, or was."""
+
+    entry: bytes
+    what: str
+    visit: int
+    """0 if it is of none."""
+    day: str
+    retracted: bool
+
+
 class TrialParticipant(Discreet, kw_only=True):
     """A participant, as their site knows them."""
 
@@ -156,6 +170,7 @@ class TrialParticipant(Discreet, kw_only=True):
     same_as: str = ""
     """The earlier participant who is the same person, linked after both had enrolled."""
     visits: tuple[TrialVisit, ...]
+    entries: tuple[TrialWritten, ...] = ()
 
 
 class TrialParticipants(Discreet, kw_only=True):
@@ -180,6 +195,8 @@ class SafetyReport(Discreet, kw_only=True):
     forwarded: bool
     overdue: bool
     may_forward: bool
+    retracted: str = ""
+    """Why its site took it back; ``?`` if the reason does not open. It then has no deadline."""
 
 
 class SafetyReports(Discreet, kw_only=True):

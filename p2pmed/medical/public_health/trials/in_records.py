@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.finding import day_text
-from p2pmed.functions.hooks import Result, TimelineSource
+from p2pmed.functions.hooks import Result, TimelineSource, Withdrawal
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.public_health.trials import packets
 from p2pmed.medical.public_health.trials.rules import TRIALS, TrialEntry, What
+from p2pmed.medical.public_health.trials.tally import Board
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
 from p2pmed.medical.record.category_keys import CategoryKey
@@ -71,11 +72,14 @@ async def grades(node: Records, patient: bytes, reports: Iterable[bytes]) -> lis
 
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     await Islands(node, "trial").announce(patient, entries, under=node.opener.leave(patient)[0])
-    keys, notes = _keys(node, patient), []
+    keys, notes, boards = _keys(node, patient), [], dict[bytes, Board]()
     for entry in entries:
         body = node.body(entry)
         if not isinstance(body, TrialEntry) or not (row := TRIALS.get(node.state(), body.trial)):
             continue
+        board = boards[row.id] = boards.get(row.id) or Board(node.state(), row)
+        step = board.retracted.get(entry.id)
+        ended = Withdrawal(id=step.id, reason="entered-in-error") if step else None
         for under in keys:
             item = packets.opened(entry.id, body.packet, [key_of(under, body.packet.commitment)])
             with suppress(InvalidTransaction, KeyError, TypeError):  # no honest site wrote that
@@ -90,6 +94,7 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
                         resource=spelled(filled(**members, meta=label)),
                         kind=members["resourceType"],
                         occurred_ms=body.day * DAY_MS,
+                        withdrawal=ended,
                     )
                     notes.append(note)
     return notes
@@ -112,6 +117,8 @@ def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes)
         text = f"{said['participant']}: consent to version {said['version']}, {said['how']}"
     elif body.what == What.MISSING:
         text = f"visit {body.number} is missing: {said['reason']}"
+    elif body.what == What.RETRACTION:
+        text = f"an entry was taken back: {said['reason']}"
     else:
         text = f"withdrawn: {said['reason']}"
     return {

@@ -52,6 +52,7 @@ def add_trials(site: Site) -> None:
 
     site.add("/trials", listed, changes=pressed, of="trials")
     acts = {"consent": _consent, "missing": _missing, "withdraw": _withdraw, "safety": _safety}
+    acts["retract"] = _retract
     add_room(site, "/p/{handle}/trial", "trial.html", acts, of_patient, "trial")
     site.add("/p/{handle}/trial/{trial}/{visit}", asked, changes=asked, of="trials")
 
@@ -165,6 +166,11 @@ async def _missing(site: Site, typed: Form) -> Told:
 
 async def _withdraw(site: Site, typed: Form) -> Told:
     return told_of(await site.node.trials.withdraw(*_whose(site, typed), typed["why"]))
+
+
+async def _retract(site: Site, typed: Form) -> Told:
+    said = *_whose(site, typed), typed["entry"], typed["mistake"]
+    return told_of(await site.node.trials.retract(*said))
 
 
 async def _safety(site: Site, typed: Form) -> Told:

@@ -44,12 +44,20 @@ class What(StrEnum):
     MISSING = "missing"
     WITHDRAWAL = "withdrawal"
     SAFETY = "safety"
+    RETRACTION = "retraction"
     FORWARDED = "forwarded"
     RELEASE = "release"
     REVEAL = "reveal"
 
 
-OF_SITES: Final = (What.CONSENT, What.FORM, What.MISSING, What.WITHDRAWAL, What.SAFETY)
+OF_SITES: Final = (
+    What.CONSENT,
+    What.FORM,
+    What.MISSING,
+    What.WITHDRAWAL,
+    What.SAFETY,
+    What.RETRACTION,
+)
 
 
 class Version(Wire, kw_only=True):
@@ -111,7 +119,7 @@ class TrialHold(Wire):
 
 
 class TrialEntry(Wire, kw_only=True):
-    """``trial.entry``: a consent, a form, a missing form or a withdrawal of one participant."""
+    """``trial.entry``: a participant's consent, form, missing form, withdrawal or retraction."""
 
     trial: Bytes32
     version: Bytes32
@@ -125,6 +133,8 @@ class TrialEntry(Wire, kw_only=True):
         msgspec.Meta(max_length=SITE_READERS_MAX),
     ]
     """Of a consent: the pseudonym, wrapped to the site."""
+    target: OptionalId = b""
+    """Of a retraction: the entry that should not have been written."""
 
 
 class TrialSafety(TrialEntry, kw_only=True):
@@ -170,7 +180,7 @@ class Step(Newest, kw_only=True):
     name: Annotated[bytes, msgspec.Meta(max_length=NAME_BYTES)] = b""
     """The participant's."""
     about: OptionalId = b""
-    """A version, a safety report, a file's hash, or the device that gets a share."""
+    """A version, a safety report, a retracted entry, a file's hash, or who gets a share."""
     number: Number = 0
     day: Day = 0
     commitment: OptionalId = b""
@@ -187,6 +197,7 @@ def _check(act: Act[Any], view: View) -> Checked:
     body, name = act.body, act.entry.envelope.subject
     if isinstance(body, TrialEntry):
         fits = body.what in OF_SITES and (body.what == What.SAFETY) == isinstance(body, TrialSafety)
+        fits = fits and (body.what == What.RETRACTION) == bool(body.target)
         return None if fits and len(name) == NAME_BYTES else Rejection.MALFORMED
     if isinstance(body, TrialRegister):
         if act.entry.author in (body.terms.board, *body.terms.holders):
@@ -203,7 +214,7 @@ def _public(body: Any) -> dict[str, Any]:
         case TrialApprove():
             return {"what": What.APPROVAL, "about": body.version}
         case TrialEntry():
-            said = {"what": body.what, "about": body.version, "number": body.number}
+            said = {"what": body.what, "about": body.target or body.version, "number": body.number}
             return said | {"day": body.day, "commitment": body.packet.commitment}
         case TrialForward():
             return {"what": What.FORWARDED, "about": body.report}

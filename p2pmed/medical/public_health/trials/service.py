@@ -349,6 +349,18 @@ class Trials:
         async with self._writing:
             return await self.site(trial).withdraw(patient, reason)
 
+    @act(example="9c1e 3f2a 77c0 'wrong participant'", does="Take back")
+    async def retract(
+        self,
+        patient: Patient,
+        trial: TrialId,
+        entry: Annotated[str, Says(help="first digits of its number", limit=64)],
+        reason: Reason,
+    ) -> Receipt:
+        """Take back an entry, such as one under the wrong participant; it is still revealed."""
+        async with self._writing:
+            return await self.site(trial).retract(patient, entry, reason)
+
     @act(example="9c1e 3f2a serious 'in hospital with jaundice'")
     async def safety(
         self,

@@ -13,7 +13,7 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.public_health.trials import packets
 from p2pmed.medical.public_health.trials.answers import SafetyReport, Trial, TrialVersion
-from p2pmed.medical.public_health.trials.rules import TrialSafety, What
+from p2pmed.medical.public_health.trials.rules import TrialEntry, TrialSafety, What
 from p2pmed.medical.public_health.trials.site import SafetyGrade
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
 
@@ -110,18 +110,29 @@ def safety(node: Records, board: Board) -> Iterator[SafetyReport]:
 
 def _report(desk: Desk, board: Board, entry: Entry, body: TrialSafety) -> SafetyReport:
     """One that does not open, or says nothing of its grade, has the shortest deadline."""
+    return _shown(desk, board, entry, body.day, _said(desk, entry))
+
+
+def _said(desk: Desk, entry: Entry | None) -> dict[str, Any]:
+    """A site's entry, if it opens here."""
+    body = desk.body(entry) if entry and not entry.is_blank else None
+    if entry is None or not isinstance(body, TrialEntry):
+        return {}
     packet, said = body.packet, {}
     keys = packets.unwrapped(packet.keys, list(desk.secrets().values()), packet.commitment)
     if item := packets.opened(entry.id, packet, keys):
         with suppress(ValueError, TypeError, RecursionError):
             said = dict(json.loads(item.content))
-    return _shown(desk, board, entry, body.day, said)
+    return said
 
 
 def _shown(desk: Desk, board: Board, entry: Entry, day: int, said: dict[str, Any]) -> SafetyReport:
     grade = next((each for each in SafetyGrade if each == said.get("grade")), None)
     days = None if said.get("expected") is True else FORWARD_DAYS.get(grade or SafetyGrade.DEATH)
     one, is_done = board.participants.get(entry.envelope.subject), entry.id in _forwarded(board)
+    why = ""
+    if ended := board.retracted.get(entry.id):
+        days, why = None, str(_said(desk, desk.find(ended.id)).get("reason") or "?")
     return SafetyReport(
         report=entry.id,
         trial=board.id,
@@ -133,5 +144,6 @@ def _shown(desk: Desk, board: Board, entry: Entry, day: int, said: dict[str, Any
         until=day_text(day + days) if days else "",
         forwarded=is_done,
         overdue=bool(days and not is_done and desk.days.this_day() > day + days),
-        may_forward=desk.key == board.sponsor and not is_done,
+        may_forward=desk.key == board.sponsor and not is_done and not why,
+        retracted=why,
     )

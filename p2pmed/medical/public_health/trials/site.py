@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.desk import Receipt
-from p2pmed.functions.finding import built, day_text, own_place
+from p2pmed.functions.finding import built, day_text, find_one, own_place
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import Number, spelled
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.public_health.trials import packets, words
-from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit
+from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
 from p2pmed.medical.public_health.trials.in_records import NAMES, grades, key_of, names_of
 from p2pmed.medical.public_health.trials.rules import (
     SITE_READERS_MAX,
@@ -26,7 +27,7 @@ from p2pmed.medical.public_health.trials.rules import (
     TrialSafety,
     What,
 )
-from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant
+from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant, retractable
 from p2pmed.medical.record.access.medicine_names import free_name, sealing_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.links import person_of
@@ -109,6 +110,8 @@ class TrialSite:
         one = board.participants[seat.name] if seat else None
         if one and (one.standing.what, one.standing.about) == (What.CONSENT, in_force.id):
             raise ConfigError("this consent is recorded already")
+        if day is not None:
+            _must_follow(day, in_force, one)
         await self._must_be_able(patient, how)
         ours = (e.first.number for e in board.participants.values() if e.first.place == self._place)
         count = one.first.number if one else max(ours, default=0) + 1
@@ -122,6 +125,8 @@ class TrialSite:
         seat, one = self.may_fill(patient, visit)
         if one.visit(visit, What.FORM) and not reason.strip():
             raise ConfigError("this visit has a form: say why it is corrected")
+        if not one.visit(visit, What.FORM):
+            await self._must_have_lived(patient, self._planned(one, visit) - FORM_DAYS)
         names = await self._names(seat)
         if names.without(typed := _texts(_answers(response))) != typed:
             raise ConfigError(
@@ -176,7 +181,24 @@ class TrialSite:
     ) -> Receipt:
         """Report an adverse event, whatever has become of the consent or the trial."""
         said = {"text": _said(text), "grade": grade.value, "expected": expected}
-        return await self._write(self._seated(patient)[0], What.SAFETY, 0, None, said)
+        first = self._seated(patient)[0]
+        return await self._write(self._own(patient) or first, What.SAFETY, 0, None, said)
+
+    async def retract(self, patient: bytes, digits: str, reason: str) -> Receipt:
+        """Say that an entry should not have been written; it stays committed."""
+        self._seated(patient)
+        seats, board = {each.name: each for each in self._seats(patient)}, self._board
+        ours = {e.id: e for e in board.entries if e.name in seats and e.place == self._place}
+        step = ours[find_one(ours, digits, "number", "see `p2pmed patient timeline`")]
+        if step.id in board.retracted:
+            raise ConfigError("this entry was taken back already")
+        if step not in retractable(board.entries):
+            raise ConfigError(
+                "an enrolment or a retraction cannot be taken back",
+                hint="withdraw the participant and say why, or write the entry again",
+            )
+        said = {"entry": step.id.hex(), "reason": _said(reason)}
+        return await self._write(seats[step.name], What.RETRACTION, 0, None, said, target=step)
 
     def in_force(self) -> Step:
         """The version that holds. Raises ``ConfigError`` unless one names this site."""
@@ -189,18 +211,21 @@ class TrialSite:
         """Those enrolled here; with names, as far as this device has the keys of their records."""
         ours = [e for e in self._board.participants.values() if e.first.place == self._place]
         patients = [self._patient(each) for each in ours]
-        people = await self._node.visits.people([each for each in patients if each])
+        linked = {who: person_of(self._node.state(), who) for who in patients if who}
+        people = await self._node.visits.people([e for some in linked.values() for e in some])
         serious = await self._node.reactions.serious(people) if people else {}
         found = []
         for one, who in zip(ours, patients, strict=True):
             person = people.get(who) if who else None
             shown = self.shown(one, who, person.name if person else "")
-            is_linked = who and len(person_of(self._node.state(), who)) > 1
-            first = self.seat(who) if who and is_linked else None
-            if first and first.name != one.first.name:  # reports are written under the first
+            first = self.seat(who) if who and len(linked[who]) > 1 else None
+            if first and first.name != one.first.name:  # the mark stands at the first
                 shown = replace(shown, same_as=first.label)
             elif who and person:
-                since = await self._owes(one, who, person.died, serious.get(who, []))
+                died = next(
+                    (people[e].died for e in linked[who] if e in people and people[e].died), ""
+                )
+                since = await self._owes(one, who, died, serious.get(who, []))
                 is_late = bool(since) and since < day_text(self._today - REPORT_DAYS)
                 shown = replace(
                     shown, must_report=bool(since), report_since=since, is_overdue=is_late
@@ -225,7 +250,11 @@ class TrialSite:
         events = [(day, grave) for day, grave in every if began[: len(day)] <= day <= left]
         if not events:
             return ""
-        sent = await grades(self._node, patient, (e.id for e in one.steps if e.what == What.SAFETY))
+        sent = []
+        for seat in self._seats(patient):
+            steps = self._board.participants[seat.name].steps
+            reports = (each.id for each in steps if each.what == What.SAFETY)
+            sent += await grades(self._node, seat.patient, reports)
         owed = (
             day
             for day, grave in events
@@ -236,7 +265,13 @@ class TrialSite:
     def shown(self, one: Participant, patient: bytes | None, name: str = "") -> TrialParticipant:
         """A participant with the state of each visit."""
         board, is_in = self._board, one.standing.what == What.CONSENT and not one.is_erased
-        visits = board.visits(one, self._today)
+        visits, name_of = board.visits(one, self._today), one.first.name
+        has_some = any(each.what == What.RETRACTION for each in one.steps)
+        gone = (
+            [e for e in board.entries if e.name == name_of and e.id in board.retracted]
+            if has_some
+            else []
+        )
         return TrialParticipant(
             participant=one.label,
             patient=patient,
@@ -244,6 +279,16 @@ class TrialSite:
             version=board.number_of(one.standing.about) if is_in else 0,
             must_consent=is_in and bool(board.in_force and board.in_force.id != one.standing.about),
             visits=tuple(TrialVisit(number=n, day=day_text(at), state=of) for n, at, of in visits),
+            entries=tuple(
+                TrialWritten(
+                    entry=each.id,
+                    what=each.what.value,
+                    visit=each.number if each.what in (What.FORM, What.MISSING) else 0,
+                    day=day_text(each.day),
+                    retracted=each.id in board.retracted,
+                )
+                for each in retractable(sorted((*one.steps, *gone), key=lambda e: (e.hlc, e.id)))
+            ),
         )
 
     def _patient(self, one: Participant) -> bytes | None:
@@ -266,6 +311,22 @@ class TrialSite:
                 hint="correct the date of birth, or let a guardian consent",
             )
 
+    async def _must_have_lived(self, patient: bytes, day: int) -> None:
+        """A form of a visit after the death is somebody else's."""
+        with self._node.reads.unnamed():
+            died = (await self._node.charts.show(patient)).died[:10]
+        if died[:4].isdecimal() and died < day_text(day)[: len(died)]:
+            raise ConfigError("the record says that this patient had died by then")
+
+    def _own(self, patient: bytes) -> Seat | None:
+        """The place of this very registration, while it is enrolled: a link may be a mistake."""
+        every = self._board.participants
+        own = (each for each in self._seats(patient) if each.patient == patient)
+        return next((e for e in own if every[e.name].standing.what == What.CONSENT), None)
+
+    def _planned(self, one: Participant, visit: int) -> int:
+        return one.first.day + self._board.terms.visits[visit - 1]
+
     async def _names(self, seat: Seat) -> Names:
         with self._node.reads.unnamed():
             return await self._node.people.sure_names(seat.patient)
@@ -286,9 +347,14 @@ class TrialSite:
 
     def _visited(self, patient: bytes, visit: int) -> tuple[Seat, Participant]:
         (seat, one), days = self._seated(patient), self._board.terms.visits
+        if (own := self._own(patient)) and own.name != seat.name:
+            raise ConfigError(
+                say("{0} is the same person as {1}.", own.label, seat.label),
+                hint="if so, use the earlier number's registration; if not, undo the link",
+            )
         if not 1 <= visit <= len(days):
             raise ConfigError(say("this trial has the visits 1 to {0}", len(days)))
-        if self._today < (day := one.first.day + days[visit - 1]) - FORM_DAYS:
+        if self._today < (day := self._planned(one, visit)) - FORM_DAYS:
             raise ConfigError(say("this visit is planned for {0}", day_text(day)))
         return seat, one
 
@@ -306,6 +372,8 @@ class TrialSite:
         day: int | None,
         said: Mapping[str, Any],
         version: Step | None = None,
+        *,
+        target: Step | None = None,
     ) -> Receipt:
         desk, board = self._node.desk, self._board
         if free := [each for each in ("text", "reason") if each in said]:
@@ -320,7 +388,8 @@ class TrialSite:
         head |= {"visit": Number(number)} if what in (What.FORM, What.MISSING) else {}
         content = spelled({**head, **said}).decode()
         item, is_safety = packets.salted(content, desk.entropy), what == What.SAFETY
-        told = (board.sponsor, *([board.terms.board] if is_safety else ()))
+        is_told = is_safety or (target is not None and target.what == What.SAFETY)
+        told = (board.sponsor, *([board.terms.board] if is_told else ()))
         readers = [each.box_key for device in told if (each := member(desk.state(), device))]
         key = self._key(seat, hints_at(_texts(dict(said))), item.commitment)
         body = (TrialSafety if is_safety else TrialEntry)(
@@ -331,6 +400,7 @@ class TrialSite:
             day=day,
             packet=packets.packed(item, key, [packets.escrow_key(board.terms.points), *readers]),
             who=self._who(seat) if what == What.CONSENT else (),
+            target=target.id if target else b"",
         )
         return await desk.submit(built(lambda: body), patient=seat.name)
 
@@ -339,6 +409,16 @@ class TrialSite:
         others = [] if seat.under.category in SENSITIVE else desk.readers_at(self._place)
         readers = list(dict.fromkeys([*([me.box_key] if me else ()), *others]))[:SITE_READERS_MAX]
         return tuple(packets.wrapped(each, seat.patient, seat.name) for each in readers)
+
+
+def _must_follow(day: int, version: Step, one: Participant | None) -> None:
+    """A paper that is typed in late must not undo what the participant has said since."""
+    if one and day < one.standing.day:
+        raise ConfigError(
+            say("day: this participant decided again on {0}", day_text(one.standing.day))
+        )
+    if day < (version.hlc >> 16) // DAY_MS - 1:  # the site's day may be behind the sponsor's
+        raise ConfigError("day: that is before this version was written")
 
 
 def _answers(value: Any) -> list[Any]:

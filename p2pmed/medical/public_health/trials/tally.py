@@ -7,7 +7,7 @@ Rule: no secret key is used here. Each due form is in exactly one count. Impleme
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.kinds.fields import DAY_MS
@@ -24,7 +24,7 @@ ESCROW_DAYS: Final = 30
 
 
 class Participant(Value):
-    """Somebody who consented, with all their entries in order."""
+    """Somebody who consented, with the entries that stand, in order."""
 
     steps: tuple[Step, ...]
     is_erased: bool
@@ -49,6 +49,24 @@ class Participant(Value):
         return [each for each in self.steps if (each.what, each.number) == (what, number)]
 
 
+def retractable(entries: Iterable[Step]) -> Iterator[Step]:
+    """All but enrolments and retractions: nobody leaves the counts, and no retraction does."""
+    enrolled = set[bytes]()
+    for each in entries:
+        if each.what == What.CONSENT and each.name not in enrolled:
+            enrolled.add(each.name)
+        elif each.what != What.RETRACTION:
+            yield each
+
+
+def _retractions(entries: Sequence[Step]) -> Iterator[tuple[bytes, Step]]:
+    """Those of a site about its own entry under the same name, the newest first."""
+    whose = {each.id: (each.name, each.place) for each in retractable(entries)}
+    for each in reversed(entries):
+        if each.what == What.RETRACTION and whose.get(each.about) == (each.name, each.place):
+            yield each.about, each
+
+
 class Board:
     """A trial with the steps that count."""
 
@@ -65,8 +83,11 @@ class Board:
         self.sites = {site for each in self.versions for site in each.sites}
         self.entries = [e for e in self._steps if e.what in OF_SITES and e.place in self.sites]
         by_name: dict[bytes, list[Step]] = defaultdict(list)
+        self.retracted = dict(_retractions(self.entries))
+        """By the id of an entry that should not have been written: the first step that says so."""
         for each in self.entries:
-            by_name[each.name].append(each)
+            if each.id not in self.retracted:
+                by_name[each.name].append(each)
         self.participants = {
             name: Participant(tuple(steps), is_erased(state, name))
             for name, steps in by_name.items()
@@ -143,12 +164,14 @@ class Board:
             who = self.participants.get(each.name)
             is_counted = who and (who.is_erased or self._is_form(each))
             n["other_withheld"] += not is_counted and each.id not in (shown or ())
+        n["retracted"] = len(self.retracted)
         n["enrolled"] = len(self.participants)
         n["due"] = n["committed"] + n["missing"] + n["silent"]
         return TrialCounts(**n), gaps
 
     def _is_form(self, step: Step) -> bool:
-        return step.what == What.FORM and 1 <= step.number <= len(self.terms.visits)
+        stands = step.what == What.FORM and step.id not in self.retracted
+        return stands and 1 <= step.number <= len(self.terms.visits)
 
     def _is_consented(self, one: Participant, form: Step) -> bool:
         """Whether a consent to a form's version stood when it was written, and that is approved."""

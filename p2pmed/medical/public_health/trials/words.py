@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns
-from p2pmed.sentences import say, say_code
+from p2pmed.sentences import joined, say, say_code
 
 STATES: Final = {
     "registered": say("It waits for its board and its five holders."),
@@ -32,6 +32,7 @@ def flow(n: Mapping[str, int]) -> list[str]:
         (n["withdrawn"], say("Forms not due after a withdrawal: {0}", n["withdrawn"])),
         (n["late"], say("Forms committed late: {0}", n["late"])),
         (n["corrected"], say("Forms that were corrected: {0}", n["corrected"])),
+        (n["retracted"], say("Entries that their site took back: {0}", n["retracted"])),
         (n["unconsented"], say("Forms without consent to their version: {0}", n["unconsented"])),
     )
     return [due, *(line for count, line in more if count)]
@@ -131,6 +132,10 @@ def participants(answer: Mapping[str, Any]) -> list[str]:
 
 def deadline(report: Mapping[str, Any]) -> str:
     """What is still to be done about a safety report."""
+    if report["retracted"]:
+        said = say("Taken back by its site: {0}", report["retracted"])
+        again = say("The regulator has it: pass this on too.")
+        return joined(". ", (said, again)) if report["forwarded"] else said
     if report["forwarded"]:
         return say("Passed on to the regulator")
     if report["overdue"]:

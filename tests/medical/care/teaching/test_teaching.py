@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -207,3 +208,41 @@ async def test_a_withdrawn_answer_is_marked_and_no_longer_taught(at: Any) -> Non
         await at.north.teaching.show(case)
     text = (await at.north.teaching.show(await at.publish())).text
     assert ("stop the drug" in text, "Go on" in text) == (False, True)
+
+
+async def test_a_linked_registration_ends_a_case_too(at: Any) -> None:
+    """By its card, and by its erasure."""
+    other, card = await enrolled(at.mu, "May")
+    await at.mu.linking.link(at.patient, other, reason="same")
+    for end in (
+        lambda: at.mu.teaching.revoke(at.consult, card=card),
+        lambda: at.mu.erasure.shred(other, reason=ShredReason.PATIENT_WISH, by=card),
+    ):
+        await at.mu.teaching.consent(at.consult, card=at.card)
+        case = await at.publish()
+        await end()
+        await at.meet(*at.nodes)
+        with pytest.raises(Denied):
+            await at.north.teaching.show(case)
+    with pytest.raises(ConfigError, match="erased"):
+        await at.mu.teaching.consent(at.consult, card=at.card)
+
+
+async def test_a_specialist_is_told_that_a_copy_is_out_of_date(at: Any) -> None:
+    """Else the advice rests on another patient's potassium."""
+    found = {"resourceType": "Observation", "status": "final", "code": {"text": "potassium"}}
+    raw = json.dumps(found | {"subject": {"display": "she"}}).encode()
+    one, two = [(await at.mu.patients.add(raw, patient=at.patient)).id for _ in range(2)]
+    to, asks = at.hospital.keys.box_public, at.mu.consultations
+    asked = (await asks.ask(at.patient, to, "Why?", records=(one, two))).id
+    await asks.teach(asked, by=at.card)
+    assert asks.warnings(asked) == ()
+    await at.mu.patients.retract(one, reason="wrong-patient")
+    await at.mu.patients.amend(two, raw.replace(b"potassium", b"sodium"), reason="typing-error")
+    await at.meet(*at.nodes)
+    assert (await at.hospital.consultations.show(asked)).warnings == (
+        "Records that came along and were withdrawn since: 1",
+        "Records that came along and were corrected since: 1",
+    )
+    with pytest.raises(Denied, match="withdrawn"):
+        await asks.teaching_copy(asked)

@@ -54,7 +54,13 @@ async def test_a_box_from_printing_to_its_result(three, meet, tmp_path):
         await pharmacy.feedback.answer("AAAA-AAAA-AAAA-AAAA", respect=Tick.YES)
     for code in codes[:9]:
         await pharmacy.feedback.answer(code.lower(), respect=Tick.NO, text="Quetzal 护士" * 40)
-    await pharmacy.feedback.answer(codes[0], respect=Tick.YES)
+    with pytest.raises(ConfigError, match="typed in here already"):
+        await pharmacy.feedback.answer(codes[0], respect=Tick.YES)
+    await pharmacy.feedback.answer(codes[0], respect=Tick.YES, text="Quetzal", correct=True)
+    await pharmacy.feedback.send()
+    with pytest.raises(ConfigError, match="waits here"):
+        await pharmacy.feedback.answer(codes[0], respect=Tick.NO, correct=True)
+    await pharmacy.feedback.answer(codes[0], respect=Tick.NO)
     await pharmacy.feedback.send()
     await meet(*three)
     with pytest.raises(ConfigError, match="still draw"):
@@ -75,7 +81,7 @@ async def test_a_box_from_printing_to_its_result(three, meet, tmp_path):
     [seen] = (await mu.feedback.boxes()).boxes
     respect, *_, harm = seen.questions
     assert (seen.answers, seen.percent) == (10, 25)
-    assert (respect.yes, respect.partly, respect.no, harm.yes, harm.blank) == (0, 1, 9, 1, 9)
+    assert (respect.yes, respect.partly, respect.no, harm.yes, harm.blank) == (1, 1, 8, 1, 9)
     assert seen.doubts == (
         "50 slips were sent, and 47 are accounted for.",
         "More slips were drawn than there were visits.",

@@ -8,6 +8,7 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
+from p2pmed.functions.finding import day_text
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.medical.care.surgery.checklist import TeamRole
 from p2pmed.medical.public_health.outcomes import words
@@ -109,3 +110,32 @@ async def test_a_rehabilitation_under_two_registrations_counts_once(opened_at):
     assert (end.expected, end.answered, end.pain, end.works) == (1, 1, 1, (1, 1))
     with pytest.raises(ConfigError, match="birth"):
         await mu.outcomes.begin(twice[0], today, day=5)
+
+
+def test_an_early_death_is_shown_at_once_and_once():
+    """A table without it for three weeks would flatter the hospital."""
+    assert [(e.time, e.died) for e in rows([operated(died=102)], 105)] == [
+        ("before", 0),
+        ("after 30 days", 1),
+    ]
+
+
+async def test_a_rehabilitation_that_is_begun_again_is_one(opened_at):
+    """Its newest entry says the end, and is as closed as the first; another purpose is another."""
+    mu = await opened_at("Mu")
+    mei, asks, today = await person(mu), mu.outcomes, mu.desk.days.this_day()
+    await asks.begin(mei, today, of="depression", day=today - 40)
+    await asks.answer(mei, pain=8, day=today - 40)
+    longer = await asks.begin(mei, today + 60)
+    assert mu.patients.category_of(longer.entry) == "mental_health"
+    assert [(e.time, e.expected, e.pain) for e in (await asks.show()).rows] == [("before", 1, 8)]
+    await mu.patients.retract(longer.id, reason="wrong-patient")
+    assert len((await asks.due()).courses) == 1
+    await asks.begin(mei, today + 60, of="knee")
+    assert len((await asks.of(mei)).courses) == 2
+    with pytest.raises(ConfigError, match="2 operations"):
+        await asks.begin(mei, today + 90)
+    await mu.patients.put_right(again := await person(mu), died=day_text(today - 1))
+    await mu.linking.link(mei, again, reason="same")
+    with pytest.raises(ConfigError, match="had died"):
+        await asks.begin(mei, today + 90, of="hip")

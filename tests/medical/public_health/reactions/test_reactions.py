@@ -9,7 +9,7 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.medical.public_health.reactions import words
-from p2pmed.medical.public_health.reactions.records import Seriousness
+from p2pmed.medical.public_health.reactions.records import Seriousness, may_name_somebody
 from tests.medical.public_health.trials.test_trials import person
 
 OUTCOME = "http://terminology.hl7.org/CodeSystem/adverse-event-outcome"
@@ -139,3 +139,38 @@ async def test_a_suspect_within_the_event_is_named(opened_at):
     [found] = (await mu.reactions.show()).counts
     assert (found.medicine, found.lot, found.serious) == ("heparin", "H1", 1)
     assert "heparin" in (await mu.charts.show(li)).must_not_have.lines[0].text
+
+
+def test_a_telephone_is_no_lot_and_a_date_is():
+    """Long numbers are common lots: leaving all out would hide a bad one from the county."""
+    people = "0912345678|+95 9 123 456 78|tel0912345678|13812345678|٠٩١٢٣٤٥٦٧٨|Daw Hla|问王姐"
+    assert all(map(may_name_somebody, people.split("|")))
+    lots = "A17|20260312|202603012|24031501|2026-03-12|AB12345678|1234567|LOT A17|批号260301"
+    assert not any(map(may_name_somebody, lots.split("|")))
+
+
+async def test_the_county_counts_a_dose_once_and_gets_no_telephone(opened_at, meet):
+    """Under the product's name and its corrected lot; a long lot goes if the record has it."""
+    county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    await county.products.publish(f"gtin,name,unit,units\n{GTIN},Zinc 20 mg,tablet,100\n")
+    await county.vaccines.publish(since=0)
+    await meet(county, mu)
+    mei = await person(mu)
+    await mu.drugs.commission(GTIN, "987654321", "2090-03", count=1, prefix="A")
+    await mu.drugs.dispense(GTIN, "A0001", mei, because="needed")
+    await mu.reactions.report(mei, "rash", medicine="zinc 20 mg")
+    kept = await mu.reactions.report(mei, "rash", medicine="tea", lot="0955 123 456")
+    assert "telephone" in kept.lacks[0]
+    dose = await mu.vaccines.give(mei, "td", lot="T1", because="needed")
+    wrong = await mu.vaccines.reaction(dose.receipt.id, "fever")
+    dose = await mu.vaccines.correct(dose.receipt.id, lot="T2")
+    assert "Report it again" in dose.doubts[-1]
+    await mu.vaccines.reaction(dose.receipt.id, "fever")
+    with pytest.raises(ConfigError, match="reported already"):
+        await mu.reactions.report(mei, "fever", medicine="td")
+    await mu.reactions.send()
+    await meet(county, mu)
+    await county.vaccines.classify(wrong.receipt.id, "entered-in-error")
+    found = {(e.medicine.lower(), e.lot, e.reports) for e in (await county.reactions.show()).counts}
+    assert found == {("td", "T2", 1), ("tea", "[…]", 1), ("zinc 20 mg", "987654321", 1)}
+    await mu.reactions.report(mei, "shock", medicine="td", serious="hospital")

@@ -49,6 +49,10 @@ async def test_an_owed_report_and_a_withdrawn_answer(net, meet, later):  # noqa:
         assert "Overdue" in await clinic("/today")
         await mu.trials.safety(mei, trial, "death", "died at home")
         assert "unreported" not in await clinic("/today")
+        hers = re.search(r'href="(/p/[^"]+/trial)"', owed)[1]
+        fields = dict(re.findall(r'name="(for|trial|entry)" value="([^"]+)"', await clinic(hers)))
+        assert "disabled" in await clinic(hers, act="retract", mistake="another's", **fields)
+        assert "unreported" in await clinic("/today")
 
         wrong = re.search(r'name="wrong" value="([^"]+)"', await specialist(path))[1]
         await specialist(path, act="withdraw", wrong=wrong, instead="50 mg")

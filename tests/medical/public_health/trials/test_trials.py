@@ -13,7 +13,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical import Demographics, PatientName, ShredReason
+from p2pmed.medical import Demographics, PatientName, SeriousReaction, ShredReason
 from p2pmed.medical.clinic_time import ClinicDays
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.public_health.trials import packets, rules, words
@@ -408,3 +408,76 @@ async def test_one_person_who_enrolled_twice_leaves_under_both_numbers(net):
     assert [each.version for each in (await site.participants(trial)).participants] == [0, 0]
     await site.consent(again, trial, 1, ConsentBy.PATIENT)
     assert [each.version for each in (await site.participants(trial)).participants] == [1, 0]
+
+
+async def test_an_entry_under_the_wrong_participant_is_taken_back_in_sight(net, meet):
+    """It stops counting, and the sponsor can no more leave it out than any other."""
+    trial, site, mei = await net.begin(), net.mu.trials, await person(net.mu)
+    enrolled = await site.consent(mei, trial, 1, ConsentBy.PATIENT)
+    await net.mu.reactions.report(mei, "jaundice", serious="hospital")
+    form = await site.fill(mei, trial, 1, {"healed": "no"})
+    report = await site.safety(mei, trial, SafetyGrade.SERIOUS, "a stroke")
+    left = await site.withdraw(mei, trial)
+    assert await site.owed() == []
+    for each in (form, report, left):
+        taken = await site.retract(mei, trial, each.id.hex()[:8], "not Wang Mei")
+    for each, why in ((form, "already"), (enrolled, "cannot"), (taken, "cannot")):
+        with pytest.raises(ConfigError, match=why):
+            await site.retract(mei, trial, each.id.hex(), "wrong")
+    [one] = await site.owed()
+    assert (one.version, one.visits[0].state) == (1, "awaited")
+    assert [each.retracted for each in one.entries] == [True] * 3
+    gone = {each.id for each in await net.mu.timelines.of(mei) if each.withdrawal}
+    assert gone == {form.id, report.id, left.id}
+    await site.fill(mei, trial, 1, {"healed": "yes"})
+    await meet(*net.nodes)
+    [read] = net.board.trials.reports().reports
+    assert (read.text, read.retracted, read.until) == ("a stroke", "not […]", "")
+    whole = await net.sponsor.trials.file(trial)
+    found = await net.north.trials.checked(whole)
+    assert (found.good, found.counts.retracted, found.counts.corrected) == (True, 3, 0)
+    hidden = without(whole, lambda content: '"valueBoolean":false' in content)
+    assert not (await net.north.trials.checked(hidden)).good
+
+
+async def test_a_late_paper_or_a_wrong_link_moves_nobody(net, later):
+    """An older consent undoes no withdrawal; no form goes to another number, or to the dead."""
+    trial, site = await net.begin(), net.mu.trials
+    mei, li, today = await person(net.mu), await person(net.mu), net.mu.desk.days.this_day()
+    for each in (mei, li):
+        await site.consent(each, trial, 1, ConsentBy.PATIENT)
+    link = await net.mu.linking.link(li, mei, reason="same")
+    with pytest.raises(ConfigError, match="same person"):
+        await site.fill(li, trial, 1, {"healed": "no"})
+    await site.safety(li, trial, SafetyGrade.NOT, "itch")
+    await net.mu.linking.unlink(link.id, reason="sisters")
+    assert [len(e.entries) for e in (await site.participants(trial)).participants] == [0, 1]
+    await net.mu.patients.put_right(li, died=day_text(today))
+    later(30)
+    await site.fill(li, trial, 1, {"healed": "no"})
+    with pytest.raises(ConfigError, match="had died"):
+        await site.fill(li, trial, 2, {"healed": "no"})
+    await site.withdraw(mei, trial)
+    with pytest.raises(ConfigError, match="decided again"):
+        await site.consent(mei, trial, 1, ConsentBy.PATIENT, day=today)
+
+
+async def test_a_serious_event_asks_for_a_report_wherever_it_was_recorded(net, meet):
+    """Under a linked registration, with a vaccine's dose, or at the hospital."""
+    trial, mu, (*_, hospital, office) = await net.begin(), net.mu, net.nodes
+    await office.vaccines.publish(since=0)
+    mei, li, sai, again = [await person(mu) for _ in range(4)]
+    for each in (mei, li, sai):
+        await mu.trials.consent(each, trial, 1, ConsentBy.PATIENT)
+    await mu.consent.grant(sai, hospital.keys.box_public)
+    await meet(mu, hospital, office)
+    await mu.patients.put_right(again, died=day_text(mu.desk.days.this_day()))
+    await mu.linking.link(mei, again, reason="same")
+    dose = await mu.vaccines.give(li, "td", lot="V7", because="needed")
+    await mu.vaccines.reaction(dose.receipt.id, "seizure", serious=SeriousReaction.HOSPITAL)
+    await hospital.reactions.report(sai, "jaundice", medicine="zinc", serious="hospital")
+    await meet(mu, hospital)
+    assert [each.patient for each in await mu.trials.owed()] == [mei, li, sai]
+    assert [each.medicine for each in (await mu.reactions.show()).counts] == ["Td"]
+    await mu.trials.safety(li, trial, SafetyGrade.SERIOUS, "seizure")
+    assert len(await mu.trials.owed()) == 2
