@@ -351,7 +351,7 @@ class Site:
         self, request: web.Request, page: Page, ends: Sequence[bytes] = ()
     ) -> web.StreamResponse:
         try:
-            with choosing():
+            with choosing(), self.node.reads.once():
                 await take_choices(request)
                 return await self._once.serve(request, page, ends)
         except SentBefore as again:

@@ -19,6 +19,7 @@ from p2pmed.medical.care.visits.answers import BeforeVisit, Recorded
 from p2pmed.medical.care.visits.asked import Ended
 from p2pmed.medical.care.visits.danger import CHILD_MONTHS, signs_for
 from p2pmed.medical.care.visits.follow_up import next_contact
+from p2pmed.medical.care.visits.form_pages import OpenForms
 from p2pmed.medical.care.visits.medicine_fields import picked, repeated
 from p2pmed.medical.care.visits.service import Numbers
 from p2pmed.medical.care.visits.usual import usual
@@ -76,9 +77,11 @@ def add_visit(site: Site) -> None:
         at_once = typed.get("then") == ["visit"]
         raise web.HTTPSeeOther(f"/p/{request.match_info['handle']}/visit" if at_once else "/today")
 
-    site.add("/p/{handle}/arrive", asked, changes=arrived, of="visits")
-    site.add("/p/{handle}/visit/check", asked, changes=partial(_checked, site), of="visits")
-    site.add("/p/{handle}/visit", asked, changes=recorded, shared=lambda request: b"", of="visits")
+    forms = OpenForms(site)
+    add = partial(site.add, page=forms.shown(asked), of="visits")
+    add("/p/{handle}/arrive", changes=forms.sent(arrived))
+    add("/p/{handle}/visit/check", changes=forms.sent(partial(_checked, site)))
+    add("/p/{handle}/visit", changes=forms.sent(recorded), shared=lambda request: b"")
 
 
 async def _arrive(site: Site, patient: bytes, typed: Typed) -> None:

@@ -548,17 +548,18 @@ class Visits:
         holds the medicine back too. ``more`` makes further FHIR resources of this visit.
         """
         must_be_few(reasons, diagnoses, signs, tests, closed, gives, takes)
-        now = await self._standing(patient, self._undoubted(at))
-        if isinstance(next_visit, After):
-            next_visit += now.day - self._node.desk.days.this_day()
-        begun = self._date(last_period) if last_period is not None else ""
-        said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)
-        happened = happened or now.day < self._node.desk.days.this_day()
-        wishes = [*(Wish(medicine=text) for text in gives), *wishes]
-        wanted = Wanted(wishes, packs, because, second, happened, seen)
-        readings = self._read(numbers, now, sure=sure)
-        further = more(now.about) if more else ()
-        return await self._save(now, said, readings, wanted, next_visit, done, further)
+        with self._node.reads.once():
+            now = await self._standing(patient, self._undoubted(at))
+            if isinstance(next_visit, After):
+                next_visit += now.day - self._node.desk.days.this_day()
+            begun = self._date(last_period) if last_period is not None else ""
+            said = _Said(reasons, diagnoses, signs, tests, closed, note, takes, begun, pregnant)
+            happened = happened or now.day < self._node.desk.days.this_day()
+            wishes = [*(Wish(medicine=text) for text in gives), *wishes]
+            wanted = Wanted(wishes, packs, because, second, happened, seen)
+            readings = self._read(numbers, now, sure=sure)
+            further = more(now.about) if more else ()
+            return await self._save(now, said, readings, wanted, next_visit, done, further)
 
     async def _save(
         self,

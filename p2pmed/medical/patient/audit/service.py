@@ -5,9 +5,10 @@ names no patient, or one ``audit.read`` for each, waits until all are on this di
 gateway open those records while the block runs.
 A call that reads 500 records of a patient writes one entry.
 
-One thing is not told again: what the person who reads wrote here since the node was opened. The
-entry that carries it names that person, who holds the text anyway; a colleague at the same device
-is told of. Implements ``spec/reads.md``. ``node.reads``.
+Two things are not told again. One is what the person who reads wrote here since the node was
+opened: the entry that carries it names that person, who holds the text anyway; a colleague at the
+same device is told of. The other is a record that one piece of work opens several times (``once``).
+Implements ``spec/reads.md``. ``node.reads``.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from collections.abc import (
     Sequence,
 )
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError
 from p2pmed.functions.asked import DeviceKey
@@ -75,6 +76,19 @@ _BY_PATIENT: Final[ContextVar[object]] = ContextVar("by_patient", default=None)
 
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
+
+
+class Audited(NamedTuple):
+    """A record for which an audit entry is durable, and what that entry says of the reading."""
+
+    record: bytes
+    person: bytes
+    purpose: Purpose
+    names_patient: bool
+
+
+_ONCE: Final[ContextVar[tuple[object, set[Audited]] | None]] = ContextVar("once", default=None)
+"""The task that audits each record once, and what it has audited."""
 
 
 class ReadEvent(Discreet, kw_only=True):
@@ -140,12 +154,47 @@ class Audit:
             # No pseudonym beside what names nobody; only a program's own call names the patient.
             if purpose is Purpose.UPKEEP or not (actor or self._is_own_call()):
                 apart = {who: rows for who, rows in told.items() if self._is_apart(who, rows)}
-            drafts = [
-                *self._search_drafts(told, apart, purpose),
-                *self._drafts(apart, purpose, actor),
-            ]
-            async with self._open(batch, drafts):
+            async with self._audited(batch, told, apart, purpose, actor):
                 yield
+
+    @contextlib.contextmanager
+    def once(self, earlier: Iterable[Audited] = ()) -> Iterator[set[Audited]]:
+        """Within the block, audit each record once, however often this task opens it.
+
+        Use it around one piece of work, such as a page; it yields what has been audited so far.
+        ``earlier`` is such a set of the work's first part, such as the form that is now saved.
+        Another person, another purpose and every reading in an emergency are audited regardless.
+        """
+        done = _done_once()
+        done = set() if done is None else done
+        done.update(earlier)
+        token = _ONCE.set((asyncio.current_task(), done))
+        try:
+            yield done
+        finally:
+            _ONCE.reset(token)
+
+    @contextlib.asynccontextmanager
+    async def _audited(
+        self, batch: Batch, told: Batch, apart: Batch, purpose: Purpose, actor: bytes
+    ) -> AsyncIterator[None]:
+        """Open ``batch`` once the part ``told`` is audited; those ``apart`` by their pseudonyms."""
+        done, new = _done_once(), list[Audited]()
+        if done is not None:
+            how = actor or self._node.sessions.actor, self.purpose_now(purpose)
+            asked, told = told, {}
+            for who, rows in asked.items():
+                is_emergency = self._node.opener.glass.row(who) is not None
+                for row in rows:
+                    if (each := Audited(row[1], *how, who in apart)) not in done or is_emergency:
+                        told.setdefault(who, []).append(row)
+                        new.append(each)
+        named = {who: rows for who, rows in told.items() if who in apart}
+        drafts = [*self._search_drafts(told, named, purpose), *self._drafts(named, purpose, actor)]
+        async with self._open(batch, drafts):
+            if done is not None:
+                done.update(new)
+            yield
 
     @contextlib.contextmanager
     def unnamed(self) -> Iterator[None]:
@@ -231,9 +280,7 @@ class Audit:
             apart = {who: rows for who, rows in batch.items() if self._is_apart(who, rows)}
             is_seen = self._node.sessions.is_attended or _is_unnamed()
             purpose = Purpose.TREATMENT if is_seen else Purpose.UPKEEP
-            drafts = list(self._search_drafts(batch, apart, purpose))
-            drafts += self._drafts(apart, purpose, b"")
-            async with self._open(batch, drafts):
+            async with self._audited(batch, batch, apart, purpose, b""):
                 yield
 
     @contextlib.asynccontextmanager
@@ -531,6 +578,11 @@ class Audit:
 
 def _is_for(draft: Draft, purposes: Sequence[Purpose]) -> bool:
     return isinstance(draft.body, AuditRead | AuditSearch) and draft.body.purpose in purposes
+
+
+def _done_once() -> set[Audited] | None:
+    once = _ONCE.get()
+    return once[1] if once is not None and once[0] is asyncio.current_task() else None
 
 
 def _is_by_patient() -> bool:

@@ -108,14 +108,15 @@ class Charts:
         ``items``: their timeline with bundles, if the caller has opened it already.
         """
         node = self._node
-        if items is None:
-            items = await node.timelines.of(patient, person=True, bundles=True)
-        return Opened(
-            registration=await node.people.known(patient) or b"{}",
-            died=await self.died(patient),
-            items=tuple(items),
-            said=Said(await read_together(node, items), items, today(node).isoformat()),
-        )
+        with node.reads.once():
+            if items is None:
+                items = await node.timelines.of(patient, person=True, bundles=True)
+            return Opened(
+                registration=await node.people.known(patient) or b"{}",
+                died=await self.died(patient),
+                items=tuple(items),
+                said=Said(await read_together(node, items), items, today(node).isoformat()),
+            )
 
     def of(
         self, opened: Opened, *, day: date | None = None, unwritten: Iterable[bytes] = ()

@@ -12,6 +12,7 @@ import aiohttp
 import pytest
 
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.visits import form_pages
 from p2pmed.node.home.setup import create_network, init_home, self_enrol
 from p2pmed.node.node import open_node
 from p2pmed.web.pages.languages import Language
@@ -185,3 +186,28 @@ async def test_the_patient_s_page_says_the_week_of_a_pregnancy(served: Any) -> N
     assert 'id="pregnancy"' not in (await page(client, handle))[1]
     await node.visits.record(patient, last_period=node.desk.days.this_day() - 240)
     assert "<b>Pregnancy</b> week 34" in (await page(client, handle))[1]
+
+
+async def test_a_form_and_its_saving_are_one_reading(served: Any, monkeypatch: Any) -> None:
+    """Saving writes only the visit, unless the record has grown or the form is old."""
+    node, client, _ = served
+    logs, own = node.desk.logs, node.desk.own_log
+    node.reads._own_since = 2**40  # as after a restart: all that is read is audited
+    form = re.search(r'class="name" href="(/p/[\w-]+)"', (await page(client, "/today"))[1])[1]
+
+    async def audits(**typed: Any) -> int:
+        start, data = logs.next_seq(own), typed or None
+        method = "POST" if typed else "GET"
+        await client.request(method, f"{form}/visit", data=data, allow_redirects=False)
+        entries = list(logs.entries(own, start, logs.next_seq(own)))
+        assert any(each.kind.startswith("record.") for each in entries) == bool(typed)
+        searches = (node.body(each) for each in entries if each.kind == "audit.search")
+        return sum(each.purpose == "TREAT" for each in searches)
+
+    visit = {"give": "Iron", "note": "Tired."}
+    assert [await audits(), await audits()] == [1, 1]
+    assert await audits(**visit) == 0
+    assert await audits(**visit) == 1  # the first visit was not on the form
+    await audits()
+    monkeypatch.setattr(form_pages, "OPEN_MS", 0)
+    assert await audits(**visit) == 1

@@ -11,6 +11,7 @@ from p2pmed.errors import Denied, LocalProtocolError, Locked
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.patient.audit.service import LOOKED_AT_ONCE
+from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.reads import AuditRead, Gate
 from p2pmed.medical.record.searches import SEARCHES, make_search
@@ -177,3 +178,20 @@ async def test_other_tasks_get_their_turn_while_years_of_searches_are_read(opene
     assert len((await clinic.reads.of_device(clinic.key)).reads) == 3 * LOOKED_AT_ONCE
     assert turns >= seen + 3
     counting.cancel()
+
+
+async def test_one_piece_of_work_audits_a_record_once_for_each_purpose(shared: Any) -> None:
+    """A chart is one entry; another purpose, another task and the next chart are audited again."""
+    _, county, patient, _ = shared
+
+    def counts() -> list[int]:
+        return [event.count for event in county.reads.by(county.key)]
+
+    with county.reads.once():
+        await county.charts.read(patient)
+        await county.patients.timeline(patient)
+        assert counts() == [41]
+        await county.timelines.of(patient, purpose=Purpose.PATIENT)
+        await asyncio.create_task(county.people.known(patient))
+    await county.charts.read(patient)
+    assert counts() == [41, 41, 1, 41]

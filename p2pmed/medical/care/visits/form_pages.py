@@ -1,0 +1,52 @@
+"""A form and its saving are one reading of the record, so saving a visit is one commit.
+
+Rule: only what was audited when the form was shown is left out, for the same sign-in, and for half
+an hour. A record that has arrived since, or a form that was not shown here, is audited as always.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from aiohttp import web
+
+from p2pmed.medical.patient.audit.service import Audited
+from p2pmed.web.pages.site import Page, Site
+
+OPEN_MS: Final = 30 * 60_000
+FORMS_MAX: Final = 256
+
+
+class OpenForms:
+    """What the forms of visits have audited, by the handle, which names patient and sign-in."""
+
+    def __init__(self, site: Site) -> None:
+        self._reads = site.node.reads
+        self._forms: dict[str, tuple[int, frozenset[Audited]]] = {}
+        self._clock = site.node.desk.clock
+
+    def shown(self, page: Page) -> Page:
+        """``page``, which shows a form."""
+
+        async def served(request: web.Request) -> web.StreamResponse:
+            handle, now = request.match_info["handle"], self._clock.wall_ms()
+            with self._reads.once() as audited:
+                answer = await page(request)
+            self._forms.pop(handle, None)
+            self._forms[handle] = now, frozenset(audited)
+            if len(self._forms) > FORMS_MAX:
+                del self._forms[next(iter(self._forms))]
+            return answer
+
+        return served
+
+    def sent(self, page: Page) -> Page:
+        """``page``, which checks or saves that form."""
+
+        async def served(request: web.Request) -> web.StreamResponse:
+            at, audited = self._forms.get(request.match_info["handle"], (0, frozenset()))
+            is_open = 0 <= self._clock.wall_ms() - at < OPEN_MS
+            with self._reads.once(audited if is_open else ()):
+                return await page(request)
+
+        return served
