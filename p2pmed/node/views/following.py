@@ -147,7 +147,7 @@ class Follower:
 
     def commit(self) -> None:
         """Keep what was done, unless a power cut could still take away the entries behind it."""
-        if self._is_durable():
+        if self.is_durable():
             self.store.commit()
 
     async def commit_much(self, *, fold: bool) -> None:
@@ -157,10 +157,11 @@ class Follower:
         for work in (Store.commit_only, *[Store.fold] * fold, None):
             await asyncio.sleep(REST_S)
             await self.catch_up()
-            if work and self._is_durable():
+            if work and self.is_durable():
                 work(self.store)
 
-    def _is_durable(self) -> bool:
+    def is_durable(self) -> bool:
+        """Whether all entries that were followed are on the disk."""
         return not self._unflushed.lanes()
 
     # --- what changed -------------------------------------------------------------------------
@@ -369,7 +370,9 @@ class Follower:
             for table in ("closed", "queued"):
                 gone = f"DELETE FROM {table} WHERE view = ? AND patient = ?"
                 self.store.sql.execute(gone, (name, patient))
-        self.store.sql.execute("DELETE FROM registration WHERE patient = ?", (patient,))
+        gone = "DELETE FROM registration WHERE patient = ?"
+        if self.store.sql.execute(gone, (patient,)).rowcount:
+            self.store.make_due()  # a permission may have ended
 
     def _queue(self, patient: bytes) -> None:
         self._touch(patient)

@@ -53,6 +53,10 @@ LOOK_S: Final = 1.0
 FIRST_TURN: Final = 5
 STATE_TURNS: Final = 60
 """Views of the state are refreshed at the fifth look, and then at every sixtieth."""
+REDIRECT_S: Final = 0.02
+"""After a form is saved, the browser asks for the next page within this time."""
+WRITTEN_S: Final = 0.2
+"""An SD card takes about half of this to write what a commit has left to it."""
 FEW: Final = 256
 FEW_RECORDS: Final = 2_048
 """So many patients with so many records are read while the caller waits, whatever its patience."""
@@ -71,6 +75,7 @@ class Views:
         self._feeding: asyncio.Task[None] | None = None
         self._batch_done: asyncio.Future[None] | None = None
         self._yielding: asyncio.Task[None] | None = None
+        self._saving: asyncio.Task[None] | None = None
         self._read = 0
         """How many records the feeding has read."""
         node.sessions.at_lock.append(self._close_sealed)
@@ -89,8 +94,7 @@ class Views:
             for view in views:
                 while view.is_public and self._public_view(view).step():  # noqa: ASYNC110 (it works)
                     await asyncio.sleep(0)
-            if self._public is not None:
-                self._public.commit()
+            self._save_if_due()
             if not (sealed := [view for view in views if not view.is_public]):
                 return 0
             follower = self._opened(*sealed)
@@ -103,7 +107,7 @@ class Views:
                     give_way = self._node.sessions.give_way
                     await Batch(self._node, follower, sealed, give_way).read(wanted := some)
                     await follower.catch_up()
-            follower.commit()
+            self._save_if_due()
             return unread
 
     def query(self, view: View, sql: str, values: Sequence[Any] = ()) -> list[Row]:
@@ -117,7 +121,7 @@ class Views:
             while kept.step():
                 pass
             assert self._public is not None
-            self._public.commit()
+            self._save_if_due()
             return self._public.sql.execute(sql, values).fetchall()
 
     def closed(self, view: View, *, since_ms: int = 0, ours: bool = False) -> int:
@@ -195,7 +199,7 @@ class Views:
         with self._guarded(), self._node.sessions.unattended():
             while True:
                 await follower.catch_up()
-                follower.commit()
+                self._save_if_due()
                 if self._batch_done is not None and not self._batch_done.done():
                     self._batch_done.set_result(None)
                 wanted = [*self._awaited, *self._background]
@@ -215,6 +219,36 @@ class Views:
         if not self._awaited:
             self._yielding = asyncio.create_task(self._node.sessions.give_way())
             await asyncio.wait([self._yielding])
+
+    # --- saving -------------------------------------------------------------------------------
+
+    def _savable(self) -> list[Store]:
+        """The open stores, unless a power cut could still take away the entries behind one."""
+        follower = self._follower
+        is_sound = follower and follower.logs is self._node.desk.logs and follower.is_durable()
+        stores = self._public, follower.store if follower and is_sound else None
+        return [store for store in stores if store and not store.is_closed]
+
+    def _save_if_due(self) -> None:
+        for store in self._savable():
+            if store.is_overdue:
+                store.commit()
+                store.make_due()  # its write-ahead log is still to be folded
+            if store.is_due and (self._saving is None or self._saving.done()):
+                self._saving = asyncio.create_task(self._save(store), context=contextvars.Context())
+                self._saving.add_done_callback(_log_failure)
+
+    async def _save(self, store: Store) -> None:
+        """Commit, and fold a little later, so that no long log builds up; both between pages."""
+        for work, rest_s in ((Store.commit_only, REDIRECT_S), (Store.fold, WRITTEN_S)):
+            await self._node.sessions.give_way()
+            await asyncio.sleep(rest_s)
+            await self._node.sessions.give_way()
+            if store not in self._savable() or (self._feeding and not self._feeding.done()):
+                store.make_due()
+                return  # the feeding asks again at its end, and so does the next question
+            with self._guarded():
+                work(store)
 
     # --- erasure ------------------------------------------------------------------------------
 
@@ -350,6 +384,8 @@ class Views:
 
     def close(self) -> None:
         """Internal: close the views when the node has stopped."""
+        if self._saving is not None:
+            self._saving.cancel()
         self._close_sealed()
         if self._public is not None:
             with contextlib.suppress(*errors()):

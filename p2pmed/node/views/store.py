@@ -1,7 +1,8 @@
 """One database of views: its file, and the tables of the views in it.
 
 It is a copy: if it cannot be read, it is deleted and built again. A power cut may lose the newest
-commits, each together with the position up to which it had followed the ledger.
+changes, each together with the position up to which it had followed the ledger. So a few changes
+are not worth a commit: they wait in the open transaction until the store ``is_due``, or is closed.
 """
 
 from __future__ import annotations
@@ -24,6 +25,11 @@ LAYOUT: Final = 3
 """Of the frame's own tables. A file with another one is built again."""
 FOLDED_AT: Final = 1_000
 """Pages in the write-ahead log, as is SQLite's default."""
+DUE_AT: Final = 1_000
+"""Changed rows: about ten visits, which change some forty pages together and twenty each. More
+would share more, but an SD card would take longer for them than a click may wait."""
+MUCH: Final = 4 * DUE_AT
+"""So many are committed at once, whoever waits."""
 SETTINGS: Final = (
     "locking_mode = EXCLUSIVE",
     "journal_mode = WAL",
@@ -132,6 +138,7 @@ class Store:
         rows = self.sql.execute("SELECT name, shape FROM view")
         self.shapes = {name: msgspec.msgpack.decode(raw, type=Shape) for name, raw in rows}
         self.is_closed = False
+        self._due_at = 0
 
     def declare(self, view: View) -> bool:
         """Make a view's tables, unless they are there as declared; whether they are new."""
@@ -157,6 +164,7 @@ class Store:
             for name in replaced:
                 del self.shapes[name]
             self.shapes[view.name] = shape
+            self.make_due()
             self._checked = {each for each in self._checked if each.name != view.name}
         self._checked.add(view)
         return shape != before
@@ -241,12 +249,31 @@ class Store:
         """Note a value; it is committed with the rows that it describes."""
         self.sql.execute("INSERT OR REPLACE INTO mark VALUES (?, ?)", (name, value))
 
+    @property
+    def is_due(self) -> bool:
+        """Whether enough has changed for a commit."""
+        return self.sql.total_changes >= self._due_at
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether so much has changed that the commit must not wait for a quiet moment."""
+        return self.sql.total_changes >= self._due_at + MUCH
+
+    def make_due(self) -> None:
+        """Have the changes so far committed soon, however few they are."""
+        if not self.is_closed:
+            self._due_at = min(self._due_at, self.sql.total_changes)
+
+    def _begin(self) -> None:
+        self.sql.execute("BEGIN")
+        self._due_at = self.sql.total_changes + DUE_AT
+
     def commit(self, *, scrub: bool = False) -> None:
         """Keep what was written; with ``scrub`` durably, and leaving no older copy of any page."""
         self.sql.execute("COMMIT")
         if scrub:
             self.sql.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
-        self.sql.execute("BEGIN")
+        self._begin()
 
     def commit_only(self) -> None:
         """As ``commit``, but the write-ahead log is left for ``fold``."""
@@ -258,7 +285,7 @@ class Store:
         """Commit, and copy the write-ahead log into the file."""
         self.sql.execute("COMMIT")
         self.sql.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
-        self.sql.execute("BEGIN")
+        self._begin()
 
     def close(self) -> None:
         """Close it; what was not committed is lost."""

@@ -44,7 +44,8 @@ class TransactionView:
         for lane, end in desk.logs.frontier():
             log = lane.to_bytes()
             if desk.disk.get(Space.LOCAL, VIEWED + log) is None:  # new, or its gaps were filled
-                store.sql.execute("DELETE FROM followed WHERE log = ?", (log,))
+                if store.sql.execute("DELETE FROM followed WHERE log = ?", (log,)).rowcount:
+                    store.commit(scrub=True)  # durable before the note is
                 desk.disk.stage(Space.LOCAL, VIEWED + log, b"")
             sql = "SELECT next FROM followed WHERE log = ? AND view = ?"
             if (at := store.one(sql, log, self._view.name) or 0) < end:

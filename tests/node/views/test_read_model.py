@@ -21,7 +21,7 @@ from p2pmed.medical.record.links import LINKS
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.shredding import is_erased, receipts
 from p2pmed.node.home.setup import init_home, self_enrol
-from p2pmed.node.views import feeding, service
+from p2pmed.node.views import feeding, service, store
 from p2pmed.testing import PASSPHRASE, local_network, until
 from p2pmed.values import replace
 from p2pmed.world import Space, rows_under
@@ -478,6 +478,14 @@ async def by_timelines(node):
     )
 
 
+def is_folded(log, base):
+    """Whether the last page of a write-ahead log is in the database: SQLite flushed it before."""
+    size, salts = int.from_bytes(log[8:12]), log[16:24]
+    frames = (log[at : at + 24 + size] for at in range(32, len(log), 24 + size))
+    last = [frame for frame in frames if frame[8:16] == salts][-1:]
+    return any(base[(int.from_bytes(each[:4]) - 1) * size :][:size] == each[24:] for each in last)
+
+
 class Story:
     """Random steps at both nodes."""
 
@@ -564,7 +572,9 @@ class Story:
         await asyncio.gather(reading, return_exceptions=True)
         await self.pair.stack.aclose()
         for file, raw in files.items():
-            kept = self.dice.randint(0, len(raw)) if file.name.endswith("-wal") else len(raw)
+            base = files.get(file.with_name(file.name.removesuffix("-wal")))
+            is_flushed = base is raw or is_folded(raw, base)
+            kept = len(raw) if is_flushed else self.dice.randint(0, len(raw))
             file.write_bytes(raw[:kept])
         await self.pair.start()
 
@@ -582,10 +592,13 @@ class Story:
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 30))]
 )
-async def test_after_any_story_every_view_equals_one_built_from_nothing(pair, seed):
+async def test_after_any_story_every_view_equals_one_built_from_nothing(pair, seed, monkeypatch):
     """Grants, revocations, amendments, erasures, links, locks and power cuts; odd seeds have a
     ledger.
     """
+    monkeypatch.setattr(service, "REDIRECT_S", 0)
+    monkeypatch.setattr(service, "WRITTEN_S", 0)
+    monkeypatch.setattr(store, "DUE_AT", 100)
     story, every = Story(pair, seed), [NOTES, LIVES, JOINED, *pair.node.views.declared()]
     if seed % 2:
         await pair.node.found_mesh()
@@ -618,3 +631,24 @@ async def test_views_that_are_ahead_of_the_logs_are_built_again(pair):
     shutil.copytree(backup, pair.home, dirs_exist_ok=True)
     await pair.start()
     assert texts(pair.node) == []
+
+
+async def test_a_few_changes_wait_and_deleted_rows_do_not(pair, monkeypatch):
+    """One more record writes nothing to the views' files; an ended grant is committed."""
+    monkeypatch.setattr(service, "WRITTEN_S", 0)
+    views = pair.node.views
+
+    async def files():
+        await views.refresh(NOTES)
+        await asyncio.gather(*filter(None, [views._saving]))
+        return [file.read_bytes() for file in sorted(pair.home.glob("views.db*"))]
+
+    patient, grant = await pair.shared("Wang")
+    before = await files()
+    await pair.clinic.patients.add(note("second"), patient=patient)
+    await pair.carry()
+    assert await files() == before
+    assert views.query(NOTES, "SELECT notes FROM counted") == [(3,)]
+    await pair.clinic.consent.revoke(patient, grant)
+    await pair.carry()
+    assert await files() != before
