@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Sequence
+from functools import partial
 from importlib.util import find_spec
 from itertools import pairwise
 from typing import Final
@@ -41,11 +42,20 @@ async def consensus_bench(machine: Machine, size: Size) -> list[Result]:
     return results
 
 
+async def skeletons(
+    machine: Machine, size: Size, engine: str, nodes: int
+) -> tuple[Skeleton, Skeleton]:
+    """The limits with one transaction in flight and with many, measured once in a run."""
+    if (engine, nodes) not in machine.skeletons:
+        run = partial(run_skeleton, engine, nodes, seconds=size.load_s / 2, folder=machine.folder)
+        machine.skeletons[engine, nodes] = await run(size=1), await run(size=SKELETON_BLOCK)
+    return machine.skeletons[engine, nodes]
+
+
 async def _measured(machine: Machine, size: Size, engine: str, nodes: int) -> list[Result]:
     half = size.load_s / 2
     load = load_average()
-    one = await run_skeleton(engine, nodes, size=1, seconds=half)
-    many = await run_skeleton(engine, nodes, size=SKELETON_BLOCK, seconds=half)
+    one, many = await skeletons(machine, size, engine, nodes)
     async with village(machine.folder / f"{engine}-{nodes}", nodes, engine=engine) as mesh:
         # The first transaction waits for the first leader: not what is measured here.
         await mesh.nodes[0].ask("finality", seconds=0.001, clients=1, batch=1)
@@ -56,7 +66,8 @@ async def _measured(machine: Machine, size: Size, engine: str, nodes: int) -> li
         )
         cpu_s = await mesh.cpu_s() - before
         blocks = max(await _heights(mesh)) - min(start)
-        silences = await _recovery(mesh, size.watch_s) if nodes >= RECOVERY_NODES_MIN else []
+        loses = nodes >= RECOVERY_NODES_MIN and size.watch_s
+        silences = await _recovery(mesh, size.watch_s) if loses else []
     what = f"{engine} {nodes}"
     details = {
         "in_flight": nodes * size.clients * size.batch,
@@ -98,7 +109,8 @@ def _processor(what: str, cpu_us: float, nodes: int, skeleton: Skeleton) -> Resu
 def _latency(
     name: str, times: Sequence[float], skeleton: Skeleton, engine: str = ""
 ) -> list[Result]:
-    goals = {"bft": ("<= 5 ms", "<= 20 ms"), "raft": ("<= 2 ms", "")}.get(engine, ("", ""))
+    times_max = {"bft": 3.5, "raft": 5}.get(engine)
+    goals = f"<= {times_max} times the skeleton" if times_max else "", ""
     return [
         Result(
             name=f"{name}, p{share}",

@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
 from hashlib import blake2b
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import cbor2
 from nacl import bindings
@@ -22,6 +22,9 @@ from nacl import bindings
 from p2pmed.bench.load import signed_entries
 from p2pmed.bench.results import CPU, conditions, median_of, rate
 from p2pmed.ledger.transaction import Entry
+
+if TYPE_CHECKING:
+    from p2pmed.bench.skeleton import Skeleton
 
 CHUNK: Final = 64
 """Signatures that one thread checks in one go."""
@@ -37,6 +40,8 @@ class Machine:
         self.conditions = conditions(folder)
         self.entries: list[Entry] = signed_entries(entries)
         """A log of signed transactions, for whoever needs some."""
+        self.skeletons: dict[tuple[str, int], tuple[Skeleton, Skeleton]] = {}
+        """By engine and number of nodes, as far as they were measured."""
 
     @property
     def cpus(self) -> int:

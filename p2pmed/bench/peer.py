@@ -40,11 +40,12 @@ async def peer_bench(machine: Machine, size: Size) -> list[Result]:
     results = []
     for synced in (False, True):
         with tempfile.TemporaryDirectory(prefix="peer-", dir=machine.folder) as folder:
-            results += await _measured(Path(folder), size.load_s / 2, synced=synced)
+            results += await _measured(Path(folder), size, synced=synced)
     return results
 
 
-async def _measured(folder: Path, seconds: float, *, synced: bool) -> list[Result]:
+async def _measured(folder: Path, size: Size, *, synced: bool) -> list[Result]:
+    seconds, ours = size.load_s / 2, NODES * size.clients * size.batch
     addresses = [f"127.0.0.1:{port}" for port in _free_ports(NODES)]
     processes: list[Process] = []
     load = load_average()
@@ -57,8 +58,9 @@ async def _measured(folder: Path, seconds: float, *, synced: bool) -> list[Resul
         leader = processes[leads.index(True)] if True in leads else processes[0]
         alone = await leader.ask("one", seconds=seconds)
         before = sum([(await process.ask("cpu"))["cpu_s"] for process in processes])
-        many = await leader.ask("many", seconds=seconds)
+        many = await leader.ask("many", seconds=seconds, window=IN_FLIGHT)
         used = sum([(await process.ask("cpu"))["cpu_s"] for process in processes]) - before
+        more = await leader.ask("many", seconds=seconds, window=ours)
     finally:
         await asyncio.gather(*(process.end() for process in processes))
     what = f"peer PySyncObj {NODES}, {'synced' if synced else 'default'}"
@@ -68,6 +70,12 @@ async def _measured(folder: Path, seconds: float, *, synced: bool) -> list[Resul
             value=many["count"] / many["seconds"],
             unit="tx/s",
             details={"cpu_us": round(used / max(1, many["count"]) * 1e6), "load_before": load},
+        ),
+        Result(
+            name=f"{what}: as many in flight as we have",
+            value=more["count"] / more["seconds"],
+            unit="tx/s",
+            details={"in_flight": ours},
         ),
         *(
             Result(
@@ -153,9 +161,9 @@ class _Seat:
             times.append((time.monotonic() - began) * 1_000)
         return {"times": times}
 
-    def many(self, seconds: float) -> dict[str, Any]:
+    def many(self, seconds: float, window: int) -> dict[str, Any]:
         """A window of appends in flight."""
-        free, count = threading.Semaphore(IN_FLIGHT), 0
+        free, count = threading.Semaphore(window), 0
 
         def answered(result: Any, error: int) -> None:
             nonlocal count
@@ -166,6 +174,8 @@ class _Seat:
         while time.monotonic() < start + seconds:
             free.acquire(timeout=ANSWER_S)
             self.log.append(secrets.token_bytes(ENTRY_BYTES), callback=answered)
+        for _ in range(window):  # as ours, it ends when all that was begun is answered
+            free.acquire(timeout=ANSWER_S)
         return {"count": count, "seconds": time.monotonic() - start}
 
     def cpu(self) -> dict[str, Any]:

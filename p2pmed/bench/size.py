@@ -31,7 +31,7 @@ class Size(Value, kw_only=True):
     nodes: int = 4
     """Of the gossip bench and the idle mesh."""
     watch_s: float = 6.0
-    """For how long finality is watched after a leader was killed."""
+    """For how long finality is watched after a leader was killed; 0: none is."""
     idle_s: float = 10.0
     """For how long nothing is done: two signs of life on each channel, or none would be counted."""
     patients: int = 1_000
@@ -62,6 +62,11 @@ class Size(Value, kw_only=True):
 
 QUICK: Final = Size(seconds=0.15, load_s=2.0, entries=1_024, stored=4_000, gossip=1_000)
 """About a minute."""
+
+OF_GOALS: Final = Size(
+    seconds=0.6, load_s=6.0, entries=4_096, stored=30_000, gossip=4_000, watch_s=0, idle_s=0.5
+)
+"""Of ``p2pmed bench goals``."""
 
 FULL: Final = Size(
     seconds=1.0,

@@ -53,12 +53,14 @@ class Skeleton:
         """Milliseconds from sending a block to knowing that it stands."""
 
 
-async def run_skeleton(engine: str, seats: int, *, size: int, seconds: float) -> Skeleton:
+async def run_skeleton(
+    engine: str, seats: int, *, size: int, seconds: float, folder: Path | None = None
+) -> Skeleton:
     """Blocks of ``size`` transactions for about ``seconds``; of one, one at a time."""
-    with tempfile.TemporaryDirectory(prefix="p2pmed-bench-") as folder:
+    with tempfile.TemporaryDirectory(prefix="p2pmed-bench-", dir=folder) as place:
         processes: list[Process] = []
         try:
-            common = {"seats": seats, "folder": folder, "engine": engine}
+            common = {"seats": seats, "folder": place, "engine": engine}
             starting = [start(__name__, {"seat": seat, **common}) for seat in range(seats)]
             processes += await gather_all(starting)
             ports = [process.ready["port"] for process in processes]

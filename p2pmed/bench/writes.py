@@ -74,6 +74,7 @@ async def _visit(machine: Machine, size: Size) -> Result:
         for form in forms:
             await nurse.save_visit(*form)
             await mesh.settle()
+            await asyncio.sleep(PAUSE_S)  # so that no work is shared with the next visit
         after = await _quiet(mesh)
     return _written(VISIT, before, after, len(forms), "<= 80 kB")
 
@@ -129,7 +130,7 @@ def _waits(clicks: Sequence[Click], waits_ms: Sequence[float]) -> list[Result]:
             limit=SD_CARD.flush_s * 1_000,
             limit_name="one flush",
             goal="<= 200 ms",
-            details={"clicks": len(clicks), "median": round(median_of(waits_ms)), **longest},
+            details={"count": len(clicks), "median": round(median_of(waits_ms)), **longest},
         ),
         Result(
             name="SD card: a whole click, p99",

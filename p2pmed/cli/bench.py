@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -33,7 +34,7 @@ def add(commands: Any) -> None:
         metavar="NAME",
         help="crypto, codec, disk, import, submit, consensus, gossip, catch-up, bundle, open, "
         "idle, records, supply, start, fraud (default: these); claims, life, county, written, "
-        "sd-card",
+        "sd-card, machine; or `goals` alone, for the table of goals",
     )
     parser.add_argument("--suite", choices=("quick", "full"), default="quick")
     parser.add_argument("--engine", choices=("bft", "raft"), help="of `consensus` (default: both)")
@@ -61,18 +62,27 @@ def run(parsed: argparse.Namespace) -> int:
 
     Measure and print.
     """
+    from p2pmed.bench import goals
+    from p2pmed.bench.size import OF_GOALS
     from p2pmed.bench.suite import SUITES, run_benches
 
     def report(name: str) -> None:
         if sys.stderr.isatty():
             print(f"measuring {name} ...", file=sys.stderr)
 
-    size = _chosen(parsed, SUITES[parsed.suite])
-    found = run_async(run_benches(parsed.names, size, folder=parsed.folder, report=report))
+    is_goals = parsed.names == ["goals"]
+    if is_goals and not Extra.PAGES.is_installed:
+        raise Extra.PAGES.missing()  # before anything is measured
+    size = _chosen(parsed, OF_GOALS if is_goals else SUITES[parsed.suite])
+    names = goals.NAMES if is_goals else parsed.names
+    found = run_async(run_benches(names, size, folder=parsed.folder, report=report))
+    rows = goals.goal_rows(chain(*found.results.values())) if is_goals else []
     if parsed.json:
-        print(json.dumps(found.to_json(), ensure_ascii=False))
+        print(json.dumps(found.to_json() | ({"goals": rows} if rows else {}), ensure_ascii=False))
     else:
         _print(found)
+        if rows:
+            print("", *goals.markdown(rows), sep="\n")
     return 0
 
 
@@ -117,6 +127,8 @@ def _chosen(parsed: argparse.Namespace, size: Size) -> Size:
 
 def _print(found: Report) -> None:
     """A table for people."""
+    from p2pmed.bench.goals import number
+
     for name, value in found.conditions.to_json().items():
         print(f"{name.replace('_', ' '):<12} {value}")
     for name, results in found.results.items():
@@ -124,8 +136,8 @@ def _print(found: Report) -> None:
         rows += [
             (
                 result.name,
-                f"{_figure(result.value)} {result.unit}",
-                "" if result.limit is None else _figure(result.limit),
+                f"{number(result.value)} {result.unit}",
+                "" if result.limit is None else number(result.limit),
                 "" if result.ratio is None else f"{result.ratio:.2f}",
                 result.limit_name,
                 result.goal,
@@ -139,7 +151,3 @@ def _print(found: Report) -> None:
                     f"{key.replace('_', ' ')} {value}" for key, value in result.details.items()
                 )
                 print(f"  {result.name}: {told}")
-
-
-def _figure(value: float) -> str:
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"

@@ -1,0 +1,170 @@
+"""The table of goals that ``p2pmed bench goals`` prints, made from the figures of one run.
+
+Rule: a figure that the run lacks is "not measured", never met.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from p2pmed.bench.results import Result
+from p2pmed.bench.writes import IMPORT, LONE, LONGEST, VISIT
+
+NAMES: Final = ("submit", "consensus", "machine", "gossip", "catch-up", "written", "sd-card")
+"""The benches behind it."""
+HEAD: Final = ("work", "found", "goal", "", "from")
+
+
+class Figure(NamedTuple):
+    """What is compared with a goal, and the measurements that it comes from, in words."""
+
+    value: float
+    source: str
+    unit: str = ""
+
+
+class Goal(NamedTuple):
+    """One figure of a row; a bound of ``None`` is no goal."""
+
+    figure: Callable[[Mapping[str, Result]], Figure]
+    bound: float | None = None
+    is_most: bool = False
+    """Whether less is better."""
+
+
+def number(value: float) -> str:
+    """Three digits, or all before the point."""
+    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+
+
+def _find(results: Mapping[str, Result], name: str) -> Result:
+    """The result of this name, or else the first that begins so. Raises ``LookupError``."""
+    begins = [result for each, result in results.items() if each.startswith(name)]
+    return results.get(name) or begins[0]
+
+
+def _beside(name: str, other: str = "") -> Callable[[Mapping[str, Result]], Figure]:
+    """A figure over its limit, or over an ``other`` one."""
+
+    def figure(results: Mapping[str, Result]) -> Figure:
+        ours = _find(results, name)
+        theirs = _find(results, other).value if other else ours.limit
+        if not theirs:
+            raise LookupError
+        return Figure(ours.value / theirs, f"{number(ours.value)} : {number(theirs)} {ours.unit}")
+
+    return figure
+
+
+def _itself(name: str) -> Callable[[Mapping[str, Result]], Figure]:
+    def figure(results: Mapping[str, Result]) -> Figure:
+        found = _find(results, name)
+        return Figure(found.value, f"{found.details['count']:,} counted", f" {found.unit}")
+
+    return figure
+
+
+_BFT, _RAFT = "bft 4: ", "raft 3: "
+_MANY, _ONE = "many in flight", "finality, one in flight, p50"
+_SYNCED, _DEFAULT = "peer PySyncObj 3, synced: ", "peer PySyncObj 3, default: "
+_OWN_BFT, _OWN_RAFT = f"state machine, {_BFT}", f"state machine, {_RAFT}"
+_OWN_ONE: Final = "one in flight, p50"
+
+GOALS: Final[Mapping[str, tuple[Goal, ...]]] = {
+    "many in flight, BFT 4 / Raft 3, of the skeleton": (
+        Goal(_beside(_BFT + _MANY), 0.7),
+        Goal(_beside(_RAFT + _MANY), 0.7),
+    ),
+    "Raft 3, many in flight, in times of synced PySyncObj / of its default, which is not durable": (
+        Goal(_beside(_RAFT + _MANY, _SYNCED + "256 in flight"), 3),
+        Goal(_beside(_RAFT + _MANY, _DEFAULT + "256 in flight"), 1.5),
+    ),
+    "one in flight, BFT 4 / Raft 3, in times of the skeleton": (
+        Goal(_beside(_BFT + _ONE), 3.5, is_most=True),
+        Goal(_beside(_RAFT + _ONE), 5, is_most=True),
+    ),
+    "`submit()`, one in flight, in flushes / 64 in flight, of the limit": (
+        Goal(_beside("submit, 1 in flight, p50"), 2.5, is_most=True),
+        Goal(_beside("submit, 64 in flight"), 0.5),
+    ),
+    "deliveries between 4 nodes / catch-up, of the limit": (
+        Goal(_beside("gossip 4: deliveries"), 0.6),
+        Goal(_beside("catch-up of"), 0.8),
+    ),
+    "bytes written on each node for a lone final transaction, BFT 4 / Raft 3 / for a saved visit": (
+        Goal(_itself(_BFT + LONE), 50, is_most=True),
+        Goal(_itself(_RAFT + LONE), 50, is_most=True),
+        Goal(_itself(VISIT), 80, is_most=True),
+    ),
+    "bytes written for each transaction of a large import": (
+        Goal(_itself(IMPORT), 5, is_most=True),
+    ),
+    "a village's day on a simulated SD card (10 ms a flush, 2 MB/s): a click's longest wait": (
+        Goal(_itself(LONGEST), 200, is_most=True),
+    ),
+}
+BESIDES: Final[Mapping[str, tuple[Goal, ...]]] = {
+    "Raft 3, in times of PySyncObj with as many in flight as we have, synced / default": (
+        Goal(_beside(_RAFT + _MANY, _SYNCED + "as many")),
+        Goal(_beside(_RAFT + _MANY, _DEFAULT + "as many")),
+    ),
+    "Raft 3, one in flight, in times of PySyncObj's wait, synced / default": (
+        Goal(_beside(_RAFT + _ONE, _SYNCED + _OWN_ONE)),
+        Goal(_beside(_RAFT + _ONE, _DEFAULT + _OWN_ONE)),
+    ),
+    "a state machine without medicine, many in flight, BFT 4 / Raft 3, of the skeleton": (
+        Goal(_beside(_OWN_BFT + _MANY)),
+        Goal(_beside(_OWN_RAFT + _MANY)),
+    ),
+    "that machine, one in flight, BFT 4 / Raft 3, in times of the skeleton": (
+        Goal(_beside(_OWN_BFT + _OWN_ONE)),
+        Goal(_beside(_OWN_RAFT + _OWN_ONE)),
+    ),
+    "that machine, Raft 3, many in flight, in times of PySyncObj, synced / default": (
+        Goal(_beside(_OWN_RAFT + _MANY, _SYNCED + "256 in flight")),
+        Goal(_beside(_OWN_RAFT + _MANY, _DEFAULT + "256 in flight")),
+    ),
+    "that machine, Raft 3, one in flight, in times of PySyncObj's wait, synced / default": (
+        Goal(_beside(_OWN_RAFT + _OWN_ONE, _SYNCED + _OWN_ONE)),
+        Goal(_beside(_OWN_RAFT + _OWN_ONE, _DEFAULT + _OWN_ONE)),
+    ),
+}
+"""Comparisons that have no goal."""
+
+
+def goal_rows(results: Iterable[Result]) -> list[tuple[str, ...]]:
+    """The cells under ``HEAD``: the goals, and then the other comparisons."""
+    named = {result.name: result for result in results}
+    return [
+        (
+            work,
+            *(_joined(column) for column in zip(*(_cells(e, named) for e in goals), strict=True)),
+        )
+        for work, goals in {**GOALS, **BESIDES}.items()
+    ]
+
+
+def _cells(goal: Goal, results: Mapping[str, Result]) -> tuple[str, str, str, str]:
+    try:
+        value, source, unit = goal.figure(results)
+    except LookupError:
+        return "not measured", _bound(goal, ""), "" if goal.bound is None else "unknown", ""
+    verdict = ""
+    if goal.bound is not None:
+        is_met = value <= goal.bound if goal.is_most else value >= goal.bound
+        verdict = "met" if is_met else "**missed**"
+    return number(value) + unit, _bound(goal, unit), verdict, source
+
+
+def _bound(goal: Goal, unit: str) -> str:
+    return "" if goal.bound is None else f"{'<=' if goal.is_most else '>='} {goal.bound}{unit}"
+
+
+def _joined(cells: Sequence[str]) -> str:
+    return " / ".join(each or "-" for each in cells) if any(cells) else ""
+
+
+def markdown(rows: Iterable[tuple[str, ...]]) -> list[str]:
+    """The lines of the table, as the manual has it."""
+    return [f"| {' | '.join(row)} |" for row in (HEAD, ("---",) * len(HEAD), *rows)]

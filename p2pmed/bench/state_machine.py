@@ -1,0 +1,137 @@
+"""An application's state machine without medicine, through ``join``: the work that the peer does.
+
+Rule: one call is one signed transaction, and counts when its result has come back, final.
+``python -m p2pmed.bench.state_machine`` is one node, driven over standard input.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+import sys
+import time
+from pathlib import Path
+from typing import Any, Final
+
+from p2pmed.aio.threads import in_thread
+from p2pmed.bench.consensus import skeletons
+from p2pmed.bench.load import ENTRY_BYTES
+from p2pmed.bench.machine import Machine
+from p2pmed.bench.results import Result, median_of, percentile
+from p2pmed.bench.size import Size
+from p2pmed.bench.village import LOOK_S, NODE_S, WAIT_S, Process, start
+from p2pmed.mesh import own_machine
+from p2pmed.node.home.config import Config
+from p2pmed.node.joining.invitations import invite
+from p2pmed.node.joining.joining import join
+from p2pmed.node.node import Node
+
+
+class Tally(own_machine.Machine[int]):
+    """Counts the values that it is given, as the peer's object does."""
+
+    @own_machine.command
+    def append(self, value: str) -> None:
+        """One more."""
+        self.rows["count"] = self.rows.get("count", 0) + 1
+
+
+async def machine_bench(machine: Machine, size: Size) -> list[Result]:
+    """Each engine and size of ``size.meshes``, beside the skeleton."""
+    results = []
+    for engine, nodes in size.meshes:
+        one, many = await skeletons(machine, size, engine, nodes)
+        alone, loaded = await _called(
+            machine.folder / f"tally-{engine}-{nodes}", size, engine, nodes
+        )
+        what, calls = f"state machine, {engine} {nodes}", sum(len(e["times"]) for e in loaded)
+        results += [
+            Result(
+                name=f"{what}: many in flight",
+                value=calls / max(each["seconds"] for each in loaded),
+                unit="tx/s",
+                limit=many.per_second,
+                limit_name="skeleton",
+                details={
+                    "in_flight": nodes * own_machine.SLOTS,
+                    "cpu_us": round(sum(each["cpu_s"] for each in loaded) / calls * 1e6),
+                },
+            ),
+            Result(
+                name=f"{what}: one in flight, p50",
+                value=median_of(alone),
+                unit="ms",
+                limit=median_of(one.times),
+                limit_name="skeleton",
+                details={"samples": len(alone), "p99": round(percentile(alone, 99), 1)},
+            ),
+        ]
+    return results
+
+
+async def _called(
+    folder: Path, size: Size, engine: str, nodes: int
+) -> tuple[list[float], list[dict[str, Any]]]:
+    """The times of lone calls at the founder, and everybody's answer under load."""
+    await in_thread(folder.mkdir)
+    common = {"invitation": await in_thread(invite, folder / "0"), "engine": engine, "seats": nodes}
+    seats: list[Process] = []
+    try:
+        for number in range(nodes):
+            peers = [f"127.0.0.1:{each.ready['port']}" for each in seats]
+            own = {"home": str(folder / str(number)), "peers": peers}
+            seats.append(await start(__name__, common | own))
+        await asyncio.gather(*(each.ask("seated", seats=nodes) for each in seats))
+        alone = await seats[0].ask("call", seconds=size.load_s / 2, clients=1)
+        calls = (e.ask("call", seconds=size.load_s, clients=own_machine.SLOTS) for e in seats)
+        return alone["times"], await asyncio.gather(*calls)
+    finally:
+        await asyncio.gather(*(each.end() for each in seats))
+
+
+async def _seated(node: Node, seats: int) -> dict[str, Any]:
+    """Wait until the ledger has so many seats, and has made a call final."""
+    async with asyncio.timeout(WAIT_S + NODE_S * seats):
+        while not (home := node.inner.replica.home) or len(home.epoch.validators) < seats:  # noqa: ASYNC110
+            await asyncio.sleep(LOOK_S)
+        return await _call(node, seconds=0, clients=1)
+
+
+async def _call(node: Node, seconds: float, clients: int) -> dict[str, Any]:
+    """``clients`` that make one call after the other, one at least: times in ms."""
+    tally, times = node.machine(Tally), list[float]()
+    start, used = time.monotonic(), time.process_time()
+
+    async def client() -> None:
+        while (began := time.monotonic()) < start + seconds or not times:
+            await tally.append(secrets.token_hex(ENTRY_BYTES // 2))
+            times.append((time.monotonic() - began) * 1_000)
+
+    await asyncio.gather(*(client() for _ in range(clients)))
+    cpu_s = time.process_time() - used
+    return {"times": times, "seconds": time.monotonic() - start, "cpu_s": cpu_s}
+
+
+_QUESTIONS: Final[dict[str, Any]] = {"seated": _seated, "call": _call}
+
+
+async def main() -> None:
+    """One node, until standard input ends."""
+    lines = asyncio.StreamReader()
+    loop = asyncio.get_running_loop()
+    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
+    given = json.loads(await lines.readline())
+    config = Config(host="127.0.0.1", port=0, discovery=False, peers=tuple(given["peers"]))
+    options = {"engine": given["engine"], "seats": given["seats"], "config": config}
+    async with join(given["home"], given["invitation"], Tally, **options) as node:
+        print(json.dumps({"port": node.port}), flush=True)
+        while line := await lines.readline():
+            question = json.loads(line)
+            print(json.dumps(await _QUESTIONS[question.pop("do")](node, **question)), flush=True)
+
+
+if __name__ == "__main__":
+    from p2pmed.aio.loop import run
+
+    run(main())
