@@ -201,7 +201,7 @@ def _keystore(patient: Patient) -> Iterator[Line]:
     from p2pmed.node.home.setup import load_keys
 
     if open_passphrase(patient.home):
-        load_keys(patient.home, passphrase_of(patient.parsed))
+        patient.keys = load_keys(patient.home, passphrase_of(patient.parsed))
         yield Line("keystore", OK, "it has no passphrase: whoever reads the folder has the keys")
         return
     given = patient.parsed.passphrase_file or os.environ.get(PASSPHRASE_VARIABLE)
@@ -213,7 +213,7 @@ def _keystore(patient: Patient) -> Iterator[Line]:
             f"give --passphrase-file FILE, or set {PASSPHRASE_VARIABLE}",
         )
         return
-    load_keys(patient.home, passphrase_of(patient.parsed))
+    patient.keys = load_keys(patient.home, passphrase_of(patient.parsed))
     yield Line("keystore", OK, "the passphrase opens it")
 
 
@@ -298,7 +298,7 @@ def _villages(patient: Patient) -> Iterator[Line]:
     if patient.status:  # a running node goes by the number that it was started with
         most = ask_node(patient.parsed, "mesh.show").get("villages_max", most)
     if 10 * count >= 9 * most:
-        says = f"{count} of at most {most} villages: those beyond it are not anchored"
+        says = f"{count} of at most {most} villages: a new one beyond that is not anchored"
         do = "raise mesh.villages_max in p2pmed.toml, and restart"
         yield Line("villages", FAIL if count >= most else WARN, says, do)
 

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.cli.doctor_peers import FAIL, OK, WARN, Line, Patient
 from p2pmed.cli.session import run_async
-from p2pmed.discovery.records import parse_address
 from p2pmed.extras import Extra
 from p2pmed.functions.columns import size_text
 
@@ -43,7 +42,7 @@ def check_database(patient: Patient) -> Iterator[Line]:
 
 async def _look(patient: Patient) -> list[Line]:
     from p2pmed.county import schema
-    from p2pmed.county.database import Database, fetch
+    from p2pmed.county.database import RIGHTS, Database, fetch
     from p2pmed.county.moving import progress
 
     async with Database(patient.config.database) as database:
@@ -58,7 +57,9 @@ async def _look(patient: Patient) -> list[Line]:
         if unconfirmed:
             do = "start the standby, or change synchronous_standby_names"
             return [Line("database", FAIL, "commits wait for a standby that does not answer", do)]
-        await database.run(lambda sql: schema.check(sql, patient.network), patience_s=PATIENCE_S)
+        owns = await database.run(
+            lambda sql: schema.examine(sql, patient.network), patience_s=PATIENCE_S
+        )
         there = await progress(database)
         is_counted = await database.run(_count_rows, patience_s=PATIENCE_S)
     says = f"it answers; {there['transactions']} transactions, {size_text(size)}"
@@ -68,6 +69,9 @@ async def _look(patient: Patient) -> list[Line]:
     if took_s > SLOW_S:
         do = "look at the server's load, and the way to it"
         lines.append(Line("database", WARN, f"it is slow: a question took {took_s:.1f} s", do))
+    if not owns:
+        says = "its tables belong to another user, so no new month can begin"
+        lines.append(Line("database", FAIL, says, RIGHTS[1]))
     if not flushes:
         lines.append(Line("database", FAIL, "it does not flush its commits", "set fsync = on"))
     behind = patient.status["entries"] - there["transactions"] if patient.status else 0
@@ -93,26 +97,27 @@ async def _count_rows(sql: Sql) -> bool:
 
 
 def check_seats(patient: Patient) -> Iterator[Line]:
-    """Whether something listens at each seat's address."""
-    import socket
+    """Whether each seat serves this gateway: asked as ``/health`` asks, if the keys are open."""
+    if not Extra.POSTGRES.is_installed:
+        raise Extra.POSTGRES.missing()
+    from p2pmed.county.gateway import try_seats
+    from p2pmed.county.relay import NO_RELAYS, UNREACHABLE
 
-    from p2pmed.node.home.config import DEFAULT_PORT
-
-    found = []
-    for address in patient.config.peers:
-        try:
-            place = parse_address(address, default_port=DEFAULT_PORT)
-            socket.create_connection(place, PATIENCE_S).close()
-        except OSError:
-            found.append((address, False))
-        else:
-            found.append((address, True))
-    level = WARN if any(listens for _, listens in found) else FAIL
-    for address, listens in found:
-        if listens:
-            yield Line("seats", OK, f"{address} takes connections")
-        else:
+    found = run_async(try_seats(patient.home, patient.keys, patient.config))
+    level = FAIL if all(found.values()) else WARN
+    if not found:
+        yield Line("seats", FAIL, "none is named", "put their addresses into the setting `peers`")
+    for address, reason in found.items():
+        if not reason:
+            whom = "this gateway" if patient.keys else "gateways; this one's key was not tried"
+            yield Line("seats", OK, f"{address} serves {whom}")
+        elif reason == UNREACHABLE:
             yield Line("seats", level, f"{address} does not answer", "start it: p2pmed run")
+        elif reason == NO_RELAYS:
+            yield Line("seats", level, f"{address}: {reason}", "there: p2pmed county move")
+        else:
+            do = "see whether it is of this network, and whether this gateway was revoked"
+            yield Line("seats", level, f"{address} refuses this gateway: {reason}", do)
 
 
 def check_store(patient: Patient) -> Iterator[Line]:

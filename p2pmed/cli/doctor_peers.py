@@ -53,6 +53,8 @@ class Patient(Mutable):
     config: Any = None
     network: bytes = b""
     roles: tuple[str, ...] = ()
+    keys: Any = None
+    """The device's, if its passphrase was given."""
 
 
 def check_multicast(patient: Patient) -> Iterator[Line]:

@@ -48,6 +48,11 @@ _LOGIN: Final = ("the database refuses this user", "check pg_hba.conf, and the f
 _ABSENT: Final = ("the server has no such database or user", "make them: createuser, createdb")
 _BUSY: Final = ("the database has too many connections", "raise max_connections")
 _EMPTY: Final = ("the database holds no county yet", "start a seat, or run `p2pmed county move`")
+RIGHTS: Final = (
+    "the database's user lacks a right",
+    "make it the owner of the database and of all that is in the schemas p2pmed and county;"
+    " restore a dump as that user",
+)
 _BY_CODE: Final = {
     "53100": _FULL,
     "53300": _BUSY,
@@ -56,7 +61,7 @@ _BY_CODE: Final = {
     "55P03": _SLOW,
     "42P01": _EMPTY,
     "3F000": _EMPTY,
-    "42501": ("the database's user lacks a right", "make it the owner of the database"),
+    "42501": RIGHTS,
 }
 _BY_WORDS: Final = {
     "read-only": _STANDBY,

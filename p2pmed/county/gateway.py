@@ -110,28 +110,16 @@ class Gateway:
         self.manifest, self.network = open_manifest(read_home(home, HomeFile.MANIFEST))
         self.key, self.config, self.database = keys.node_id, config, database
         self._session = session
-        self._seats = [
-            format_address(*parse_address(each, default_port=DEFAULT_PORT)) for each in config.peers
-        ]
-        self._opener, self._registry = (
-            CredentialOpener(self.manifest, self.network),
-            Registry(KINDS),
-        )
-        chain, entropy = read_chain(home), SystemEntropy()
-        identity = make_identity(device=self.key, sign=keys.sign_raw, chain=chain, entropy=entropy)
-        self._party = Party(self.network, identity, self._opener, self._authenticate)
-        try:
-            self._party.check(self.key, chain)
-        except CredentialError:
-            raise ConfigError("a gateway needs a credential with the role county") from None
+        self._seats, self._party = _seats_of(config), _party_of(home, keys)
+        self._opener, self._registry = self._party.opener, Registry(KINDS)
         self._villages: dict[bytes, _Village] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._calls = {seat: asyncio.Semaphore(CALLS_MAX) for seat in self._seats}
         self.links = Links(
             network_id=self.network,
-            identity=identity,
-            authenticate=self._authenticate,
-            entropy=entropy,
+            identity=self._party.identity,
+            authenticate=self._party.authenticate,
+            entropy=SystemEntropy(),
             clock=SystemClock(),
             on_event=self._on_link,
             room=self._room,
@@ -144,11 +132,6 @@ class Gateway:
         """End every channel."""
         await self.links.close()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-
-    def _authenticate(self, device: bytes, chain: tuple[bytes, ...]) -> None:
-        """Revocations are the seat's to know: nothing is written before it has agreed."""
-        if self._opener(chain, device) is None:
-            raise CredentialError("no credential of this network")
 
     # --- channels -----------------------------------------------------------------------------
 
@@ -301,16 +284,42 @@ class Gateway:
         """Why each seat cannot be reached, by its address; empty for those that can."""
 
         async def reach(seat: str) -> str:
-            try:
-                async with (
-                    self._calls[seat],
-                    wire.call(self._party, self._session, seat, wire.Probe()),
-                ):
-                    return ""
-            except Ended as error:
-                return str(error)
+            async with self._calls[seat]:
+                return await wire.probe(self._party, self._session, seat)
 
         return dict(zip(self._seats, await asyncio.gather(*map(reach, self._seats)), strict=True))
+
+
+async def try_seats(home: Path, keys: DeviceKeys | None, config: Config) -> dict[str, str]:
+    """As ``Gateway.reach_seats``, for ``doctor``; without keys, whether they serve any gateway."""
+    party, seats = None if keys is None else _party_of(home, keys), _seats_of(config)
+    async with aiohttp.ClientSession(middlewares=(no_redirect,)) as session:
+        reasons = await asyncio.gather(*(wire.probe(party, session, seat) for seat in seats))
+    return dict(zip(seats, reasons, strict=True))
+
+
+def _seats_of(config: Config) -> list[str]:
+    return [format_address(*parse_address(at, default_port=DEFAULT_PORT)) for at in config.peers]
+
+
+def _party_of(home: Path, keys: DeviceKeys) -> Party:
+    """A gateway's end of its relays. Raises ``ConfigError``."""
+    manifest, network = open_manifest(read_home(home, HomeFile.MANIFEST))
+    opener, own = CredentialOpener(manifest, network), read_chain(home)
+
+    def authenticate(device: bytes, chain: tuple[bytes, ...]) -> None:
+        """Revocations are the seat's to know: nothing is written before it has agreed."""
+        if opener(chain, device) is None:
+            raise CredentialError("no credential of this network")
+
+    key, entropy = keys.node_id, SystemEntropy()
+    identity = make_identity(device=key, sign=keys.sign_raw, chain=own, entropy=entropy)
+    party = Party(network, identity, opener, authenticate)
+    try:
+        party.check(key, own)
+    except CredentialError:
+        raise ConfigError("a gateway needs a credential with the role county") from None
+    return party
 
 
 def too_large() -> ConfigError:

@@ -40,6 +40,8 @@ AGAIN_S: Final = 0.01
 AGREED: Final = b"\x00"
 """A seat's first message; any other is the reason why not, as text."""
 ELSEWHERE: Final = "it is connected by another way"
+UNREACHABLE: Final = "unreachable"
+NO_RELAYS: Final = "it serves no gateway: it runs without the setting `database`, or is too old"
 BULK, CONTROL, IDLE = b"\x00", b"\x01", b"\x02"
 """Before each message of a seat to a village: the lane that it takes."""
 MORE, LAST = b"\x00", b"\x01"
@@ -181,22 +183,41 @@ class Relay:
             await self._taken.wait()
 
 
-@asynccontextmanager
-async def call(
-    party: Party, session: aiohttp.ClientSession, address: str, purpose: Purpose
-) -> AsyncIterator[Relay]:
-    """A relay to the seat at ``host:port``, which has agreed. Raises ``Ended``."""
+async def _dial(session: aiohttp.ClientSession, address: str) -> WebSocket:
     try:
         async with asyncio.timeout(HANDSHAKE_MS_MAX / 1_000):
-            ws = await session.ws_connect(
+            return await session.ws_connect(
                 f"ws://{address}{RELAY_PATH}",
                 protocols=(SUBPROTOCOL,),
                 compress=0,
                 max_msg_size=NOISE_FRAME_BYTES_MAX + 1,
                 timeout=aiohttp.ClientWSTimeout(ws_close=1.0),
             )
+    except aiohttp.WSServerHandshakeError as error:
+        raise Ended(NO_RELAYS if error.status == 404 else UNREACHABLE) from None
     except (aiohttp.ClientError, OSError):
-        raise Ended("unreachable") from None
+        raise Ended(UNREACHABLE) from None
+
+
+async def probe(party: Party | None, session: aiohttp.ClientSession, address: str) -> str:
+    """Why the seat does not serve this gateway; empty if it does. Without a party: any gateway."""
+    try:
+        if party is None:
+            await (await _dial(session, address)).close()
+        else:
+            async with call(party, session, address, Probe()):
+                pass
+    except Ended as error:
+        return str(error)
+    return ""
+
+
+@asynccontextmanager
+async def call(
+    party: Party, session: aiohttp.ClientSession, address: str, purpose: Purpose
+) -> AsyncIterator[Relay]:
+    """A relay to the seat at ``host:port``, which has agreed. Raises ``Ended``."""
+    ws = await _dial(session, address)
     relay = Relay(party, inbound=False)
     async with relay.running(ws):
         await relay.send(codec.encode(purpose))

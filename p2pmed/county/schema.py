@@ -6,12 +6,15 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from p2pmed.county.database import DatabaseError, Sql, fetch
+from p2pmed.county.database import RIGHTS, DatabaseError, Sql, fetch, must_take_writes
 from p2pmed.county.months import LOCK_ROWS, LOCK_TABLES, drop_partitions, month_of
 
 VERSION: Final = 1
 SERVER_MIN: Final = 140_000
 """PostgreSQL 14 has functions with bodies in standard SQL."""
+_RIGHTS: Final = """SELECT bool_and(relispartition OR has_table_privilege(oid, 'INSERT')
+        AND has_table_privilege(oid, 'UPDATE')), bool_and(pg_has_role(relowner, 'USAGE'))
+    FROM pg_class WHERE relnamespace = 'p2pmed'::regnamespace AND relkind IN ('r', 'p')"""
 
 
 async def prepare(sql: Sql, network: bytes, line: Collection[bytes], created_ms: int) -> None:
@@ -47,6 +50,20 @@ async def check(sql: Sql, network: bytes, line: Collection[bytes] = ()) -> bytes
             "the database holds another county", hint="give each county a database of its own"
         )
     return bytes(ledger)
+
+
+async def examine(sql: Sql, network: bytes) -> bool:
+    """All that ``/health`` and ``doctor`` can learn of a write without making one.
+
+    Raises ``DatabaseError`` if it would fail. Returns whether the user also owns the tables, as it
+    must to begin a month.
+    """
+    await check(sql, network)
+    await must_take_writes(sql)
+    [(may_write, owns)] = await fetch(sql, _RIGHTS)
+    if not may_write:
+        raise DatabaseError(RIGHTS[0], hint=RIGHTS[1])
+    return bool(owns)
 
 
 async def empty(sql: Sql, created_ms: int, *, views_only: bool) -> None:

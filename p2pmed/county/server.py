@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 from aiohttp import BodyPartReader, web
 
 from p2pmed.county import schema
-from p2pmed.county.database import Database, DatabaseError, must_take_writes
+from p2pmed.county.database import Database, DatabaseError
 from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoSeat, too_large
 from p2pmed.county.queries import ROWS_MAX, VIEWS, allowed, read_view
 from p2pmed.errors import ConfigError, Denied, P2pmedError, places_of
@@ -94,8 +94,7 @@ class _Server:
     # --- programs -----------------------------------------------------------------------------
 
     async def health(self, request: web.Request) -> web.StreamResponse:
-        await self._database.run(partial(schema.check, network=self._gateway.network))
-        await self._database.run(must_take_writes)
+        await self._database.run(partial(schema.examine, network=self._gateway.network))
         if all((await self._gateway.reach_seats()).values()):
             raise NoSeat("no seat answers", hint="run `p2pmed doctor` here")
         answer: dict[str, Any] = {"ok": True, "channels": len(self._gateway.links.peers)}

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+import secrets
 from pathlib import Path
 
+import aiohttp
 import pytest
-from counties import Database, new_database, psycopg
+from counties import Database, eventually, new_database, psycopg
 
 from p2pmed.cli import main
 from p2pmed.node.home.config import read_config
@@ -88,3 +90,45 @@ async def test_an_analyst_reads_the_views_and_nothing_else(server, county):
                 assert f"`{column.name}`" in line
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             sql.execute("TABLE p2pmed.entry")
+
+
+async def test_doctor_fails_at_a_gateway_whenever_health_does(county, run):
+    """And names the cause: a seat without a database, a revoked gateway, a dump restored badly."""
+    seat, plain = await county.seat(), await county.seat(database="")
+    await county.caught_up(seat)
+
+    async def asked(gateway) -> tuple[int, str]:
+        checks = (await run("doctor", "--home", county.homes[gateway]))["checks"]
+        async with aiohttp.request("GET", f"{county.pages[gateway]}/health") as answer:
+            return answer.status, " ".join(str(c) for c in checks if c["level"] == "fail")
+
+    def grant(rights: str) -> None:
+        with psycopg.connect(owners) as sql:
+            sql.execute(f"GRANT USAGE ON SCHEMA p2pmed, county TO {user}")
+            sql.execute(f"GRANT {rights} ON ALL TABLES IN SCHEMA p2pmed, county TO {user}")
+
+    status, told = await asked(await county.gateway(plain))
+    assert (status, "without the setting `database`" in told) == (503, True)
+
+    owners, user = county.url, f"user_{secrets.token_hex(4)}"
+    with psycopg.connect(owners) as sql:
+        sql.execute(f"CREATE ROLE {user} LOGIN")
+    county.url = owners.replace("p2pmed@", f"{user}@")
+    gateway = await county.gateway(seat)
+    for rights, health in (("SELECT", 503), ("ALL", 200)):
+        grant(rights)
+        status, told = await asked(gateway)
+        assert (status, "all that is in the schemas" in told) == (health, True)
+
+    county.url = owners
+    gateway = await county.gateway(seat)
+    assert await asked(gateway) == (200, "")
+    office = await county.open(county.network.home("authority", place="county"), [seat.port])
+    await run("revoke", "--home", county.homes[office], gateway.key.hex(), "--yes")
+    await eventually(lambda: _is_refused(gateway), "the revocation")
+    status, told = await asked(gateway)
+    assert (status, "refuses this gateway" in told) == (503, True)
+
+
+async def _is_refused(gateway) -> bool:
+    return all((await gateway.reach_seats()).values())

@@ -247,7 +247,7 @@ async def test_who_gets_a_link_through_a_gateway(county):
     assert await refusal(second._party, village) == relay.ELSEWHERE
     assert "directly" in await refusal(second._party, seat)
     own = village.inner.shell.links._identity
-    of_village = relay.Party(seat.network, own, second._opener, second._authenticate)
+    of_village = relay.Party(seat.network, own, second._opener, second._party.authenticate)
     assert "credential" in await refusal(of_village, village)
 
     await county.close(first)
