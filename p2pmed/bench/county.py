@@ -121,11 +121,18 @@ def _compared(name: str, value: float, few: float, unit: str, *, goal: bool = Tr
 
 def _traffic(many: int) -> list[Result]:
     name = f"a village's traffic in its first minute, {many:,} villages"
-    return [_compared(name, village_traffic(many) / 1e3, village_traffic(FEW) / 1e3, "kB")]
+    results = []
+    for insured, more in ((False, ""), (True, ", with an insurer")):
+        large, few = (village_traffic(count, insured=insured) / 1e3 for count in (many, FEW))
+        results.append(_compared(name + more, large, few, "kB"))
+    return results
 
 
-def village_traffic(others: int, *, own_part: bool = True) -> int:
-    """Bytes to and from a new village that writes for a minute, while a tenth of the others do."""
+def village_traffic(others: int, *, own_part: bool = True, insured: bool = False) -> int:
+    """Bytes to and from a new village that writes for a minute, while a tenth of the others do.
+
+    ``insured``: an insurer writes one entry for each of those villages, as if it settled a claim.
+    """
     road = Road(new_network("bench"))
     county, busy = Core(road, "county", role="county"), []
     for number in range(others):
@@ -135,14 +142,18 @@ def village_traffic(others: int, *, own_part: bool = True) -> int:
         if number % BUSY_EVERY == 0:
             busy.append(hamlet)
     road.run_for(ROUND_MS, [county])
+    insurer = Core(road, "county", role="insurer") if insured else None
     policy = MeshPolicy(hold="county/ours", own_part=own_part, follow=False)
     village = Core(road, "county/ours", policy=policy)
     road.link(village, county)
-    for _ in range(TRAFFIC_ROUNDS):
+    for round_ in range(TRAFFIC_ROUNDS):
         village.write(5)
         for hamlet in busy:
             hamlet.write(1)
             county.take_in(hamlet.news())
+        if insurer is not None and round_ == 0:
+            insurer.write(len(busy))
+            county.take_in(insurer.news())
         road.run_for(ROUND_MS, [county, village])
     node = village.replica
     last = node.logs.entry(node.own.key, node.logs.next_seq(node.own.key) - 1)
