@@ -21,7 +21,7 @@ def proof(answer: Mapping[str, Any]) -> list[str]:
     if county is not None:
         lines += [
             "",
-            f"a county's ledger vouches for it up to height {answer['county_executed_height']}:",
+            f"a county's ledger has received it, up to height {answer['county_executed_height']}:",
             *_standing_lines(county),
         ]
         if answer["county_refused"]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
@@ -12,10 +12,13 @@ from p2pmed.functions.columns import utc_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.identity.keys import short_id
-from p2pmed.kinds.reasons import meaning_of
+from p2pmed.kinds.reasons import Rejection, meaning_of
+from p2pmed.ledger.state import APPLIED
 from p2pmed.medical.oversight.cases.proof import PROOF_BYTES_MAX, Checked, Standing, check_proof
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import Mark, rivals_of
+from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
+from p2pmed.mesh.membership import is_revoked
 from p2pmed.node import words
 from p2pmed.node.evidence_page import as_named, read_evidence
 from p2pmed.node.evidence_page.shapes import stated_in
@@ -42,6 +45,9 @@ class ProofFile(Value, kw_only=True):
     network: bytes
     since: str = ""
     """``retracted`` or ``superseded``, if this node knows that of the record; the file does not."""
+    doubts: tuple[str, ...] = ()
+    """What else speaks against it here: ``refused``, ``contradicted``, ``revoked`` (its device);
+    or ``carried``, if the file does not hold the verdict of the ledger that judged it."""
 
 
 class Proofs:
@@ -73,7 +79,7 @@ class Proofs:
                 "only the id of that transaction is here", hint="ask a node that has it"
             )
         raw = await prove(node, entry, reveal=open)
-        check_proof(raw, network=node.network)  # what is handed out holds
+        checked = check_proof(raw, network=node.network)  # what is handed out holds
         raw = await in_thread(lambda: as_named(file, raw))
         await in_thread(lambda: write_new(file, raw, force=force))
         since = ""
@@ -83,7 +89,27 @@ class Proofs:
             since = Mark.RETRACTED.value
         elif rivals_of(node.state(), entry.id):
             since = Mark.SUPERSEDED.value
-        return ProofFile(file=str(file), size=len(raw), network=node.network, since=since)
+        doubts = tuple(_doubts(node, checked))
+        return ProofFile(
+            file=str(file), size=len(raw), network=node.network, since=since, doubts=doubts
+        )
+
+
+def _doubts(node: Records, checked: Checked) -> Iterator[str]:
+    """What the node knows against a transaction, whatever its type."""
+    entry, state = checked.record.entry, node.state()
+    place = node.final_place(entry)
+    verdicts = {checked.record.verdict, place.verdict.code if place else APPLIED}
+    if checked.refused_by_county or verdicts - {APPLIED, Rejection.CARRIED.value}:
+        yield "refused"
+    if checked.record.verdict == Rejection.CARRIED:
+        yield "carried"
+    rows = (*open_discrepancies(state), *decided_discrepancies(state))
+    sides = [(row.first, row.second) for row in rows]
+    if any(entry.id in each[:2] for each in (*sides, *node.desk.told_by_county())):
+        yield "contradicted"
+    if is_revoked(state, entry.author):
+        yield "revoked"
 
 
 def check_file(

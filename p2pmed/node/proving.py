@@ -6,19 +6,21 @@ places. What it makes is checked by its receiver; a piece that is not here is na
 ``LocalProtocolError``.
 
 Verdicts of a ledger that is only carried are not known here. A block of it is proven if its
-verdict root is that of all applied, which is the common case, and for a county's anchor the only
-one that is of use.
+verdict root is that of all applied or carried, which is the common case, and for a county's anchor
+the only one that is of use.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.consensus.interface import Header, header_digest
 from p2pmed.errors import LocalProtocolError
 from p2pmed.identity.retired import wrap
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.ledger.block import decode_body, verdict_leaf
 from p2pmed.ledger.epochs import Epochs
 from p2pmed.ledger.lane import anchor_log_of
@@ -28,6 +30,7 @@ from p2pmed.ledger.ordering import ordering_of
 from p2pmed.ledger.state import Verdict
 from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+from p2pmed.medical import medical_registry
 from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, RecordProof
 from p2pmed.mesh.county import ANCHOR, Anchor
 from p2pmed.mesh.membership import LogOpen
@@ -79,12 +82,15 @@ class Prover:
             chain=self.chain_of(entry),
         )
 
-    async def anchored(self, ledger: bytes, height: int) -> Anchored | None:
-        """The anchor by which a county took in block ``height``; ``None`` if none is known."""
+    async def anchored(self, ledger: bytes, height: int, *, first: int = 1) -> Anchored | None:
+        """The anchor by which a county took in block ``height``; ``None`` if none is known.
+
+        The county's blocks below ``first`` are not looked at.
+        """
         for county, watch in self._node.desk.counties.items():
             if county == ledger:
                 continue
-            for at in range(1, watch.height + 1):
+            for at in range(first, watch.height + 1):
                 if at % BLOCKS_A_SLICE == 0:
                     await asyncio.sleep(0)
                 for block in self._villages.blocks(county, at - 1, at):
@@ -162,11 +168,31 @@ class Prover:
             )
         ids, verdicts = ordering.names(), ordering.verdicts()
         if merkle_root(_leaves(ids, verdicts)) != light.summary.verdicts:
+            verdicts = self._with_carried(ledger, height, ids, verdicts)
+        if merkle_root(_leaves(ids, verdicts)) != light.summary.verdicts:
             raise LocalProtocolError(
                 say("the verdicts of block {0} are not known here", height),
                 hint="ask a member of that ledger for the proof",
             )
         return _Block(ids, verdicts, light)
+
+    def _with_carried(
+        self, ledger: bytes, height: int, ids: Sequence[bytes], verdicts: Sequence[Verdict]
+    ) -> list[Verdict]:
+        """The verdicts, with ``carried`` for what was spent elsewhere; that needs no state."""
+        carried = {
+            entry.id
+            for block in self._villages.blocks(ledger, height - 1, height)
+            for entry in block.entries
+            if entry.envelope.ledger not in (b"", ledger)
+            and (kind := medical_registry().find(entry.kind, entry.envelope.kind_version))
+            and kind.ordered
+            and not kind.everywhere
+        }
+        return [
+            Verdict(code=Rejection.CARRIED.value) if name in carried else verdict
+            for name, verdict in zip(ids, verdicts, strict=True)
+        ]
 
     def chain_of(self, entry: Entry) -> tuple[bytes, ...]:
         """The credentials of the device that signed ``entry``. Raises ``LocalProtocolError``."""
@@ -180,9 +206,10 @@ class Prover:
 async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
     """The proof file of a transaction that is final in the home ledger.
 
-    ``reveal`` adds its content in clear, which takes the patient's keys. Raises
-    ``LocalProtocolError`` if it is not final, not sealed or not readable here, or a piece of the
-    proof is not here. Cancelling leaves nothing behind.
+    Of one that the home ledger only carries, it shows the block of the ledger that judged it, if
+    that can be proven here. ``reveal`` adds its content in clear, which takes the patient's keys.
+    Raises ``LocalProtocolError`` if it is not final, not sealed or not readable here, or a piece of
+    the proof is not here. Cancelling leaves nothing behind.
     """
     place = node.final_place(entry)
     if place is None:
@@ -201,11 +228,21 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
                 hint="leave --open out, or ask somebody with the patient's keys",
             )
         opened = Opened(salt=body.salt, resource=body.resource)
+    ledger, height, first = place.ledger, place.height, 1
+    record = prover.ordered(ledger, height, entry)
+    judge = entry.envelope.ledger
+    if record.placed.code == Rejection.CARRIED and (
+        there := node.desk.villages.height_of(judge, entry)
+    ):
+        with contextlib.suppress(LocalProtocolError):  # the file then says "carried"
+            record = prover.ordered(judge, there, entry)
+            first = height if ledger in node.desk.counties else 1  # it orders, then anchors
+            ledger, height = judge, there
     proof = RecordProof(
         format="p2pmed/1 proof",
         manifest=node.desk.manifest,
-        record=prover.ordered(place.ledger, place.height, entry),
-        anchored=await prover.anchored(place.ledger, place.height),
+        record=record,
+        anchored=await prover.anchored(ledger, height, first=first),
         opened=opened,
     )
     return wrap(codec.encode(proof), await known_retirements(node))

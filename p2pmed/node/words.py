@@ -178,7 +178,13 @@ def proven(answer: Mapping[str, Any]) -> list[str]:
     ]
     if answer["since"]:
         lines.append(say("this record was taken back or corrected later; the file does not say so"))
-    return lines
+    doubts = {
+        "refused": say("a ledger has refused this transaction: see `p2pmed show`"),
+        "carried": say("another ledger judged it: for its verdict, ask a device of that ledger"),
+        "contradicted": say("it contradicts another transaction; the file may not say so"),
+        "revoked": say("its device was revoked; the file may not say so"),
+    }
+    return [*lines, *(doubts[each] for each in answer.get("doubts", ()))]
 
 
 def roots(answer: Mapping[str, Any]) -> list[str]:

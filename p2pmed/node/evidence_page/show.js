@@ -3,6 +3,10 @@
 const PHASES = ["", "sign-in", "time-out", "sign-out"];
 const TEAM = ["", "surgeon", "anaesthetist", "nurse"];
 const ANSWERS = ["NO", "yes", "not applicable"];
+const NO_REFUSALS = {
+  applied: "applied",
+  carried: "none: it was written for another ledger, whose verdict is not in this file",
+};
 const utc = (ms) =>
   ms < Date.UTC(9999) ? new Date(ms).toISOString().slice(0, 19).replace("T", " ") + " UTC" : "after the year 9998";
 
@@ -86,9 +90,9 @@ function described(entry) {
     "Ordered": block
       ? `not before ${utc(block.summary.time)}, in block ${block.header.height} of the ledger ${block.ledger.name}, by ${block.votes} of ${block.seats} seats`
       : "by no ledger yet",
-    "The ledger's verdict": entry.verdict && (entry.verdict === "applied" ? "applied" : `REFUSED: ${entry.verdict}`),
+    "The ledger's verdict": entry.verdict && (Object.hasOwn(NO_REFUSALS, entry.verdict) ? NO_REFUSALS[entry.verdict] : `REFUSED: ${entry.verdict}`),
     "The device's credential then": block && (isValid ? "valid" : "NOT VALID"),
-    "The county": county && (county.refusal ? `REFUSED it: ${county.refusal}` : `has it, in the ledger ${county.ledger}`),
+    "The county": county && (county.refusal ? `REFUSED it: ${county.refusal}` : `has received it, in the ledger ${county.ledger}`),
     "Patient's pseudonym": hex(entry.subject),
     "Transaction": hex(entry.id),
     "Content, as it was recorded": entry.content ?? (body.sealed && "sealed, and not shown here"),
@@ -113,12 +117,13 @@ function comparing(network) {
   ];
 }
 
-function limits({ network, opening }) {
+function limits({ network, opening, entries }) {
   const told = [
     "That this page's own script is honest. Where its sender may lie, check the same file with p2pmed, or choose it below in a page that you trust.",
     "That what was recorded is true: a signature says who wrote it, not that it happened.",
     "That the devices and keys were in their owners' hands, and that enough of the ledger's seats were honest.",
     "That nothing later amended, withdrew or contradicted it.",
+    entries[0].county && "That the county applied it: an anchor names refusals only of what is spent once, such as a dispensing or a claim.",
     `That no root key was retired since: the file tells of ${network.retired.length} retirements.`,
     opening && "That the people were qualified, and which steps are missing or late: p2pmed case verify tells that.",
   ];

@@ -144,6 +144,10 @@ async def test_a_page_says_what_an_entry_states_in_clear(browser, tmp_path):
     shapes = json.dumps(shapes_in(" ".join(kind.name for kind in medical_registry()).encode()))
     assert '["expiry", "day"]' in shapes
     assert '["minutes", "day"]' not in shapes
+    shown = "return check(unspelt(document.getElementById('evidence').textContent)).then((found) =>"
+    carried = f"{shown} described({{...found.entries[0], verdict: 'carried'}}).textContent)"
+    assert "REFUSED" not in await browser.run(carried)
+    assert "REFUSED" in await browser.run(carried.replace("carried", "unit_exists"))
     assert await browser.run("return named(20818, 'day')") == "2026-12-31"
 
 

@@ -289,8 +289,13 @@ def _limits(
         told.insert(0, "that this is your network: compare its id with one you trust")
     if proof.anchored is None:
         told.append("that a county's ledger has it: the proof holds no anchor")
+    else:
+        told.append(
+            "that the county applied it: an anchor names refusals only of what is spent once, "
+            "such as a dispensing or a claim"
+        )
     if proof.opened is None:
-        told.append("what it says: the content is sealed, and its commitment was not opened")
+        told.append("what it says in a sealed part, if it has one: that was not opened")
     if record.entry.envelope.actor:
         told.append("that the named person agreed: the device says so")
     return tuple(told)

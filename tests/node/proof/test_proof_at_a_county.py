@@ -1,0 +1,83 @@
+"""Proofs of a village's entries where a county has judged them, or only carried them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from p2pmed.errors import LocalProtocolError
+from p2pmed.node import proof_words, words
+from p2pmed.node.node import Node
+from p2pmed.node.operations import Arguments, operation_of
+from p2pmed.node.proofs import check_file
+from p2pmed.node.proving import Prover
+from p2pmed.testing import local_network, until
+
+GTIN = "09506000134352"
+
+
+async def ask(node: Node, operation: str, /, **values: Any) -> dict[str, Any]:
+    return await operation_of(node, operation)(node, Arguments(values), lambda progress: None)
+
+
+async def proven(node: Node, entry: bytes, path: Path) -> tuple[str, dict[str, Any]]:
+    """What the writer is told, and what the file proves."""
+    made = await ask(node, "proofs.make", id=entry.hex(), file=str(path), force=True)
+    return " ".join(words.proven(made)[2:]), check_file(path)
+
+
+async def test_a_proof_hides_no_refusal_and_invents_none(tmp_path, monkeypatch) -> None:
+    """A dispensing that the county carried, a pack that two villages took in, a stolen device."""
+    path = tmp_path / "a.proof"
+    async with local_network() as network:
+        county = await network.open(network.home("county", place="shan"))
+        await county.found_mesh(name="Shan")
+        mu = await network.open(network.home("pharmacy", place="shan/mu"))
+        await mu.found_mesh(name="Mu")
+        await (await mu.drugs.commission(GTIN, "L1", "2040-03-31", ["A1"])).receipt.anchored()
+        patient = bytes.fromhex((await ask(mu, "patient.register", family="Aung"))["patient"])
+        given = (await mu.drugs.dispense(GTIN, "A1", patient, because="known")).receipt
+        await given.anchored(timeout=60)
+
+        told, file = await proven(county, given.id, path)
+        record = file["record"]
+        assert (told, record["verdict"], record["ledger_name"]) == ("", "applied", "Mu")
+        assert file["county"]["ledger_name"] == "Shan"
+
+        li = await network.open(network.home("pharmacy", place="shan/li"), connect=False)
+        await li.found_mesh(name="Li")
+        twice = (await li.drugs.commission(GTIN, "L2", "2040-03-31", ["A1"])).receipt
+        await twice.final(timeout=60)
+        li.dial(f"127.0.0.1:{county.port}")
+        await twice.anchored(timeout=60)
+        await until(li.discrepancies, "the contradiction at the village")
+        place, [watch] = li.final_place(li.find(twice.id)), li.desk.counties.values()
+        await until(lambda: watch.village_height(place.ledger) >= place.height, "its anchor")
+        told, file = await proven(li, twice.id, path)
+        assert "contradicts another" in told
+        assert (file["record"]["verdict"], file["county_refused"]) == ("applied", "")
+        assert "that the county applied it" in " ".join(proof_words.proof(file))
+        told, file = await proven(county, twice.id, path)
+        assert ("refused" in told, file["record"]["verdict"]) == (True, "unit_exists")
+
+        # Li orders Mu's dispensing too, and only carries it: that spoils no proof of its block.
+        entry, ledger = county.find(given.id), li.inner.replica.home.ledger
+        await until(lambda: county.desk.villages.height_of(ledger, entry), "Li's block")
+        height = county.desk.villages.height_of(ledger, entry)
+        await until(lambda: not county.desk.villages.lacking(ledger, height), "its entries")
+        assert Prover(county).ordered(ledger, height, entry).placed.code == "carried"
+
+        await ask(county, "general.revoke", device=mu.key.hex(), reason="key_compromised")
+        await until(lambda: county.inner.replica.trust.is_revoked(mu.key), "the revocation")
+        ordered = Prover.ordered
+
+        def only_its_own(prover: Prover, ledger: bytes, *rest: Any) -> Any:
+            if ledger != county.inner.replica.home.ledger:
+                raise LocalProtocolError("the verdicts of that block are not known here")
+            return ordered(prover, ledger, *rest)
+
+        monkeypatch.setattr(Prover, "ordered", only_its_own)
+        told, file = await proven(county, given.id, path)
+        assert file["record"]["verdict"] == "carried"
+        assert "ask a device of that ledger" in told
+        assert "revoked" in told
