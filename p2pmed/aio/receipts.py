@@ -8,6 +8,7 @@ changes nothing else. ``TimeoutError`` says only that it is not known yet.
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -30,17 +31,31 @@ class FinalPlace(Value):
     verdict: Verdict
 
 
+class _Wait(Value):
+    seq: int
+    answered: Callable[[], bool]
+
+
 class Waiters:
-    """Futures by author log, each waiting until a question about its seq is answered yes."""
+    """Futures by author log, each waiting until a question about its seq is answered yes.
+
+    Those that wait for copies are kept apart from those that wait for a ledger, and a question
+    is asked again only when the news has reached its seq: thousands may wait at once.
+    """
 
     def __init__(self) -> None:
-        self._by_lane: dict[LaneKey, list[tuple[Callable[[], bool], asyncio.Future[None]]]] = {}
+        self._waiting: dict[tuple[LaneKey, bool], dict[asyncio.Future[None], _Wait]] = {}
         self._failed: BaseException | None = None
 
     async def until(
-        self, lane: LaneKey, answered: Callable[[], bool], seconds: float | None
+        self,
+        entry: Entry,
+        answered: Callable[[], bool],
+        seconds: float | None,
+        *,
+        copies: bool = False,
     ) -> None:
-        """Wait until ``answered()``; asked again whenever ``moved(lane)`` is called.
+        """Wait until ``answered()``; asked again whenever ``moved`` tells of ``entry``.
 
         Raises ``TimeoutError``, or what stopped the node.
         """
@@ -49,44 +64,36 @@ class Waiters:
         if self._failed is not None:
             raise self._failed  # nothing moves any more
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        waiting = self._by_lane.setdefault(lane, [])
-        item = (answered, future)
-        waiting.append(item)
+        key = entry.lane, copies
+        waiting = self._waiting.setdefault(key, {})
+        waiting[future] = _Wait(entry.seq, answered)
         try:
-            async with asyncio.timeout(seconds):
+            if seconds is None:
                 await future
-        finally:
-            if item in waiting:
-                waiting.remove(item)
-            if not waiting and self._by_lane.get(lane) is waiting:
-                del self._by_lane[lane]
-
-    def moved(self, lane: LaneKey) -> None:
-        """Something about this log changed."""
-        waiting = self._by_lane.get(lane)
-        if not waiting:
-            return
-        still = []
-        for item in waiting:
-            answered, future = item
-            if future.done():
-                continue
-            if answered():
-                future.set_result(None)
             else:
-                still.append(item)
-        waiting[:] = still
+                async with asyncio.timeout(seconds):
+                    await future
+        finally:
+            del waiting[future]
+            if not waiting:
+                del self._waiting[key]
+
+    def moved(self, lane: LaneKey, next_seq: int, *, copies: bool = False) -> None:
+        """A ledger has ordered this log below ``next_seq``, or with ``copies`` a peer holds it."""
+        for future, wait in self._waiting.get((lane, copies), {}).items():
+            if wait.seq < next_seq and not future.done() and wait.answered():
+                future.set_result(None)
 
     def moved_all(self) -> None:
         """Anything may have changed."""
-        for lane in list(self._by_lane):
-            self.moved(lane)
+        for lane, copies in self._waiting:
+            self.moved(lane, sys.maxsize, copies=copies)
 
     def fail(self, error: BaseException) -> None:
         """The node stops: everybody who waits is told, and whoever will."""
         self._failed = self._failed or error
-        for waiting in self._by_lane.values():
-            for _, future in waiting:
+        for waiting in self._waiting.values():
+            for future in waiting:
                 if not future.done():
                     future.set_exception(error)
 
@@ -157,9 +164,8 @@ class Receipt:
 
         Raises ``TimeoutError``.
         """
-        await self._wait(
-            lambda: self.copies >= copies, timeout, f"on {counted(copies, 'other disk')}"
-        )
+        wanted = f"on {counted(copies, 'other disk')}"
+        await self._wait(lambda: self.copies >= copies, timeout, wanted, copies=True)
         return self.copies
 
     async def final(self, *, timeout: float | None = None) -> FinalPlace:  # noqa: ASYNC109
@@ -167,8 +173,14 @@ class Receipt:
 
         Raises ``TimeoutError``.
         """
-        await self._wait(lambda: self.final_place is not None, timeout, "final")
-        place = self.final_place
+        place = None
+
+        def is_final() -> bool:
+            nonlocal place
+            place = self.final_place
+            return place is not None
+
+        await self._wait(is_final, timeout, "final")
         assert place is not None
         return place
 
@@ -176,9 +188,16 @@ class Receipt:
         """Wait until the county's certified ledger has the transaction. Raises ``TimeoutError``."""
         await self._wait(lambda: self._node.is_anchored(self._entry), timeout, "anchored")
 
-    async def _wait(self, answered: Callable[[], bool], seconds: float | None, wanted: str) -> None:
+    async def _wait(
+        self,
+        answered: Callable[[], bool],
+        seconds: float | None,
+        wanted: str,
+        *,
+        copies: bool = False,
+    ) -> None:
         try:
-            await self._node.inner.waiters.until(self._entry.lane, answered, seconds)
+            await self._node.inner.waiters.until(self._entry, answered, seconds, copies=copies)
         except TimeoutError:
             alone = wanted == "final" and self._node.ledger is None
             nowhere = ", and this node lives in no ledger yet" if alone else ""

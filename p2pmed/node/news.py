@@ -118,8 +118,8 @@ class News:
     def on_notice(self, notice: node_events.Notice) -> None:
         """The node says that something happened."""
         match notice:
-            case node_events.PeerHolds(_, lane, _):
-                self._waiters.moved(lane)
+            case node_events.PeerHolds():
+                self._waiters.moved(notice.lane, notice.next_seq, copies=True)
                 return
             case node_events.FileGrown():
                 if self._node.has_medicine:
@@ -131,18 +131,18 @@ class News:
                 for reader in self._readers:
                     reader.came(entries)
             case node_events.Final(_, height, entries):
-                for entry, verdict in notice.judged:
+                for entry, verdict in notice.judged if self._listeners else ():
                     self._tell(
                         Happening(
                             what="final",
                             entry=entry,
-                            body=self._node.body(entry) if self._listeners else None,
+                            body=self._node.body(entry),
                             verdict=verdict.code,
                             text=str(height),
                         )
                     )
-                for lane in dict.fromkeys(entry.lane for entry in entries):
-                    self._waiters.moved(lane)
+                for lane, seq in {entry.lane: entry.envelope.seq for entry in entries}.items():
+                    self._waiters.moved(lane, seq + 1)  # a block has each log in its order
             case node_events.AnchorsMoved() | node_events.SnapshotPlaced():
                 self._waiters.moved_all()
             case node_events.Alarm(kind, ids, text):
@@ -155,6 +155,7 @@ class News:
                 self._tell(Happening(what="progress", text=progress_text(notice)))
             case node_events.LedgerFounded(ledger):
                 self._tell(Happening(what="founded", ids=(ledger,)))
+                self._waiters.moved_all()
             case node_events.Halted(ledger, reason):
                 self._tell(Happening(what="alarm", text=f"halted: {reason}", ids=(ledger,)))
                 self._waiters.moved_all()

@@ -82,11 +82,11 @@ class _Caller:
             await node.news(heard)
         receipt = await self._allowance.submit(kind.body(slot, arguments), len(arguments))
         await node.inner.waiters.until(
-            receipt.entry.lane, lambda: bool(receipt.final_place or node.inner.halted), None
+            receipt.entry, lambda: bool(receipt.final_place or node.inner.halted), None
         )
-        if receipt.final_place is None:
+        if (place := receipt.final_place) is None:
             node.inner.refuse_if_halted()
-        verdict = (await receipt.final()).verdict
+        verdict = (place or await receipt.final()).verdict
         if not verdict.applied:
             raise CommandFailed(node.meaning(verdict.code) or verdict.code)
         return receipt
