@@ -39,7 +39,9 @@ class Upkeep:
 
     def heard(self, entries: Iterable[Entry]) -> None:
         """Notify this background job that new transactions were stored."""
-        self._stirred = self._stirred or any(e.kind.startswith(self._kinds) for e in entries)
+        if not self._stirred:
+            kinds = {entry.envelope.kind: None for entry in entries}
+            self._stirred = any(kind.startswith(self._kinds) for kind in kinds)
 
     def stir(self) -> None:
         """Mark work as pending, so that the job runs again after the node's next change."""

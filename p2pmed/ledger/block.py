@@ -107,14 +107,18 @@ def order_entries(entries: Iterable[Entry]) -> list[Entry]:
     A cycle cannot be made (ids are hashes), and references outside ``entries`` do not count.
     """
     by_id = {entry.id: entry for entry in entries}
+    if len(by_id) < 2:
+        return list(by_id.values())
     waiting: dict[bytes, int] = {}
     followers: dict[bytes, list[bytes]] = {}
     for entry in by_id.values():
-        before = dict.fromkeys((entry.envelope.prev, *entry.envelope.refs))
-        needed = [name for name in before if name in by_id]
-        waiting[entry.id] = len(needed)
-        for name in needed:
-            followers.setdefault(name, []).append(entry.id)
+        prev, refs = entry.envelope.prev, entry.envelope.refs
+        needed = 0
+        for name in dict.fromkeys((prev, *refs)) if refs else (prev,):
+            if name in by_id:
+                needed += 1
+                followers.setdefault(name, []).append(entry.id)
+        waiting[entry.id] = needed
     ready = [name for name, count in waiting.items() if count == 0]
     heapq.heapify(ready)
     ordered = []

@@ -432,8 +432,7 @@ class Chain:
             if not verdict.applied:
                 raw = cbor.encode([verdict.code, verdict.other])
                 self._disk.stage(Space.VERDICT, self.ledger + entry.id, raw)
-        for key, value in done.layer.writes.items():
-            self.state.write(key, value)
+        self.state.write_all(done.layer.writes)
         self._disk.stage(Space.META, STATE_SUM + self.ledger, lthash.to_bytes(done.total) + height)
 
     def _forget_orphans(self, decided: bytes) -> None:

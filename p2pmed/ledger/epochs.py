@@ -19,6 +19,7 @@ Byte-exact: ``spec/block.md``, section 9.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final
 
 from p2pmed.errors import CredentialError, LocalProtocolError
@@ -42,7 +43,13 @@ EPOCH_ROW: Final = b"epoch"
 def epoch_of(state: Readable) -> Epoch | None:
     """The epoch of the last executed block; ``None`` before the first (see the genesis)."""
     raw = state.get(_EPOCH)
-    return None if raw is None else codec.decode(raw, Epoch)
+    return None if raw is None else _decoded(raw)
+
+
+@lru_cache(maxsize=16)
+def _decoded(raw: bytes) -> Epoch:
+    """Each block asks for it several times."""
+    return codec.decode(raw, Epoch)
 
 
 def next_epoch_of(state: Readable) -> Epoch | None:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.logs import Lane, Logs
-from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
 from p2pmed.values import Mutable, Value, field
 
 SignatureCheck = tuple[bytes, bytes, bytes]
@@ -99,7 +99,7 @@ class Intake:
             self._last_token += 1
             offered.token = self._last_token
             self._batches[offered.token] = batch
-            offered.checks = [(e.author, e.signature, e.to_be_signed) for e in everything]
+            offered.checks = [(e.lane.author, e.signature, e.to_be_signed) for e in everything]
         return offered
 
     def reaches(self, lane: LaneKey) -> int:
@@ -112,27 +112,26 @@ class Intake:
 
     def _sort(self, entry: Entry, batch: _Batch, offered: Offered, gapped: set[LaneKey]) -> str:
         """Put one entry where it belongs; the fault if the sender should be dropped."""
-        lane = self._logs.lane(entry.lane)
-        next_seq, head = self._ahead.get(
-            entry.lane, (lane.next_seq, lane.head) if lane else (0, bytes(32))
-        )
+        key, seq = entry.lane, entry.envelope.seq
+        lane = self._logs.lane(key)
+        next_seq, head = self._ahead.get(key) or _end(lane)
         if lane is not None and lane.frozen:
             return ""
-        if entry.seq > next_seq:
-            if entry.lane not in gapped:
-                gapped.add(entry.lane)
-                offered.gaps.append(Gap(entry.lane, next_seq, entry.seq))
+        if seq > next_seq:
+            if key not in gapped:
+                gapped.add(key)
+                offered.gaps.append(Gap(key, next_seq, seq))
             return ""
-        if entry.seq < next_seq or entry.envelope.prev != head:
+        if seq < next_seq or entry.envelope.prev != head:
             if lane is not None and self._contradicts(entry, lane):
                 batch.suspects.append(entry)
             return ""
-        if entry.seq == 0:
-            if not self._logs.room_for(entry.lane):
+        if seq == 0:
+            if not self._logs.room_for(key):
                 return ""
             if not self._valid_opening(entry):
                 return "an author log that does not open with a credential of this network"
-        self._ahead[entry.lane] = (entry.seq + 1, entry.id)
+        self._ahead[key] = (seq + 1, entry.id)
         batch.entries.append(entry)
         return ""
 
@@ -152,20 +151,25 @@ class Intake:
             if not is_good:
                 admitted.fault = "a signature that does not hold"
                 broken.add(entry.lane)
-            expected = (lane.next_seq, lane.head) if lane else (0, bytes(32))
-            connects = expected == (entry.seq, entry.envelope.prev)
+            seq = entry.envelope.seq
+            connects = _end(lane) == (seq, entry.envelope.prev)
             connects = connects and (lane is not None or self._logs.room_for(entry.lane))
             if entry.lane in broken or not connects or (lane is not None and lane.frozen):
                 self._ahead.pop(entry.lane, None)
                 continue
             self._logs.append(entry, last=False)
             admitted.entries.append(entry)
-            if self._ahead.get(entry.lane) == (entry.seq + 1, entry.id):
+            if self._ahead.get(entry.lane) == (seq + 1, entry.id):
                 del self._ahead[entry.lane]
-        self._logs.stage_rows(dict.fromkeys(entry.lane for entry in admitted.entries))
+        self._logs.stage_rows({entry.lane: None for entry in admitted.entries})
         for entry, is_good in zip(batch.suspects, good[len(batch.entries) :], strict=True):
             lane = self._logs.lane(entry.lane)
             if is_good and lane is not None and not lane.frozen:
                 self._logs.freeze(entry)
                 admitted.forks.append(entry)
         return admitted
+
+
+def _end(lane: Lane | None) -> tuple[int, bytes]:
+    """The seq and the predecessor that a log's next entry has."""
+    return (0, GENESIS_PREV) if lane is None else (lane.next_seq, lane.head)

@@ -59,7 +59,7 @@ def fork_key(key: LaneKey, seq: int, entry_id: bytes) -> bytes:
 
 def place_of(number: int, seq: int) -> bytes:
     """Row of ``Space.ENTRY``: of the log with this number."""
-    return number.to_bytes(4, "big") + seq.to_bytes(8, "big")
+    return (number << 64 | seq).to_bytes(12, "big")
 
 
 def rows_of(disk: Disk, lane: Lane, start: int, end: int) -> Iterator[bytes | None]:

@@ -39,6 +39,7 @@ BRANCHES_WANTED_MAX: Final = 64
 """Branches that blocks order and that are not here, asked for at once."""
 
 _BRANCH: Final = b"branch"
+_ENTRY, _ENTRY_ID, _SUBJECT = Space.ENTRY, Space.ENTRY_ID, Space.SUBJECT
 
 REVISED: Final = b"revised "
 """Row of ``Space.LOCAL``, before a type's name, a space and a subject: see ``note_revised``."""
@@ -319,13 +320,14 @@ class Logs:
                 raise LocalProtocolError(f"more than {LANES_MAX} author logs")
             lane = Lane(entry.lane, len(self._lanes))
             self._add(lane)
-        if lane.frozen or entry.seq != lane.next_seq or entry.envelope.prev != lane.head:
+        envelope, stage = entry.envelope, self._disk.stage
+        if lane.frozen or envelope.seq != lane.next_seq or envelope.prev != lane.head:
             raise LocalProtocolError("an entry that does not connect to its log")
-        place = place_of(lane.number, entry.seq)
-        self._disk.stage(Space.ENTRY, place, entry.raw)
-        self._disk.stage(Space.ENTRY_ID, entry.id, place)
-        if entry.envelope.subject:
-            self._disk.stage(Space.SUBJECT, entry.envelope.subject + place, b"")
+        place = place_of(lane.number, envelope.seq)
+        stage(_ENTRY, place, entry.raw)
+        stage(_ENTRY_ID, entry.id, place)
+        if envelope.subject:
+            stage(_SUBJECT, envelope.subject + place, b"")
         lane.next_seq += 1
         self._note_grown(lane)
         lane.head = entry.id

@@ -8,7 +8,7 @@ next epoch would bear one number). Byte-exact: ``spec/block.md``, sections 8 and
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, Final
 
 import msgspec
@@ -34,8 +34,9 @@ TAIL_MAX: Final = 64
 a quorum voted for a block and no quorum finalised it. Beyond, leaders wait for one of these."""
 SCANS_CACHED_MAX: Final = 4_096
 SHORT_SCAN: Final = 8
+OF_A_TABLE: Final = 2
 OF_A_PATIENT: Final = 18
-"""The length of a table's prefix with a pseudonym."""
+"""The length of a table's prefix, and of that with a pseudonym."""
 ROWS_CACHED_MAX: Final = 65_536
 """State rows kept decoded from the disk: members, lots and policies recur in every block."""
 STORED_BYTES_MAX: Final = BLOCK_CONTENT_BYTES_MAX + 24 * 1024
@@ -139,7 +140,7 @@ class DurableState:
         self._ledger = ledger
         self._cache: dict[bytes, bytes | None] = {}
         self._scanned: dict[bytes, list[tuple[bytes, bytes]]] = {}
-        """Short answers of ``scan`` for one patient's rows, which one reading asks for often."""
+        """Short answers of ``scan`` for a table or one patient's rows, which are asked often."""
         self.held: HeldState | None = None
         """The state as it was after some block, while a peer reads it."""
         self.watched: dict[tuple[bytes, object], dict[bytes, None]] = {}
@@ -164,7 +165,7 @@ class DurableState:
             rows = self._disk.scan(Space.STATE, start, end, limit=512)
             if len(self._scanned) >= SCANS_CACHED_MAX:
                 self._scanned.clear()
-            if len(rows) <= SHORT_SCAN and len(prefix) == OF_A_PATIENT:
+            if len(rows) <= SHORT_SCAN and len(prefix) in (OF_A_TABLE, OF_A_PATIENT):
                 self._scanned[prefix] = rows
         while True:
             for key, value in rows:
@@ -183,17 +184,28 @@ class DurableState:
 
     def write(self, key: bytes, value: bytes | None) -> None:
         """Stage one change."""
-        if self.held is not None:
-            self.held.keep(key, self.get(key))
-            if self.held.too_large:
-                self.held = None
-        self._disk.stage(Space.STATE, self._ledger + key, value)
-        self._keep(key, value)
-        self._scanned.pop(key[:OF_A_PATIENT], None)
-        for watch in [each for each in self.watched if key.startswith(each[0])]:
-            self.watched[watch][key] = None
-            if len(self.watched[watch]) > ROWS_CACHED_MAX:
-                del self.watched[watch]
+        self.write_all({key: value})
+
+    def write_all(self, changes: Mapping[bytes, bytes | None]) -> None:
+        """Stage changes, by their keys."""
+        stage, space, scanned = self._disk.stage, Space.STATE, self._scanned
+        for key, value in changes.items():
+            if self.held is not None:
+                self.held.keep(key, self.get(key))
+                if self.held.too_large:
+                    self.held = None
+            stage(space, self._ledger + key, value)
+            self._keep(key, value)
+            scanned.pop(key[:OF_A_PATIENT], None)
+        tables = {key[:OF_A_TABLE]: None for key in changes}
+        for table in tables:
+            scanned.pop(table, None)
+        for watch, written in list(self.watched.items()):
+            prefix = watch[0]
+            if len(prefix) < OF_A_TABLE or prefix[:OF_A_TABLE] in tables:
+                written |= {key: None for key in changes if key.startswith(prefix)}
+                if len(written) > ROWS_CACHED_MAX:
+                    del self.watched[watch]
 
     def _keep(self, key: bytes, value: bytes | None) -> None:
         if len(self._cache) >= ROWS_CACHED_MAX:

@@ -16,6 +16,7 @@ Byte-exact: ``spec/transaction.md``.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import Annotated, Any, NamedTuple
 
 import msgspec
@@ -55,6 +56,10 @@ class LaneKey(NamedTuple):
     def from_bytes(cls, raw: bytes) -> LaneKey:
         """Inverse of ``to_bytes``; the caller has checked the length."""
         return cls(raw[:32], raw[32:48])
+
+
+_lane = lru_cache(maxsize=1_024)(LaneKey)
+"""Entries of one log share its key, which tables then find by identity."""
 
 
 class Envelope(Wire):
@@ -203,13 +208,7 @@ def _entry(signed: cose.Signed, envelope: Envelope, mark: bytes) -> Entry:
     loose = b"" if signed.loose == cose.BLANK else signed.loose
     if bool(signed.loose) != bool(mark) or (loose and _mark(loose) != mark):
         raise DecodeError("a loose key that is not the one that was signed for")
+    lane = _lane(signed.signer, envelope.incarnation)
     return Entry(
-        id=signed.id,
-        lane=LaneKey(signed.signer, envelope.incarnation),
-        envelope=envelope,
-        raw=signed.raw,
-        signature=signed.signature,
-        to_be_signed=signed.to_be_signed,
-        mark=mark,
-        loose=loose,
+        signed.id, lane, envelope, signed.raw, signed.signature, signed.to_be_signed, mark, loose
     )

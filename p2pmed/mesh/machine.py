@@ -23,7 +23,7 @@ entry wrote whatever its verdict.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any, Final
 
 from p2pmed.errors import DecodeError
@@ -142,6 +142,7 @@ class MedicalMachine:
         return member
 
 
+@lru_cache(maxsize=64)  # every submission looks its edition up
 def _name(rules: bytes) -> bytes:
     """What a ledger calls the rules of a registry."""
     return digest("medical", RULES_VERSION.to_bytes(4, "big") + rules)

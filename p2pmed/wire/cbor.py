@@ -5,7 +5,8 @@ keys are text. No float, no tag, no indefinite length, no duplicate key, bounded
 Keys of a map sort length-first, which for text keys under 24 bytes equals the bytewise
 order of RFC 8949.
 
-``decode`` re-encodes and compares, so that what is accepted has exactly one spelling.
+``decode`` accepts exactly one spelling. Without maps the deterministic spelling is the only one
+that is as short as can be, so lengths are compared; all else is encoded again and compared.
 It is done by cbor2, whose permissive defaults are all switched off here; built-in tags are
 refused before they can build anything.
 """
@@ -31,6 +32,10 @@ FOREIGN_BYTES_MAX = 1024 * 1024
 _NOT_COMPOSED = "text that is not NFC"
 _RETYPE = "type words with accents on the keyboard instead of copying them from a file or its name"
 _INT_MIN, _INT_MAX = -(2**63), 2**63 - 1
+_HEAD_BYTES: Final = (2,) * 9 + (3,) * 8 + (5,) * 16 + (9,) * 32
+"""Of the head of an item whose number or length is 24 or more, by the bits that this has."""
+_UNTOLD: Final = -(2**62)
+"""No sum of lengths makes up for it."""
 _CONTROL: Final = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 """Control, direction and surrogate characters; line feed and tab are text."""
 
@@ -122,6 +127,8 @@ def decode(raw: bytes, *, limit: int = FRAME_BYTES_MAX) -> Value:
             semantic_decoders=_EVERY_TAG,
             tag_hook=_refuse_tag,
         )
+        if type(value) is list and _shortest(value, CBOR_DEPTH_MAX) == len(raw):
+            return value
         fault = _fault(value, CBOR_DEPTH_MAX, _text_fault)
         if not fault and cbor2.dumps(value, canonical=True) != raw:
             fault = "not the deterministic spelling"
@@ -163,6 +170,32 @@ def decode_foreign(raw: bytes, *, tag: int | None = None) -> Value:
         raise
     except (cbor2.CBORDecodeError, ValueError, TypeError, RecursionError) as error:
         raise DecodeError(f"not CBOR: {type(error).__name__}") from None
+
+
+def _shortest(array: list[Value], depth: int) -> int:
+    """The length of the deterministic spelling of an array that was decoded.
+
+    Negative unless it holds only arrays, bytes, integers from 0, printable ASCII, booleans and
+    null, all within the limits: the rest is for ``_fault`` to judge.
+    """
+    size = len(array)
+    total = _HEAD_BYTES[size.bit_length()] if size > 23 else 1
+    for item in array:
+        kind = type(item)
+        if kind is bytes or (kind is str and item.isascii() and item.isprintable()):
+            size = len(item)
+            total += size
+        elif kind is int and 0 <= item <= _INT_MAX:
+            size = item
+        elif kind is list and depth > 1:
+            total += _shortest(item, depth - 1)
+            continue
+        elif kind is bool or item is None:
+            size = 0
+        else:
+            return _UNTOLD
+        total += 1 if size < 24 else 2 if size < 0x100 else _HEAD_BYTES[size.bit_length()]
+    return total
 
 
 def _fault(value: Value, depth: int, text_fault: Callable[[str], str]) -> str:

@@ -21,6 +21,9 @@ from p2pmed.wire import cbor
 T = TypeVar("T")
 
 FIRST_USES: Final = 8
+KINDS_MAX: Final = 1_024
+_WHOLE: Final[dict[Any, None]] = {}
+"""Types that were found to have no field with a default."""
 ERASABLE: Final = {"erasable": True}
 """``extra`` of a bytes field that is masked with its transaction's loose key, and erased with it:
 ``Annotated[bytes, msgspec.Meta(extra=ERASABLE)]``. Rules read no more of it than its length."""
@@ -78,7 +81,7 @@ def convert(value: Any, kind: type[T]) -> T:
         made = msgspec.convert(value, kind, builtin_types=(bytes,))
     except msgspec.ValidationError as error:
         raise DecodeError(f"{_name(kind)}: {_without_contents(str(error))}") from None
-    if _is_cut(value, made, kind):
+    if kind not in _WHOLE and _is_cut(value, made, kind):
         raise DecodeError(f"{_name(kind)}: an array that leaves fields out")
     return made
 
@@ -125,15 +128,19 @@ def _is_cut(given: Any, made: Any, kind: Any) -> bool:
     """
     if next(_uses(kind)) < FIRST_USES:
         return not _as_long(given, plain(made)) and _may_be_cut(kind)
-    return _may_be_cut(kind) and not _as_long(given, plain(made))
+    if _may_be_cut(kind):
+        return not _as_long(given, plain(made))
+    if len(_WHOLE) < KINDS_MAX:
+        _WHOLE[kind] = None
+    return False
 
 
-@lru_cache(maxsize=1_024)
+@lru_cache(maxsize=KINDS_MAX)
 def _uses(kind: Any) -> Iterator[int]:
     return count()
 
 
-@lru_cache(maxsize=1_024)
+@lru_cache(maxsize=KINDS_MAX)
 def _may_be_cut(kind: Any) -> bool:
     """Whether ``kind`` or anything in it has a field with a default; worked out once a type."""
     waiting, seen = [type_info(kind)], []

@@ -39,7 +39,9 @@ _LOOSE_HEAD = bytes.fromhex("a1 3a00010000 5820")
 """``{-65537: <32 bytes>}`` up to the key: a label for private use (RFC 9052, section 11.1)."""
 BLANK = bytes(KEY_BYTES)
 """What stands in the place of a loose key that was destroyed."""
-_LOOSE_AT = len(_MESSAGE_HEAD) + KEY_BYTES + len(_LOOSE_HEAD)
+_SIGNER_AT = len(_MESSAGE_HEAD)
+_SIGNER_END = _SIGNER_AT + KEY_BYTES
+_LOOSE_AT = _SIGNER_END + len(_LOOSE_HEAD)
 _STRUCTURE_HEAD = b"\x84\x6aSignature1" + _MESSAGE_HEAD[1:]
 """Of a Sig_structure, up to the signer's key."""
 
@@ -82,17 +84,8 @@ def sign_message(
     unprotected = _LOOSE_HEAD + loose if loose else _UNPROTECTED
     structure = _structure(signer, external, payload)
     signature = bindings.crypto_sign(structure, seed + signer)[:SIGNATURE_BYTES]
-    return Signed(
-        signer=signer,
-        payload=payload,
-        signature=signature,
-        to_be_signed=structure,
-        id=hash_bytes(structure),
-        raw=b"".join(
-            (_MESSAGE_HEAD, signer, unprotected, _string(payload), b"\x58\x40", signature)
-        ),
-        loose=loose,
-    )
+    raw = b"".join((_MESSAGE_HEAD, signer, unprotected, _string(payload), b"\x58\x40", signature))
+    return Signed(signer, payload, signature, structure, hash_bytes(structure), raw, loose)
 
 
 def with_loose(raw: bytes, key: bytes = BLANK) -> bytes:
@@ -115,33 +108,24 @@ def open_signed(
     """
     if len(raw) > limit:
         raise DecodeError(f"a signed message of {len(raw)} bytes where {limit} are allowed")
-    head = len(_MESSAGE_HEAD)
-    body = head + KEY_BYTES + len(_UNPROTECTED)
+    body = _SIGNER_END + 1
     tail = len(raw) - SIGNATURE_BYTES - 2
     loose = b""
-    if may_be_loose and _has_loose(raw):
+    if may_be_loose and raw[_SIGNER_END:_LOOSE_AT] == _LOOSE_HEAD:
         body = _LOOSE_AT + KEY_BYTES
         loose = raw[_LOOSE_AT:body]
     if (
-        not raw.startswith(_MESSAGE_HEAD)
+        raw[:_SIGNER_AT] != _MESSAGE_HEAD
         or tail <= body
         or not (loose or raw[body - 1 : body] == _UNPROTECTED)
         or raw[tail : tail + 2] != b"\x58\x40"
     ):
         raise DecodeError("not a COSE_Sign1 message of this protocol")
-    signer = raw[head : head + KEY_BYTES]
-    payload = _unstring(raw[body:tail])
+    signer, spelled = raw[_SIGNER_AT:_SIGNER_END], raw[body:tail]
+    payload = _unstring(spelled)
     # The payload's own spelling is in ``raw`` already: as it stands, for it was found minimal.
-    structure = b"".join((_STRUCTURE_HEAD, signer, _string_of(external), raw[body:tail]))
-    return Signed(
-        signer=signer,
-        payload=payload,
-        signature=raw[tail + 2 :],
-        to_be_signed=structure,
-        id=hash_bytes(structure),
-        raw=raw,
-        loose=loose,
-    )
+    structure = b"".join((_STRUCTURE_HEAD, signer, _string_of(external), spelled))
+    return Signed(signer, payload, raw[tail + 2 :], structure, hash_bytes(structure), raw, loose)
 
 
 def verify(signer: bytes, signature: bytes, to_be_signed: bytes) -> bool:

@@ -150,6 +150,25 @@ def test_values_outside_the_set_are_not_written(value: object) -> None:
         cbor.encode([value])
 
 
+@pytest.mark.parametrize("number", [0, 23, 24, 255, 256, 65_535, 65_536, 2**32 - 1, 2**32])
+def test_in_an_array_only_the_shortest_head_is_accepted(number: int) -> None:
+    """At each border between two sizes of a head: for numbers, and for lengths of every kind."""
+    for major, filler in ((0, b""), (2, b"x"), (3, b"x"), (4, b"\x00")):
+        if filler and number > 65_536:
+            continue
+        shortest = _head(major, number)
+        for info, size in ((24, 1), (25, 2), (26, 4), (27, 8)):
+            if number >> (8 * size):
+                continue
+            head = bytes([major << 5 | info]) + number.to_bytes(size, "big")
+            raw = b"\x81\x81" + head + filler * number
+            if head == shortest:
+                assert spell(cbor.decode(raw)) == raw
+                raw += b"\x00"  # and nothing may follow
+            with pytest.raises(DecodeError):
+                cbor.decode(raw)
+
+
 def test_depth_is_bounded_on_both_sides() -> None:
     """The deepest allowed value goes both ways; one deeper goes neither."""
     value: Any = 1

@@ -169,6 +169,8 @@ class Succession:
         A founder has given its word, or its operator. Who has no seat follows those who had one, if
         they are all that founded it and no quorum of the old ledger is in sight.
         """
+        if not self._chains.successors(elder):
+            return  # asked after every block
         chosen = {self._disk.get(Space.LOCAL, CHOSEN), *(ledger for ledger, _ in self._chosen())}
         for ledger, founding in self._chains.successors(elder).items():
             epoch = self._last_epoch(founding.genesis)
