@@ -97,7 +97,20 @@ class Application(Protocol):
         """Whether ``block`` may follow its parent; executes it on the parent's state."""
 
     def pending(self) -> bool:
-        """Whether anything waits to be ordered."""
+        """Whether anything waits to be ordered; ``build`` may give content even before."""
+
+
+class Bodies(Protocol):
+    """Who holds the entries that a block orders; a Raft leader asks before it sends a block."""
+
+    def is_spread(self, block: Block) -> bool:
+        """Whether a quorum has stored them, so that any member may take ``block`` unchecked."""
+
+    def is_held(self, block: Block, seat: int) -> bool:
+        """Whether ``seat`` said that it has stored them."""
+
+    def takes_offers(self, seat: int) -> bool:
+        """Whether the program in ``seat`` knows ``Offer``."""
 
 
 class Signer(Protocol):
@@ -263,6 +276,10 @@ class ConsensusEngine(Protocol):
     @property
     def deadline(self) -> Instant | None:
         """When to step with ``DeadlineReached``."""
+
+    @property
+    def next_proposer(self) -> int | None:
+        """The seat whose block would be voted on at once; ``None`` while the mesh is not calm."""
 
     def step(self, event: ConsensusEvent, now: Instant) -> Sequence[ConsensusEffect]:
         """Take one event."""

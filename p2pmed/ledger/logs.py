@@ -217,6 +217,16 @@ class Logs:
             self.wanted[key, lacks[0], lacks[1]] = None
         return None
 
+    def staged_branch(
+        self, key: LaneKey, start: int, seq: int, entry_id: bytes
+    ) -> list[Entry] | None:
+        """As ``branch``, with entries that are only staged: for what a later commit will hold."""
+        lane = self._lanes.get(key)
+        if lane and lane.durable_next <= seq < lane.next_seq and self._id(lane, seq) == entry_id:
+            found = list(self.entries(key, start, seq + 1))
+            return found if found and len(found) == seq + 1 - start else None
+        return self.branch(key, start, seq, entry_id)
+
     def upper_branch(self, key: LaneKey, start: int, seq: int, entry_id: bytes) -> list[Entry]:
         """As ``branch``, but as much of its upper end as is here."""
         lane = self._lanes.get(key)

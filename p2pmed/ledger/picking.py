@@ -90,7 +90,7 @@ class Picker:
         opened: dict[bytes, int] = {}
         for lane in self._unordered.lanes():
             start, before = tip_in(below, lane.key)
-            end = min(self._orderable(lane), lane.durable_next)
+            end = min(self._orderable(lane), lane.next_seq)
             if end > start and self._continues(below, lane.key, start, before, opened):
                 yield lane.key, start, end
 
@@ -114,7 +114,7 @@ class Picker:
                 return Check.INVALID
             if start == 0 and not _opens(below, tip.author, opened):
                 return Check.INVALID
-            found = self._logs.branch(tip.lane, start, tip.seq, tip.id)
+            found = self._logs.staged_branch(tip.lane, start, tip.seq, tip.id)
             if found is None:
                 if self._logs.place(tip.id) not in (None, (tip.lane, tip.seq)):
                     return Check.INVALID

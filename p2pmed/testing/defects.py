@@ -16,11 +16,13 @@ from p2pmed.ledger.logs import Lane
 from p2pmed.ledger.lthash import EMPTY
 from p2pmed.node.core.ledgers import HOME
 from p2pmed.testing.planting import Patch, Plant
+from p2pmed.values import replace
 from p2pmed.world import Space
 
 _CHAIN: Final = "p2pmed.ledger.chain:Chain"
 _HOME: Final = "p2pmed.node.core.home_ledger:HomeLedger"
 _LEDGERS: Final = "p2pmed.node.core.ledgers:Ledgers"
+_STEP: Final = "p2pmed.node.core.step"
 Make = Callable[[Any], Any]
 
 
@@ -170,6 +172,25 @@ def _one_block_late(original: Any) -> Any:
     return lambda self, epoch, height: original(self, epoch, height + 1)
 
 
+def _offers_believed(original: Any) -> Any:
+    """An offered block is taken like any other."""
+    return lambda self, message, seat: self.on_append(message, seat)
+
+
+def _no_time_limit(original: Any) -> Any:
+    """A commit that was put off waits for another, however long."""
+
+    def ask(self: Any, turn: Any) -> None:
+        original(self, turn)
+        self.deadline = None
+
+    return ask
+
+
+def _told_at_once(_: Any) -> Any:
+    return lambda turn, then: then(turn)
+
+
 def defect(rule: str, source: str, promise: str, *patches: tuple[str, str, Make]) -> Plant:
     """A row: what the patches break, who says so, and the promise that breaks with it."""
     made = tuple(Patch(*patch) for patch in patches)
@@ -180,6 +201,10 @@ def defect(rule: str, source: str, promise: str, *patches: tuple[str, str, Make]
         found_within=40,
         patches=made,
     )
+
+
+def _in_raft(plant: Plant) -> Plant:
+    return replace(plant, engine="raft")
 
 
 PATCHED: Final[Mapping[str, Plant]] = MappingProxyType(
@@ -249,6 +274,23 @@ PATCHED: Final[Mapping[str, Plant]] = MappingProxyType(
             "new seats decide from the block above the seal on", "block.md 9",
             "final means certified",
             ("p2pmed.ledger.epochs:Epochs", "stage", _one_block_late),
+        ),
+        "early block sent plainly": _in_raft(defect(
+            "a block that no quorum holds travels as an offer", "raft.md 5.13",
+            "a block has its bodies", ("p2pmed.node.core.proposing:Proposing", "is_spread", _yes),
+        )),
+        "offer taken without bodies": _in_raft(defect(
+            "an offered block enters a log with its bodies", "raft.md 5.14",
+            "a block has its bodies",
+            ("p2pmed.consensus.raft.following:Following", "on_offer", _offers_believed),
+        )),
+        "shared commit not awaited": _in_raft(defect(
+            "entries whose commit was put off are announced after it", "storage.md 2.4",
+            "a block has its bodies", (_STEP + ":Turn", "with_next_commit", _told_at_once),
+        )),
+        "commit put off for good": defect(
+            "a commit that waits for a vote has a time limit", "storage.md 2.4", "progress",
+            (_STEP + ":Flushes", "ask", _no_time_limit),
         ),
     }
 )  # fmt: skip

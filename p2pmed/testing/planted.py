@@ -66,6 +66,10 @@ class _Hasty:
     def deadline(self) -> Instant | None:
         return self._inner.deadline
 
+    @property
+    def next_proposer(self) -> int | None:
+        return self._inner.next_proposer
+
     def status(self) -> Mapping[str, int | str]:
         return self._inner.status()
 

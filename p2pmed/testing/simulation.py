@@ -21,7 +21,7 @@ What must hold is said by ``checkers.py``, and is checked at every step without 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from hashlib import blake2b
 from random import Random
 from typing import Any, Final, Literal
@@ -48,11 +48,13 @@ from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.record_rules import RecordRules
 from p2pmed.node.core.replica import Identity, Replica
 from p2pmed.node.core.snapshots import BLOCKS_BEHIND
+from p2pmed.node.core.voting import row_key
 from p2pmed.node.home.kinds import built_in_kinds
 from p2pmed.node.shredding import medical_rules
 from p2pmed.sync.attachments.events import Done, Work
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy, Propose
+from p2pmed.testing.bodies import lacking
 from p2pmed.testing.bounds import overgrown
 from p2pmed.testing.checkers import Oracle
 from p2pmed.testing.clock import EPOCH_MS, Agenda, SimClock, SimEntropy, seeded
@@ -700,6 +702,8 @@ class Simulation:
                 return
             node.flushing = False
             node.flushes += 1
+            if votes:
+                self._check_bodies(node, batch.rows[Space.CONSENSUS])
             for token in tokens:
                 self._step(node, Persisted(token))
             if node.dies == "after vote" and votes and node.life == life:
@@ -826,6 +830,20 @@ class Simulation:
         for fault in self.truths.block(raw, final.entries, final.verdicts, root):
             self._violated("final is true", f"{node.name}: {fault}")
         self._check_proof(node, final.ledger, final.height)
+
+    def _check_bodies(self, node: SimNode, rows: Mapping[bytes, bytes | None]) -> None:
+        """A block that an engine has stored must outlive the loss of any one device."""
+        if node.home is None or not self._honest(node):
+            return
+        epoch = node.home.epoch
+        prefix = row_key(epoch, b"")
+        rows = {key: value for key, value in rows.items() if key.startswith(prefix)}
+        seats = [
+            None if each.node in self.suspects else self._by_key[each.node][0].disk
+            for each in epoch.validators
+        ]
+        for fault in lacking(rows, node.disk, seats, self.suspects):
+            self._violated("a block has its bodies", f"{node.name}: {fault}")
 
     def _check_drop(self, node: SimNode, peer: bytes, reason: str) -> None:
         """What honest devices say gives no honest one a reason to leave them."""

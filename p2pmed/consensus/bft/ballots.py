@@ -21,7 +21,7 @@ Rules:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import Enum
 from typing import Final
 
@@ -93,7 +93,9 @@ class Ballots:
         live: Live,
         journal: Journal,
         outbox: Outbox,
+        all_well: Callable[[], bool],
     ) -> None:
+        self._all_well = all_well
         self._live = live
         self._mine: dict[int, _Mine] = {}
         self._abstain_until = 0
@@ -396,10 +398,13 @@ class Ballots:
         """R7: tell it once.
 
         Votes go to everybody, so that only a view that was waited for in vain, which is rare
-        and stops everybody, is told by everybody; else the next leader alone tells the others.
+        and stops everybody, is told by everybody; else the next leader alone tells the others,
+        and of a block not even that one while all is well: each makes the certificate itself.
         """
-        waited = certificate.kind == VoteKind.NULLIFY and certificate.view <= self.view
-        if waited or self.leader(certificate.view + 1) == self._seat:
+        nullified = certificate.kind == VoteKind.NULLIFY
+        is_next = self.leader(certificate.view + 1) == self._seat
+        waited = nullified and certificate.view <= self.view
+        if waited or (is_next and (nullified or not self._all_well())):
             self._outbox.broadcast(Certificates(certificates=(certificate,)))
 
     def _accuse(self, seat: int, view: int, first: Ballot, second: Ballot) -> None:

@@ -97,6 +97,7 @@ class BftEngine:
             live=live,
             journal=self._journal,
             outbox=outbox,
+            all_well=lambda: self._pacemaker.all_well(self._now),
         )
         self._proposals = Proposals(
             epoch=epoch,
@@ -160,6 +161,13 @@ class BftEngine:
         return earliest(
             self._give_up_at(), self._pacemaker.repeat_at, self._ask_at, self._reads.deadline
         )
+
+    @property
+    def next_proposer(self) -> int | None:
+        """The leader, if all is decided, no view was lost since, and we may vote for its block."""
+        ballots, view = self._ballots, self._ballots.view
+        calm = all(map(ballots.skipped, range(self._live.floor + 1, view)))
+        return ballots.leader(view) if calm and ballots.may_notarize(view) else None
 
     def step(self, event: ConsensusEvent, now: Instant) -> Sequence[ConsensusEffect]:
         """Take one event; return effects, to be carried out in this order."""

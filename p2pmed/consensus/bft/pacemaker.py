@@ -103,7 +103,8 @@ class Pacemaker:
 
     def missed(self, leader: int) -> None:
         """The time of ``leader``'s view is up."""
-        self._missed[leader] = None
+        if leader != self._seat:
+            self._missed[leader] = None
         self._in_vain = True
 
     @property
@@ -134,6 +135,12 @@ class Pacemaker:
         at = self._heard[leader]
         since = self._started if at is None else at
         return now - since >= max(SILENT_DELTAS * DELTA_MS, self.delta)
+
+    def all_well(self, now: Instant) -> bool:
+        """Whether no view was lost since the last decision, and every seat was heard lately."""
+        since = now - SILENT_DELTAS * DELTA_MS
+        heard = sum(at is not None and at > since for at in self._heard)
+        return not self._lost and not self._missed and heard >= len(self._heard) - 1
 
     def speakers(self, now: Instant) -> list[int]:
         """Other seats heard lately, or all others if none were."""

@@ -41,6 +41,7 @@ from typing import Any, Final, assert_never, cast
 
 from p2pmed.consensus.interface import (
     Application,
+    Bodies,
     Certified,
     ConsensusEffect,
     ConsensusEvent,
@@ -56,7 +57,7 @@ from p2pmed.consensus.interface import (
     header_digest,
 )
 from p2pmed.consensus.raft import messages
-from p2pmed.consensus.raft.bounds import PATIENCE_MS
+from p2pmed.consensus.raft.bounds import HEARTBEAT_MS, PATIENCE_MS
 from p2pmed.consensus.raft.election import Election
 from p2pmed.consensus.raft.finality import Finality
 from p2pmed.consensus.raft.following import Following
@@ -71,6 +72,7 @@ from p2pmed.consensus.raft.messages import (
     Floor,
     HigherTerm,
     Mismatch,
+    Offer,
     PreVote,
 )
 from p2pmed.consensus.raft.reading import Reading
@@ -89,7 +91,8 @@ class RaftEngine:
     """A member of a crash-only mesh; satisfies ``ConsensusEngine``.
 
     ``records`` are the rows of earlier ``Store`` effects; ``tip`` is the last decided header
-    (``None``: genesis) with its certificate. Raises ``LocalProtocolError`` for an epoch that
+    (``None``: genesis) with its certificate. With ``bodies`` the application may build blocks
+    that no quorum holds yet. Raises ``LocalProtocolError`` for an epoch that
     is prepared for faulty seats or a seat that it does not have, and ``StorageError`` if the rows
     are rotten or have a hole.
     """
@@ -107,6 +110,7 @@ class RaftEngine:
         tip_certificate: Certificate | None,
         now: Instant,
         verify: Verify = cose.verify,
+        bodies: Bodies | None = None,
     ) -> None:
         epoch.check()
         if epoch.liars:
@@ -127,6 +131,7 @@ class RaftEngine:
             seat=seat,
             signer=signer,
             application=application,
+            bodies=bodies,
             rng=rng,
             memory=load(records, epoch.number),
             finality=self._finality,
@@ -144,6 +149,7 @@ class RaftEngine:
             **self._election.handlers,
             **self._reading.handlers,
             Append: self._on_append,
+            Offer: self._following.on_offer,
             Appended: self._on_appended,
             Mismatch: self._on_mismatch,
             Floor: self._following.on_floor,
@@ -162,6 +168,12 @@ class RaftEngine:
         leading = self._leadership
         office = self._replica.election_at if leading is None else leading.deadline
         return earliest(office, self._reading.deadline)
+
+    @property
+    def next_proposer(self) -> int | None:
+        """The leader, if every block of the log is decided."""
+        r = self._replica
+        return None if r.lost or r.log.at_height(r.finality.height + 1) else r.leader
 
     def status(self) -> Mapping[str, int | str]:
         """For people, never for decisions; ``floor`` is the last decided height, not the log's."""
@@ -250,7 +262,7 @@ class RaftEngine:
             r.follow(term, None)
             self._stand_down()
         elif term < r.term:
-            if type(message) in (Append, Floor):
+            if type(message) in (Append, Offer, Floor):
                 r.send(seat, HigherTerm(mesh=r.mesh, term=r.term))
             return False
         return True
@@ -282,9 +294,12 @@ class RaftEngine:
     def _work(self) -> None:
         r = self._replica
         self._finality.retry()
-        if not r.application.pending():
-            return
-        (self._leadership or r).wake()
+        self._following.look_again()
+        if self._leadership is not None:
+            self._leadership.eager = True  # it may propose before anything is pending
+        office = self._leadership or r
+        if (office is not r or r.beat_ms != HEARTBEAT_MS) and r.application.pending():
+            office.wake()
 
     def _certified(self, event: Certified) -> None:
         r = self._replica
@@ -345,13 +360,13 @@ class RaftEngine:
             r.behind(finality.checked + 1, r.leader)
         if leading is not None:
             leading.count()
+        else:
+            self._following.settle_offer()
         self._attest()
         decided = self._decide() if finality.signatures else []
         if leading is not None:
-            known = certificate_message(r) if decided and r.peers else None
-            if known is not None:
-                r.broadcast(known)
             if decided:
+                leading.tell_decided()
                 leading.eager = True
             leading.settle()
         if decided:
@@ -379,6 +394,8 @@ class RaftEngine:
         )
         answer, following.answer = following.answer, None
         heartbeat, following.answers_heartbeat = following.answers_heartbeat, False
+        if fresh and self._leadership is not None:
+            self._leadership.tell_attested(fresh)
         if r.leader is None or r.leader == r.seat:
             return
         if answer is None:

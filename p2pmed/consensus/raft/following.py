@@ -5,6 +5,7 @@ Rules:
 * a message of the leader is judged whole: entries that do not fit (a term that falls, a
   header of another term, a block that does not name the one before it) refuse it, and
   count in ``Replica.refused``; nothing asserts on them;
+* an offered block is held back, as if the network had delayed it, until its bodies are here;
 * an answer names only what is durable;
 * a follower that the leader's log no longer reaches says ``Behind`` and takes the leader's
   floor as its own once its decided height is at least the floor's (Raft, 7, with blocks
@@ -13,10 +14,12 @@ Rules:
 
 from __future__ import annotations
 
-from p2pmed.consensus.interface import Header
+from msgspec.structs import replace
+
+from p2pmed.consensus.interface import Check, Header
 from p2pmed.consensus.raft.bounds import BEHIND_MS, LOG_BYTES_MAX, LOG_ENTRIES_MAX
 from p2pmed.consensus.raft.log import FloorRow, Slot, open_slot
-from p2pmed.consensus.raft.messages import Append, Floor, Mismatch
+from p2pmed.consensus.raft.messages import Append, Floor, Mismatch, Offer
 from p2pmed.consensus.raft.replica import Replica, Role
 from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
@@ -35,6 +38,43 @@ class Following:
         """Index to confirm to the leader at the end of this step."""
         self.answers_heartbeat = False
         """Whether the answer should repeat what may have been lost."""
+        self._offer: tuple[Offer, int, Slot] | None = None
+        """The last offer, its sender and its entry, until that is taken."""
+        self._lacks = False
+        """Whether its bodies were not here at the last look."""
+
+    def on_offer(self, message: Offer, seat: int) -> None:
+        """Keep a block until ``settle_offer`` finds its bodies."""
+        try:
+            (raw,) = message.entries
+            slot = open_slot(message.prev_index + 1, raw)
+        except (ValueError, DecodeError):
+            self._replica.refused += 1
+            return
+        self._offer, self._lacks = (message, seat, slot), False
+
+    def look_again(self) -> None:
+        """What an offered block lacked may have come."""
+        self._lacks = False
+
+    def settle_offer(self) -> None:
+        """Take the offered block if it can be executed: its bodies are staged before it."""
+        if self._offer is None or self._lacks:
+            return
+        r, (message, seat, slot) = self._replica, self._offer
+        if message.term != r.term:
+            self._offer = None
+        elif slot.block is None or r.log.term_at(slot.index) == slot.term:
+            self._offer = None  # nothing new enters the log
+            self.on_append(message, seat)
+        elif r.log.term_at(message.prev_index) != message.prev_term:
+            self._offer = None  # answered as a heartbeat would be: the leader goes back
+            self.on_append(replace(message, entries=()), seat)
+        elif r.finality.checked + 1 >= slot.block.header.height:
+            self._lacks = r.application.check(slot.block) is not Check.VALID
+            if not self._lacks:
+                self._offer = None
+                self.on_append(message, seat)
 
     def on_append(self, message: Append, seat: int) -> None:
         """Take entries after a place where both logs agree."""

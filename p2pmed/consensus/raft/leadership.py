@@ -14,6 +14,8 @@ Rules:
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from p2pmed.consensus.interface import Block, Check, Header
 from p2pmed.consensus.raft.bounds import (
     BLOCKS_AT_ONCE_MAX,
@@ -27,7 +29,7 @@ from p2pmed.consensus.raft.bounds import (
 )
 from p2pmed.consensus.raft.handover import HandOver
 from p2pmed.consensus.raft.log import Slot, make_slot
-from p2pmed.consensus.raft.messages import Appended, CertificateKnown, Mismatch
+from p2pmed.consensus.raft.messages import Appended, Attest, Attestation, CertificateKnown, Mismatch
 from p2pmed.consensus.raft.progress import Pace, Progress
 from p2pmed.consensus.raft.replica import Replica, Role
 from p2pmed.consensus.raft.sending import Sending
@@ -49,6 +51,8 @@ class Leadership:
         }
         self.hand_over = HandOver(replica, self.progress)
         self._sending = Sending(replica)
+        self._attested: dict[int, int] = {}
+        """By seat: the height of the last own attestation that it was sent."""
         self.eager = True
         """Whether asking the application for a block may be worth it."""
         self._barren = False
@@ -140,6 +144,32 @@ class Leadership:
             progress.confirmed(message.match)
         r.finality.count(r.log, seat, message.attests)
 
+    def tell_attested(self, fresh: Sequence[Attestation]) -> None:
+        """Where two are a quorum, let the author of an offered block make its certificate."""
+        r, attest = self._replica, fresh[-1]
+        slot = r.log.at_height(attest.height)
+        if r.epoch.quorum != 2 or r.bodies is None or slot is None or slot.block is None:
+            return
+        for seat, progress in self.progress.items():
+            sent = slot.index == self._sending.offered < progress.next
+            if sent and r.bodies.is_held(slot.block, seat):
+                self._attested[seat] = attest.height
+                r.send(seat, Attest(mesh=r.mesh, attests=(attest,)))
+
+    def tell_decided(self) -> None:
+        """Send the tip's certificate to all, but for a follower that has made its own."""
+        r = self._replica
+        known = certificate_message(r)
+        if known is None:
+            return
+        signers = known.certificate.signers
+        told = [s for s in r.peers if self._attested.get(s) != known.height or ~signers >> s & 1]
+        if len(told) == len(r.peers):
+            r.broadcast(known)
+            return
+        for seat in told:
+            r.send(seat, known)
+
     def tell_certificate(self, seat: int) -> None:
         """Say the tip's certificate again to a follower that has the block and not it."""
         r = self._replica
@@ -193,13 +223,13 @@ class Leadership:
         while self.eager and self.hand_over.target is None:
             last = r.log.last_block
             height = last.block.header.height if last and last.block else r.finality.height
-            if not self._has_room(last, height) or not r.application.pending():
+            if not self._has_room(last, height):
                 self._barren = False
                 return
             block = self._build(r.finality.tip_digest if last is None else last.digest)
             if block is None or not self._put(block):
                 self.eager = False
-                self._barren = height == r.finality.height
+                self._barren = height == r.finality.height and r.application.pending()
                 return
             self._barren = False
             self.wake()

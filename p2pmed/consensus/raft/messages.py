@@ -185,12 +185,17 @@ class ReadIndex(Wire, tag=16):
     height: Count
 
 
+class Offer(Append, tag=17):
+    """An ``Append`` of one block, which the follower takes only once it holds the bodies."""
+
+
 Termed: TypeAlias = (
     AskPreVote
     | PreVote
     | AskVote
     | Vote
     | Append
+    | Offer
     | Appended
     | Mismatch
     | TimeoutNow

@@ -13,6 +13,7 @@ from typing import Any, TypeAlias
 from p2pmed.consensus.interface import (
     Application,
     Behind,
+    Bodies,
     Broadcast,
     SendTo,
     Signer,
@@ -67,6 +68,7 @@ class Replica:
         seat: int,
         signer: Signer,
         application: Application,
+        bodies: Bodies | None,
         rng: Rng,
         memory: Memory,
         finality: Finality,
@@ -78,6 +80,8 @@ class Replica:
         self.mesh = messages.mesh_tag(epoch)
         self.signer = signer
         self.application = application
+        self.bodies = bodies
+        """``None``: the application builds only blocks whose bodies a quorum holds."""
         self.rng = rng
         self.finality = finality
         self.desk = Desk()

@@ -2,12 +2,19 @@
 
 One encoding serves every follower that stands at the same place: appends of one step are
 kept by place until the step ends.
+
+Rule: a block enters a log only where its bodies are, or when a quorum holds them. Otherwise the
+loss of the leader could leave a committed block that nobody can execute. So a block that is not
+spread yet travels as an ``Offer``, and waits for a follower that does not know that message.
 """
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from p2pmed.consensus.raft import messages
-from p2pmed.consensus.raft.messages import Append, Floor
+from p2pmed.consensus.raft.log import Slot
+from p2pmed.consensus.raft.messages import Append, Floor, Offer
 from p2pmed.consensus.raft.progress import Pace, Progress
 from p2pmed.consensus.raft.replica import Replica
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
@@ -19,10 +26,25 @@ class Sending:
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self._encoded: dict[tuple[int, bool, bool], tuple[bytes, int, int]] = {}
+        self._spread: dict[int, None] = {}
+        """Indexes above the commit index whose bodies a quorum was seen to hold."""
+        self.offered = 0
+        """Index of the last entry that left as an ``Offer``."""
 
     def clear(self) -> None:
         """The step ends: commit and decided height may differ in the next."""
         self._encoded.clear()
+        if self._spread:
+            self._spread = {index: None for index in self._spread if index > self._replica.commit}
+
+    def _is_spread(self, slot: Slot) -> bool:
+        """Whether a follower may take ``slot`` without looking for its bodies."""
+        r = self._replica
+        if r.bodies is None or slot.block is None or slot.index <= r.commit:
+            return True
+        if slot.index not in self._spread and r.bodies.is_spread(slot.block):
+            self._spread[slot.index] = None
+        return slot.index in self._spread
 
     def appends(self, seat: int, progress: Progress) -> None:
         """Send what the follower lacks, as far as its pace allows."""
@@ -31,6 +53,11 @@ class Sending:
             if progress.next <= r.log.floor.index:
                 self.floor(seat, progress)
                 return
+            slot = r.log.slot(progress.next)
+            if r.bodies is not None and slot is not None and not self._is_spread(slot):
+                if not r.bodies.takes_offers(seat):
+                    return
+                self.offered = slot.index
             raw, last_index, size = self._append(progress.next, full=True, idle=False)
             r.desk.send(seat, raw)
             progress.sent(last_index, size)
@@ -69,10 +96,13 @@ class Sending:
             return known
         r = self._replica
         slots = r.log.entries(start, BATCH_ENTRIES_MAX, BATCH_BYTES_MAX) if full else []
+        spread = list(takewhile(self._is_spread, slots))
+        kind = Offer if slots and not spread else Append
+        slots = spread or slots[:1]
         prev_term = r.log.term_at(start - 1)
         assert prev_term is not None
         raw = messages.encode(
-            Append(
+            kind(
                 mesh=r.mesh,
                 term=r.term,
                 prev_index=start - 1,

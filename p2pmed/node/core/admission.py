@@ -2,6 +2,7 @@
 
 Rule: nothing is said of an entry, and nobody is answered, before it is on the disk. Signatures
 are checked off the loop; whatever a batch was found to be, its source is named once.
+Fresh entries that a leader is about to propose share the commit of the vote on them.
 
 Failure table:
 
@@ -393,7 +394,13 @@ class Admission:
             self._shredding.stored(later, entries, [p for p in self._links if p != source])
             self._anchoring.advance(later)
 
-        turn.when_durable(then)
+        home = self._ledgers.home
+        pushed = source is not None and all(lane.author == source for lane in tips)
+        turn.work |= pushed  # a leader proposes them now, and a proposal may wait for them
+        if pushed and home is not None and home.is_voting_soon(tips):
+            turn.with_next_commit(then)
+        else:
+            turn.when_durable(then)
 
 
 def _full() -> DiskFull:

@@ -14,7 +14,7 @@ the engine asked for them, so one commit holds both.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.consensus.interface import (
@@ -51,6 +51,7 @@ from p2pmed.ledger.transaction import LaneKey
 from p2pmed.node.core import events
 from p2pmed.node.core.barriers import Barriers
 from p2pmed.node.core.messages import ConsensusFrame
+from p2pmed.node.core.proposing import Proposing
 from p2pmed.node.core.proven_blocks import ENTRIES_A_TURN, ProvenBlocks
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.vote_keys import VoteKeys
@@ -91,7 +92,7 @@ class HomeLedger:
         keys: DeviceKeys,
         founding: Founding,
         machine: StateMachine,
-        links: Iterable[bytes],
+        links: Mapping[bytes, int],
         holds: Callable[[bytes, LaneKey], int],
         anchoring: Anchoring,
         on_decided: Callable[[Turn, Decided], None],
@@ -111,9 +112,7 @@ class HomeLedger:
         genesis = founding.genesis
         self.ledger = ledger_id(genesis)
         self._world = world
-        self._logs = logs
         self._me = keys.node_id
-        self._holds = holds
         self._on_decided = on_decided
         self._on_behind = on_behind
         self._on_epoch = on_epoch
@@ -137,13 +136,14 @@ class HomeLedger:
         """What the engine decided, up to the one with the certificate."""
         self._unproven: list[Header] = []
         """Applied headers whose certificate is a descendant's, until that one is applied."""
-        self.chain = Chain(
+        self.proposing = Proposing(me=self._me, logs=logs, links=links, holds=holds)
+        self.chain = self.proposing.chain = Chain(
             disk=world.disk,
             logs=logs,
             genesis=genesis,
             machine=machine,
             wall=wall or world.clock.wall_ms,
-            available=self.available,
+            available=self.proposing.available,
             ready=anchoring.ready,
             now=world.clock.now,
             heard=lambda lane: max((holds(peer, lane) for peer in links), default=0),
@@ -179,14 +179,14 @@ class HomeLedger:
             epoch=self.epoch,
             seat=self.seat,
             signer=signer,
-            application=self.chain,
+            application=self.proposing,
             rng=self._world.rng,
             records=rows_of(self._world.disk, self.epoch),
             tip=head,
             tip_certificate=self.chain.head_certificate if own else None,
             now=now,
             verify=self._verify,
-            **(memory if self.founding.genesis.engine == "bft" else {}),
+            **(memory if self.founding.genesis.engine == "bft" else {"bodies": self.proposing}),
         )
 
     @property
@@ -200,11 +200,12 @@ class HomeLedger:
         row = row_key(self.epoch, lost_key(self.epoch.number))
         return self._world.disk.get(Space.CONSENSUS, row) is not None
 
-    def available(self, lane: LaneKey) -> int:
-        """The seq below which a quorum of the validators, as far as known, holds ``lane``."""
-        own, me, holds, epoch = self._logs.next_seq(lane), self._me, self._holds, self.chain.epoch
-        held = sorted([own if v.node == me else holds(v.node, lane) for v in epoch.validators])
-        return held[-epoch.quorum]
+    def is_voting_soon(self, lanes: Iterable[LaneKey]) -> bool:
+        """Whether another seat is about to propose what was just staged of these logs."""
+        leader = None if self.engine is None or self.halted else self.engine.next_proposer
+        if leader is None or not self.proposing.takes_offers(leader):
+            return False
+        return all(map(self.proposing.fresh_end, lanes))
 
     @property
     def deadline(self) -> Instant | None:

@@ -107,6 +107,8 @@ class Ledgers:
         self.chains = chains
         self.home: HomeLedger | None = None
         self.empty = EmptyState()
+        self.versions: dict[bytes, int] = {}
+        """Of the channel to each connected peer."""
         self._world = world
         self._verify = verify
         self._engines = engines
@@ -347,7 +349,7 @@ class Ledgers:
             keys=self.identity.keys,
             founding=founding,
             machine=self._machine_of(founding),
-            links=self._links,
+            links=self.versions,
             holds=self._holds,
             anchoring=self._anchoring,
             on_decided=self._on_decided,

@@ -386,6 +386,7 @@ class Replica:
             self.admission.deadline,
             self.attaching.deadline,
             self.snapshots.deadline,
+            self.flushes.deadline,
         )
 
     def step(self, event: NodeEvent, now: Instant) -> list[NodeEffect]:

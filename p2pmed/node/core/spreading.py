@@ -130,6 +130,7 @@ class Spreading:
     def peer_up(self, turn: Turn, up: events.LinkUp) -> None:
         """A channel to a peer opened."""
         self.renew()
+        self._ledgers.versions[up.peer] = up.version
         self._admission.urgent.peer_up(turn, up.peer)
         self.spread(turn, gossip.PeerUp(up.peer, up.address, up.near, up.version))
 
@@ -137,6 +138,7 @@ class Spreading:
         """It is gone."""
         self._clocks_ahead.discard(peer)
         self._walls.pop(peer, None)
+        self._ledgers.versions.pop(peer, None)
         self._apart.discard(peer)
         self._admission.urgent.peer_down(peer)
         self._comparing.peer_down(peer)

@@ -3,17 +3,22 @@
 Everything staged during a turn is made durable by one ``Persist`` at its end; what depends on
 that is put in ``when_durable`` and runs in the turn that the matching ``Persisted`` begins, on
 account of the same peer.
+What only ``with_next_commit`` waits for asks for no commit, unless none comes in time.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.engine import Instant, Persist
 from p2pmed.gossip.events import Grew
 from p2pmed.node.core.events import DropLink, NodeEffect, Notice, Notify, SendFrame
 from p2pmed.wire import cbor, codec
+
+COMMIT_WAIT_MS: Final = 25
+"""Entries wait so long for the commit of the vote on them: a slow leader needs it to check and
+execute them, and it is an eighth of the time in which a BFT view expects a message and a flush."""
 
 
 class Turn:
@@ -60,6 +65,10 @@ class Turn:
         self.staged = True
         self.after.append(then)
 
+    def with_next_commit(self, then: Callable[[Turn], None]) -> None:
+        """As ``when_durable``, but the commit may wait ``COMMIT_WAIT_MS`` for more to write."""
+        self.after.append(then)
+
 
 class Flushes:
     """What waits for the disk, by token; tokens rise, and a flush covers all that came first.
@@ -70,6 +79,8 @@ class Flushes:
     def __init__(self) -> None:
         self.last = 0
         """The token asked for last."""
+        self.deadline: Instant | None = None
+        """When to ask for the commit that was put off."""
         self._after: dict[int, tuple[bytes | None, list[Callable[[Turn], None]]]] = {}
         """What is done then, and whose message it began with."""
 
@@ -78,10 +89,16 @@ class Flushes:
 
     def ask(self, turn: Turn) -> None:
         """Ask for one flush of all that ``turn`` staged, if it did."""
-        if turn.staged:
-            self.last += 1
-            self._after[self.last] = turn.cause, turn.after
+        urgent = turn.staged or (self.deadline is not None and self.deadline <= turn.now)
+        if not urgent and not turn.after:
+            return
+        self.last += 1
+        self._after[self.last] = turn.cause, turn.after
+        if urgent:
+            self.deadline = None
             turn.effects.append(Persist(self.last))
+        elif self.deadline is None:
+            self.deadline = Instant(turn.now + COMMIT_WAIT_MS)
 
     def done(self, turn: Turn, token: int) -> None:
         """Do what waited for this flush and for any before it."""

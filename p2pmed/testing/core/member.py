@@ -38,7 +38,7 @@ from p2pmed.consensus.interface import (
 )
 from p2pmed.engine import DeadlineReached, Instant, Persisted
 from p2pmed.quorum.certificate import Certificate
-from p2pmed.testing.core.counters import Counters
+from p2pmed.testing.core.counters import Counters, read_items
 from p2pmed.testing.core.keys import SeatSigner
 from p2pmed.values import Mutable, field
 
@@ -78,6 +78,27 @@ class LocalClock(Mutable):
         if self.rate != 1_000:
             true = -(-true * 1_000 // self.rate)
         return true - now if true > now else 0
+
+
+class Holders:
+    """Who has which counters, as gossip would tell a Raft leader; an ``interface.Bodies``."""
+
+    def __init__(self, world: CoreWorld) -> None:
+        self._world = world
+
+    def is_spread(self, block: Block) -> bool:
+        """See ``Bodies.is_spread``."""
+        epoch = self._world.epoch
+        return sum(self.is_held(block, s) for s in range(len(epoch.validators))) >= epoch.quorum
+
+    def is_held(self, block: Block, seat: int) -> bool:
+        """See ``Bodies.is_held``."""
+        known = self._world.places[seat][0].application.known
+        return all(item in known for item in read_items(block.content) or ())
+
+    def takes_offers(self, seat: int) -> bool:
+        """Every third seat stands for an older program."""
+        return seat % 3 != 2
 
 
 class Member:
@@ -158,6 +179,8 @@ class Member:
         for block, _ in self.chain:
             self.application.apply(block)
         flags: dict[str, Any] = {"amnesic": True} if self.disk.amnesic else {}
+        if world.offers:
+            flags["bodies"] = Holders(world)
         tip, certificate = (None, None) if not self.chain else self.chain[-1]
         self.engine = world.factory(
             epoch=world.epoch,

@@ -72,7 +72,7 @@ class RaftOracle(Oracle):
                 self._vote(member, said[2], member.seat)
             case 4 if said[3] and seat is not None:
                 self._vote(member, said[2], seat)
-            case 5:
+            case 5 | 17:
                 self._leads(member, said[2])
                 entries = next((part for part in said if isinstance(part, list)), [])
                 self._log_matches(said[3], said[4], entries)

@@ -78,6 +78,8 @@ class CoreWorld:
         self.stirs = 0
         """Rises whenever a member takes a step, speaks or loses power: what plots watch."""
         self.items = 0
+        self.offers = False
+        """Whether Raft engines are told who holds which counters."""
         self.pings = True
         self.recovers = False
         """Whether engines take ``amnesic=True``: a member without memory recovers alone."""

@@ -1,0 +1,142 @@
+"""Which entries this node's engine may propose: those that a quorum holds, or fresh ones early.
+
+The quorum rule costs a commit and a round of ``Have`` before the proposal. In a calm mesh the
+leader skips both: it proposes a fresh entry as soon as it is staged here. Its author has pushed
+it to the voters too, so that each stores the entry and its vote in one commit.
+
+Rules (``spec/block.md``, 4.6):
+
+* Early only on the decided head, with no view lost since. So the quorum rule is back under load
+  and after a lost view, and progress never depends on an early proposal.
+* Early only for a short end of a log that the ledger has ordered before, whose author is connected.
+* Never an own entry before it is durable: its id would leave a node that may still lose it.
+* ``pending`` keeps to the quorum rule: no timer runs for what a leader need not propose.
+* A Raft leader asks ``is_spread`` before it sends a block to a follower that may lack its bodies.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import Final
+
+from p2pmed.consensus.interface import Block, Check, Content
+from p2pmed.errors import DecodeError
+from p2pmed.ledger.block import Tip, decode_body
+from p2pmed.ledger.chain import Chain
+from p2pmed.ledger.logs import Logs
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+
+EARLY: Final = 3
+"""The channel version from which on a node proposes early, and takes Raft's ``Offer``."""
+EARLY_ENTRIES_MAX: Final = 64
+EARLY_BYTES_MAX: Final = 64 * 1024
+"""Of one log, above what is ordered. More is a backlog, which voters need time to fetch."""
+
+
+class Proposing:
+    """The engine's ``Application`` and ``Bodies``: the chain, and who holds which entries.
+
+    ``holds(peer, lane)`` is how far a peer said that it holds a log; ``links`` has the version of
+    the channel to each connected peer.
+    """
+
+    chain: Chain
+    """Set once it is made; it asks ``available``."""
+
+    def __init__(
+        self,
+        *,
+        me: bytes,
+        logs: Logs,
+        links: Mapping[bytes, int],
+        holds: Callable[[bytes, LaneKey], int],
+    ) -> None:
+        self._me, self._logs, self._links, self._holds = me, logs, links, holds
+        self._early = False
+        """Whether the block that is being built may order fresh entries."""
+        self._tips = lru_cache(1)(_tips_of)
+
+    # --- the engines' Application ---------------------------------------------------------
+
+    def build(self, parent: bytes, view: int) -> Content | None:
+        """See ``Application.build``."""
+        self._early = self._is_calm(parent, view)
+        try:
+            return self.chain.build(parent, view)
+        finally:
+            self._early = False
+
+    def check(self, block: Block) -> Check:
+        """See ``Application.check``."""
+        return self.chain.check(block)
+
+    def pending(self) -> bool:
+        """See ``Application.pending``."""
+        return self.chain.pending()
+
+    def available(self, lane: LaneKey) -> int:
+        """The seq below which ``lane`` may be ordered now."""
+        held = self._at_quorum(lane)
+        return max(held, self.fresh_end(lane)) if self._early else held
+
+    def fresh_end(self, key: LaneKey) -> int:
+        """The end of a log, if all of it that is not ordered may be proposed early; else 0."""
+        lane, start = self._logs.lane(key), self.chain.ordered_next(key)
+        own = key.author == self._me
+        if lane is None or lane.frozen or not start or not (own or key.author in self._links):
+            return 0
+        end = lane.durable_next if own else lane.next_seq
+        if end - start > EARLY_ENTRIES_MAX:
+            return 0
+        size = sum(len(entry.raw) for entry in self._logs.entries(key, start, end))
+        return end if size <= EARLY_BYTES_MAX else 0
+
+    def _is_calm(self, parent: bytes, view: int) -> bool:
+        """Whether a block stands on the decided head, no view was lost, and a quorum is here."""
+        chain = self.chain
+        head, epoch = chain.head, chain.epoch
+        last = head.view if head is not None and head.epoch == epoch.number else 0
+        if parent != chain.head_digest or (chain.genesis.engine == "bft" and view > last + 1):
+            return False
+        return 1 + sum(each.node in self._links for each in epoch.validators) >= epoch.quorum
+
+    def _at_quorum(self, lane: LaneKey) -> int:
+        """The seq below which a quorum of the validators, as far as known, has stored ``lane``."""
+        own, me, holds, epoch = self._logs.next_seq(lane), self._me, self._holds, self.chain.epoch
+        held = sorted([own if v.node == me else holds(v.node, lane) for v in epoch.validators])
+        return held[-epoch.quorum]
+
+    # --- Raft's Bodies --------------------------------------------------------------------
+
+    def is_spread(self, block: Block) -> bool:
+        """See ``Bodies.is_spread``."""
+        return all(self._is_spread(tip) for tip in self._tips(block.content))
+
+    def _is_spread(self, tip: Tip) -> bool:
+        lane = self._logs.lane(tip.lane)
+        if lane is None or lane.next_seq <= tip.seq:
+            return True  # it came into our log without its bodies, so a quorum held them
+        if self._at_quorum(tip.lane) > tip.seq:
+            return True
+        # A forked log spreads no further, and older followers fetch only what their logs order.
+        seats = self.chain.epoch.validators
+        return lane.frozen and any(self._links.get(each.node, EARLY) < EARLY for each in seats)
+
+    def is_held(self, block: Block, seat: int) -> bool:
+        """See ``Bodies.is_held``."""
+        node = self.chain.epoch.validators[seat].node
+        return all(self._holds(node, tip.lane) > tip.seq for tip in self._tips(block.content))
+
+    def takes_offers(self, seat: int) -> bool:
+        """See ``Bodies.takes_offers``; such a seat also proposes early."""
+        return self._links.get(self.chain.epoch.validators[seat].node, 0) >= EARLY
+
+
+def _tips_of(content: bytes) -> tuple[Tip, ...]:
+    """The tips of a block of the own log; none if its check will refuse it anyway."""
+    try:
+        return decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX).tips
+    except DecodeError:
+        return ()
