@@ -356,3 +356,49 @@ async def test_released_homes_update_under_writes(released, order, tmp_path):
         network = (await county.status())["network"]
     await check_homes(places, network)
     print(f"{sum(len(place.acknowledged) for place in places)} acknowledged, all applied")
+
+
+@pytest.mark.parametrize("engine", ["bft", "raft"])
+async def test_a_mesh_of_two_programs_decides_under_either_as_leader(released, tmp_path, engine):
+    """Two seats are updated under a released leader; then that one is away, and follows."""
+    python, homes = released
+    shutil.copytree(homes, tmp_path / "homes")
+    names = ("v1", "v2", "v3", "county")[: 4 if engine == "bft" else 3]
+    places = [Place(tmp_path / "homes", host, name, python) for host, name in enumerate(names)]
+    led = set()
+
+    async def leader():
+        statuses = [await place.status() for place in places]
+        for place, status in zip(places, statuses, strict=True):
+            if status.get("consensus") and status["consensus"]["leader"] == status["seat"]:
+                return place
+        return None
+
+    async def restart(place, program):
+        await place.node.stop()
+        place.node.python = program
+        await place.node.start()
+        await dial(places)
+
+    async def treat_in_turn():
+        for place in places[:3]:
+            await until(leader, "a leader")
+            if (now := await leader()) is not None:
+                led.add(now.node.python)
+            await place.treat()
+            await place.await_applied([place])
+
+    async with running(places):
+        await found(places, "Mixed", engine)
+        await until(leader, "a leader")
+        first = await leader()
+        for place in [each for each in places if each is not first][:2]:
+            await restart(place, sys.executable)
+        await treat_in_turn()
+        await restart(first, python)
+        await treat_in_turn()
+        for place in places:
+            await place.await_applied(places)
+        network = (await first.status())["network"]
+    assert led == {python, sys.executable}
+    await check_homes(places, network)
