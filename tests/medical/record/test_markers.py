@@ -140,6 +140,9 @@ async def arranged(planter: Planter, clinic: Any, county: Any, meet: Any) -> Non
     if trial := planter.known.get("trial"):
         wrong = await clinic.trials.safety(patient, bytes.fromhex(trial), "not-serious", "An itch")
         await drive(clinic, "trials.retract", entry=wrong.id.hex())
+    if slip := planter.known.get("feedback.answer slip"):  # only a correction can be repeated
+        await clinic.feedback.answer(slip, text="Rude")
+        await drive(clinic, "feedback.answer", correct=True)
 
     name = PatientName(text="Wang Mei")
     who = Demographics(patient=clinic.patients.new_pseudonym(), names=(name,), birth_date="1968")
