@@ -14,14 +14,17 @@ import pytest
 from msgspec.structs import replace
 
 from p2pmed.errors import ConfigError, CredentialError
+from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.medical.supply.drugs.tracing import lot_standing
+from p2pmed.medical.supply.medicines.rules import MedicineRecall, is_recalled
 from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.node.node import Node
 from p2pmed.node.province import at_county
-from p2pmed.node.province.letters import CONTROL, Mark, Report, Use
+from p2pmed.node.province.at_province import ProvinceBooks
+from p2pmed.node.province.letters import CONTROL, Control, Head, Mark, Report, Use
 from p2pmed.node.province.spends import spent_twice
 from p2pmed.node.stick.parcel import Packer, Parcel
 from p2pmed.testing import LocalNetwork, local_network, until
@@ -260,3 +263,44 @@ async def test_a_recall_stops_a_pack_that_the_other_county_never_heard_of(land: 
     checked = land.west.drugs.verify(f"(01){GTIN}(10)L9(21)Z1")
     assert (checked.status, checked.recalled) == ("unknown_here", True)
     assert not land.west.drugs.verify(f"(01){GTIN}(10)L8(21)Z1").recalled
+
+
+async def test_a_loose_lot_is_recalled_until_all_have_lifted_it(land: Land, monkeypatch) -> None:
+    """Not by a clinic, nor lifted by another county; a cut answer and a revoked county show."""
+    east, west, province = land.east, land.west, land.province
+
+    async def says(node: Node, lot: str, *, lifted: bool = False) -> None:
+        receipt = await node.submit(MedicineRecall("zinc", lot, "contamination", lifted))
+        await (node.catch_up() if node is province else receipt.final())
+
+    def stopped(node: Node) -> list[str]:
+        return [lot for lot in "ABCD" if is_recalled(node.state(), "zinc", lot, "nowhere")]
+
+    for node, lots in ((east, "ABC"), (west, "B"), (province, "C"), (land.mu, "D")):
+        for lot in lots:
+            await says(node, lot)
+    logs, own = land.mu.desk.logs, land.mu.desk.own_log
+    [local] = logs.of_kinds(own, 0, 99, CONTROL)  # as if that clinic sat in the county's mesh
+    control = Control(local.raw, logs.entry(own, 0).raw, None)
+    await ProvinceBooks(province)._pass_on(control, Head(east.ledger, "", "", 0, b"", 0))
+    with monkeypatch.context() as patch:
+        patch.setattr("p2pmed.node.province.at_province.FULL_BYTES", 1)
+        await land.letters(east)
+    assert east.service("province").show().more
+    await land.letters()
+    assert not east.service("province").show().more
+    await until(lambda: stopped(land.nam) == ["A", "B", "C"], "the other county's village")
+    await says(west, "A", lifted=True)
+    await land.letters(west)
+    assert stopped(province) == ["A", "B", "C"]
+    for lot in "ABC":
+        await says(east, lot, lifted=True)
+    await land.letters(east, west)
+    assert stopped(province) == stopped(west) == ["B", "C"]
+
+    [device, _] = [each.device for each in province.service("province").show().counties]
+    assert device == east.key
+    await province.submit(Revocation(device, bytes(16), RevocationReason.SUPERSEDED, ""))
+    await province.catch_up()
+    await land.letters(west)
+    assert [each.revoked for each in west.service("province").show().counties] == [True, False]

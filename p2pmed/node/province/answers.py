@@ -28,6 +28,9 @@ class CountyHead(Value, kw_only=True):
     digest: bytes
     heard_ms: int
     forked: bool
+    device: bytes = b""
+    """That reported last."""
+    revoked: bool = False
 
 
 class SpentTwice(Value, kw_only=True):
@@ -52,6 +55,8 @@ class ProvinceStatus(Value, kw_only=True):
     """Why the last exchange over the network failed."""
     answer: str = ""
     """The file that goes back to the county."""
+    more: bool = False
+    """At a county: the last answer did not hold all recalls and revocations."""
 
 
 def written(answer: Mapping[str, Any]) -> list[str]:
@@ -76,18 +81,27 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         say("{0}  spent twice ({1}): {2}", e["id"][:12], e["reason"], joined(", ", e["counties"]))
         for e in answer["spent_twice"]
     ]
+    devices = [
+        say("REVOKED: {0} reports no more; another of its devices must join", each["name"])
+        if each["revoked"]
+        else say("{0} reports by the device {1}", each["name"], each["device"])
+        for each in answer["counties"]
+        if each["device"]
+    ]
     unchecked = [
         say("NOT PASSED ON: a county revoked {0}; if it is right, revoke it here", each)
         for each in answer["unchecked"]
     ]
     more = (
         ("unreported", say("blocks not yet confirmed there: {0}", answer["unreported"])),
+        ("more", say("the province has more recalls or revocations: report again")),
         ("fault", say("the last exchange failed: {0}", answer["fault"])),
         ("answer", say("written: {0}", answer["answer"])),
     )
     return [
         answer["province"],
         *columns(rows, empty=say("no report has been answered yet")),
+        *devices,
         *twice,
         *unchecked,
         *(line for name, line in more if answer[name]),

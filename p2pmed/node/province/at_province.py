@@ -8,7 +8,6 @@ that has lost its disk is told everything again.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
@@ -19,10 +18,12 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.revocation import Revocation, may_revoke
 from p2pmed.kinds.registry import Member
+from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.light import LightChain
 from p2pmed.ledger.transaction import Entry
-from p2pmed.mesh.membership import LogOpen, standing
+from p2pmed.medical.supply.medicines.rules import MedicineRecall
+from p2pmed.mesh.membership import LogOpen, revocation_of, standing
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.ports import Operator
 from p2pmed.node.province.letters import (
@@ -48,12 +49,21 @@ from p2pmed.world import Space
 MARKS_A_TURN: Final = 256
 _PASSED: Final = b"province passed/"
 """Row of ``Space.LOCAL``, before the id of a recall or revocation that was written again here."""
+_AGAIN: Final = b"province again/"
+"""The same, before the id of the entry that repeats it."""
 
 
 class Unchecked(Wire):
     """A revocation that the province could not check, and leaves to a person."""
 
     county: Text
+
+
+class _LotWord(Wire):
+    """What a county last said of a loose lot."""
+
+    hlc: int
+    lifted: bool
 
 
 class ProvinceBooks:
@@ -69,6 +79,16 @@ class ProvinceBooks:
         self._found = Rows(disk, "found", Conflict)
         self._marks = Rows(disk, "mark", Mark)
         """By thing and county."""
+        self._lots = Rows(disk, "lot", _LotWord)
+        """By medicine, lot and county."""
+
+    def all_heads(self) -> tuple[Head, ...]:
+        """Each county's, with whether its device may still report."""
+        state = self._node.state()
+        heads = (head for _, head in self.heads.under())
+        return tuple(
+            replace(each, revoked=bool(revocation_of(state, each.device))) for each in heads
+        )
 
     async def answer(self, report: Report, device: bytes, sender: Member) -> Answer:
         """Take a report in, durably. Raises ``CredentialError`` if it does not hold."""
@@ -77,11 +97,12 @@ class ProvinceBooks:
         county, digest = header.ledger, header_digest(header)
         known = self.heads.get(county) or Head(county, name, sender.place, 0, b"", 0)
         for control in report.controls:
-            await self._pass_on(control, name)
+            await self._pass_on(control, known)
         self._settle(county, report)
         shown = {report.start: report.start_digest, header.height: digest}
         forked = known.forked or shown.get(known.height, known.digest) != known.digest
-        known = replace(known, forked=forked, heard_ms=self._node.desk.clock.wall_ms())
+        heard_ms = self._node.desk.clock.wall_ms()
+        known = replace(known, forked=forked, heard_ms=heard_ms, device=device)
         if report.start <= known.height < header.height:
             for number, mark in enumerate(report.marks, 1):
                 self._compare(county, mark)
@@ -90,11 +111,13 @@ class ProvinceBooks:
             known = replace(known, height=header.height, digest=digest)
         self.heads.put(known, county)
         await self._node.desk.flush()
+        entries, more = self._entries(report)
         return Answer(
-            heads=tuple(head for _, head in self.heads.under()),
+            heads=self.all_heads(),
             conflicts=tuple(each for _, each in islice(self.open.under(county), CONFLICTS_MAX)),
-            entries=tuple(self._entries(report)),
+            entries=tuple(entries),
             number=report.number,
+            more=more,
         )
 
     def _check(self, report: Report, device: bytes, sender: Member) -> None:
@@ -112,7 +135,7 @@ class ProvinceBooks:
 
     # --- recalls and revocations --------------------------------------------------------------
 
-    async def _pass_on(self, control: Control, county: str) -> None:
+    async def _pass_on(self, control: Control, county: Head) -> None:
         """Write it again in the province's log, once, if its author had the right to."""
         node = self._node
         try:
@@ -127,12 +150,43 @@ class ProvinceBooks:
             return
         if isinstance(body, Revocation):
             if not self._may_revoke(opening, body, control.target):
-                self.unchecked.put(Unchecked(county), body.subject)
+                self.unchecked.put(Unchecked(county.name), body.subject)
                 return
         elif node.desk.kind_of(body).roles.isdisjoint(author.roles):
             return
+        elif isinstance(body, MedicineRecall):
+            if OVERSEERS.isdisjoint(author.roles):
+                return  # it holds at its author's place alone
+            if not self._counts(body, entry, county.ledger):
+                node.desk.disk.stage(Space.LOCAL, passed, b"")
+                return
         draft = Draft(body=body, is_repeated=True)
-        await node.submit_drafts([draft], local=lambda ids: [(passed, b"")])
+        await node.submit_drafts([draft], local=lambda ids: [(passed, b""), (_AGAIN + ids[0], b"")])
+
+    def _counts(self, body: MedicineRecall, entry: Entry, county: bytes) -> bool:
+        """Note a county's word on a loose lot. It is lifted when all who recalled it have."""
+        lot, hlc = f"{body.medicine}\0{body.lot}\0".encode(), entry.envelope.hlc
+        before = self._lots.get(lot + county)
+        if before is not None and before.hlc > hlc:
+            return False
+        self._lots.put(_LotWord(hlc, body.lifted), lot + county)
+        if not body.lifted:
+            return True
+        are_lifted = all(each.lifted for _, each in self._lots.under(lot))
+        return before is not None and are_lifted and not self._is_recalled_here(body)
+
+    def _is_recalled_here(self, body: MedicineRecall) -> bool:
+        """Whether an authority's own last word on that lot, not a county's repeated, recalls it."""
+        desk = self._node.desk
+        words = [
+            (entry.envelope.hlc, said.lifted)
+            for lane, end in logs_of_authorities(self._node)
+            for entry in desk.logs.of_kinds(lane, 0, end, ("medicine.recall",))
+            if isinstance(said := desk.body(entry), MedicineRecall)
+            and (said.medicine, said.lot) == (body.medicine, body.lot)
+            and desk.disk.get(Space.LOCAL, _AGAIN + entry.id) is None
+        ]
+        return bool(words) and not max(words)[1]
 
     def _may_revoke(self, opening: Entry, body: Revocation, raw: bytes | None) -> bool:
         """Whether its author could, and this device can; else one county could revoke another."""
@@ -148,13 +202,16 @@ class ProvinceBooks:
         both = standing(opening.author, opener_of(node, opening)), standing(node.key, myself(node))
         return target.author == body.subject and all(may_revoke(by, revoked) for by in both)
 
-    def _entries(self, report: Report) -> Iterator[bytes]:
+    def _entries(self, report: Report) -> tuple[list[bytes], bool]:
+        """What the county lacks, as far as one letter takes it; whether there is more."""
         has, room = {each.lane: each.end for each in report.logs}, FULL_BYTES
+        found: list[bytes] = []
         for lane, end in logs_of_authorities(self._node):
             for entry in self._node.desk.logs.entries(lane, has.get(lane, 0), end):
                 if (room := room - len(entry.raw)) < 0:
-                    return
-                yield entry.raw
+                    return found, True
+                found.append(entry.raw)
+        return found, False
 
     # --- what was spent twice -----------------------------------------------------------------
 

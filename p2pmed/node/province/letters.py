@@ -23,7 +23,7 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.world import Disk, Space, rows_under
 
-CONTROL: Final = ("drug.recall", "device.recall", "credential.revoke")
+CONTROL: Final = ("drug.recall", "medicine.recall", "device.recall", "credential.revoke")
 FULL_BYTES: Final = 3 * 1024 * 1024
 """A letter takes no further block, or entry, from this size on."""
 LETTER_BYTES_MAX: Final = LABEL_BYTES_MAX + 1024
@@ -89,6 +89,10 @@ class Head(Wire):
     heard_ms: TimeMs
     forked: bool = False
     """It has shown two different blocks at one height."""
+    device: OptionalId = b""
+    """That reported last."""
+    revoked: bool = False
+    """The province knows that device to be revoked."""
 
 
 class Conflict(Wire):
@@ -117,6 +121,8 @@ class Answer(Wire):
     """What it lacks of the logs of authorities."""
     number: Count = 0
     """That of the report."""
+    more: bool = False
+    """Further entries did not fit."""
 
 
 class Rows(Generic[RowT]):

@@ -134,7 +134,7 @@ class Province:
         try:
             for _ in range(LETTERS_MAX):
                 await self._heed(await _post(address, await self._report()))
-                if at_county.reported_height(node) >= top:
+                if at_county.reported_height(node) >= top and not at_county.last_answer(node).more:
                     break
         except P2pmedError as error:
             self._fault = str(error)
@@ -151,13 +151,15 @@ class Province:
         name, last, state = self._province().name, at_county.last_answer(node), node.state()
         waiting = [(node.ledger or b"", e) for e in last.conflicts if not is_decided(state, e.id)]
         behind = node.desk.chains.height(node.ledger or b"") - at_county.reported_height(node)
-        return _status(name, last.heads, waiting, unreported=max(0, behind), fault=self._fault)
+        return _status(
+            name, last.heads, waiting, unreported=max(0, behind), fault=self._fault, more=last.more
+        )
 
     def _at_province(self, answer: str = "") -> ProvinceStatus:
         books, state = ProvinceBooks(self._node), self._node.state()
         return _status(
             myself(self._node).name,
-            [head for _, head in books.heads.under()],
+            books.all_heads(),
             [(key[:32], each) for key, each in books.open.under() if not each.ruling],
             unchecked=tuple(k for k, _ in books.unchecked.under() if not revocation_of(state, k)),
             answer=answer,
