@@ -131,9 +131,8 @@ def check_store(patient: Patient) -> Iterator[Line]:
         raise Extra.S3.missing()
     from p2pmed.county import store_backups as seats
     from p2pmed.county.store_keeping import noted_troubles
-    from p2pmed.county.store_shelf import marks_in
-    from p2pmed.storage.shelf import FOLDER, PART, held_in
-    from p2pmed.sync.attachments.neighbours import FILES_MAX
+    from p2pmed.county.store_shelf import files_in, marks_in
+    from p2pmed.storage.shelf import FOLDER, NAMED, PART, held_in
 
     home = patient.home
     for says, do in noted_troubles(home):
@@ -147,22 +146,23 @@ def check_store(patient: Patient) -> Iterator[Line]:
     if seats.probe(store, home):
         yield Line("store", FAIL, *seats.VERSIONS)
     seat, before = seats.seat_of(home), marks_in(home)[0]
-    there = store.sizes(f"{seat}/files")
-    stored, gone = marks_in(home)
-    lost = {file for file in before.keys() & stored.keys() if file.hex() not in there}
-    rotten = sum(part.stem in there for part in (home / FOLDER).glob(f"*{PART}"))
-    if lost or rotten:
-        says = f"it has lost {len(lost)} attachments and damaged {rotten}"
-        yield Line("store", FAIL, says, "look at its disks; the seat asks other nodes for them")
+    there = files_in(store, seat)
+    stored, gone, missed = marks_in(home)
+    lost = sum(file in stored and file not in there for file in before)
+    parts = (home / FOLDER).glob(f"{NAMED}{PART}")
+    rotten = sum(bytes.fromhex(part.stem) in there for part in parts)
+    all_lost = lost + sum(file not in there and file not in gone for file in missed)
+    if all_lost or rotten:
+        says = f"it has lost {all_lost} attachments and damaged {rotten}"
+        do = "look at its disks and expiry rules; the seat asks other nodes for them"
+        yield Line("store", FAIL, says, f"{do}. To give them up, delete stored/*.lost")
     if not seats.backups_of(store, seat):
         do = "a running seat makes one at its start, and within an hour of a loss"
         yield Line("store", WARN, "it has no backup of this seat", do)
-    waiting = held_in(home / FOLDER).keys() - stored.keys() if (home / FOLDER).is_dir() else ()
-    counts = f"{len(stored) - len(lost)} there, {len(waiting)} to upload, {len(gone)} to delete"
+    here = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
+    waiting = sum(file not in stored for file in here)
+    counts = f"{len(stored) - lost} there, {waiting} to upload, {len(gone)} to delete"
     yield Line("store", OK, f"it answers; attachments: {counts}")
-    if len(stored) > FILES_MAX * 0.9:
-        do = "beyond that it deletes files of the member with most: begin another county"
-        yield Line("store", WARN, f"a node keeps at most {FILES_MAX} attachments", do)
     old = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - STALE_S))
     for each in others:
         if each["backups"] and each["backups"][-1] < old:

@@ -165,9 +165,15 @@ class Store:
 
     def sizes(self, folder: str) -> dict[str, int]:
         """The objects below ``folder``, by their names within it."""
+        return dict(self.each_size(folder))
+
+    def each_size(self, folder: str) -> Iterator[tuple[str, int]]:
+        """The same one by one, as the server's pages come."""
         with _asking():
-            found = (each for page in self._s3.list(f"{folder}/") for each in page)
-            return {each["path"].removeprefix(f"{folder}/"): each["size"] for each in found}
+            for page in self._s3.list(f"{folder}/"):
+                yield from (
+                    (each["path"].removeprefix(f"{folder}/"), each["size"]) for each in page
+                )
 
     def folders(self, folder: str) -> list[str]:
         """The names of the folders in ``folder``."""

@@ -21,7 +21,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from p2pmed.county.store import PATIENCE_S, NoSuchObject, Store, StoreError, read_access
-from p2pmed.county.store_shelf import marks_in
+from p2pmed.county.store_shelf import files_in, marks_in
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
@@ -103,9 +103,9 @@ def connect(home: Path, file: Path) -> dict[str, Any]:
 
 def _refuse_to_abandon(home: Path, store: Store) -> None:
     """Another store must have the attachments that have left the disk."""
-    there = store.sizes(f"{seat_of(home)}/files")
-    names = (file.hex() for file in marks_in(home)[0])
-    if count := sum(name not in there and not (home / FOLDER / name).exists() for name in names):
+    there = files_in(store, seat_of(home))
+    lacking = (file for file in marks_in(home)[0] if file not in there)
+    if count := sum(not (home / FOLDER / file.hex()).exists() for file in lacking):
         raise ConfigError(
             say("this store lacks {0} attachments that have left the disk", count),
             hint="copy the former bucket to it; if that is lost, delete the home's folder `stored`",

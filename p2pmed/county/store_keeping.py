@@ -27,6 +27,7 @@ from p2pmed.county.store import StoreError
 from p2pmed.county.store_backups import SCRATCH, Backup, back_up, backups_of, probe, thin_out
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
+from p2pmed.node.home.backup import MADE
 from p2pmed.node.home.daily_backup import DUE_S
 from p2pmed.node.shredding import erasure_mark
 from p2pmed.storage.files import read_file, replace_file
@@ -106,13 +107,18 @@ class Keeper:
         """Delete, upload and evict attachments; after a failure, compare with the store first."""
         compare_at, self._compare_at = self._compare_at, 0.0
         if time.monotonic() >= compare_at or self.shelf.has_failed:
-            found, lost = await in_thread(self.shelf.compare)
+            differences, count = self.shelf.compare(), 0
+            while some := await in_thread(lambda: next(differences, None)):
+                found, lost = some
+                for file, size in found.items():
+                    self._desk.tell_files(events.Added(file, size))
+                self._desk.tell_files(events.Moved(tuple(lost)))
+                count += len(lost)
+                await self._desk.flush()
             self.shelf.answered()
-            for file, size in found.items():
-                self._desk.tell_files(events.Added(file, size))
-            self._desk.tell_files(events.Moved(tuple(lost)))
-            if lost:
-                log.warning("the store has lost %d attachments; asking other nodes", len(lost))
+            self._desk.tell_files(events.Moved(()))
+            if count:
+                log.warning("the store has lost %d attachments; asking other nodes", count)
             if (newest := self._newest) is not None:
                 there = await in_thread(backups_of, self.shelf.store, self.shelf.seat)
                 self._newest = self._newest if newest in there else None
@@ -133,6 +139,8 @@ class Keeper:
         if newest is None or not _is_fresh(newest, erasures) or not await self._opens(newest):
             await self._desk.flush()
             newest = await in_thread(back_up, store, self._home, erasures)
+        elif not (self._home / MADE).exists():  # the home was restored from it
+            await in_thread(replace_file, self._home / MADE, newest.made.encode())
         await in_thread(thin_out, store, seat, newest)
         self._newest = newest
         return max(LOOK_S, (time.monotonic() - began) * REST)

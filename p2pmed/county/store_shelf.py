@@ -6,6 +6,8 @@ Rules:
 * A file leaves the disk only after the store has given back every byte of it, checked by its name.
 * An object is deleted only where ``drop`` was called, and a mark on the disk remembers that until
   it is done. What the store has beyond what is known here is taken in: the home may be restored.
+* What the store lost stays marked until it is back or dropped: ``doctor`` goes on saying so.
+* Memory grows with the cache, and not with what is in the store.
 * A store that does not answer says nothing about rot.
 
 Every call blocks. One thread calls ``compare`` and ``move``; the others may come at any time.
@@ -20,13 +22,16 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from itertools import islice
 from pathlib import Path
 from typing import Final
 
 from p2pmed.county.store import PART_BYTES, NoSuchObject, Store, StoreError, pieces_of
 from p2pmed.errors import StorageError
 from p2pmed.storage.files import FILE_MODE, FOLDER_MODE, disk_error, flush_folder
+from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.shelf import FOLDER, PART, UNTOLD, Shelf
+from p2pmed.sync.attachments.by_name import ByName, names_in, sizes_in
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
     chunk_count,
@@ -38,8 +43,11 @@ from p2pmed.wire.chunks import (
 )
 
 MARKS: Final = "stored"
-"""The folder of a home with an empty file for each object: ``<name>.<size>`` or ``<name>.gone``."""
+"""The folder of a home with an empty file for each object: ``<name>.<size>``, or one of these."""
 GONE: Final = "gone"
+LOST: Final = "lost"
+COMPARED_MAX: Final = 512
+"""Files that ``compare`` goes through between two reports."""
 READ_S: Final = 10.0
 """How long a reader waits for the store."""
 REST_S: Final = 30.0
@@ -49,12 +57,26 @@ MOVE_S: Final = 30.0
 _NAME: Final = re.compile("[0-9a-f]{64}")
 
 
-def marks_in(home: Path) -> tuple[dict[bytes, int], set[bytes]]:
-    """The files of a home that are in the store, with their sizes; and those to delete there."""
-    marks = [path.name.partition(".") for path in (home / MARKS).glob("*.*")]
-    known = [(bytes.fromhex(name), rest) for name, _, rest in marks if _NAME.fullmatch(name)]
-    gone = {file for file, rest in known if rest == GONE}
-    return {file: int(rest) for file, rest in known if rest.isdigit() and file not in gone}, gone
+def marks_in(home: Path) -> tuple[ByName[int], ByName[None], ByName[None]]:
+    """The files of a home that are in the store, with their sizes; to delete there; and lost."""
+    rows = Scratch()
+    stored, gone, lost = sizes_in(rows, b"s"), names_in(rows, b"g"), names_in(rows, b"l")
+    with suppress(FileNotFoundError), os.scandir(home / MARKS) as marks:
+        for name, _, rest in (mark.name.partition(".") for mark in marks):
+            if _NAME.fullmatch(name) and rest.isdigit():
+                stored[bytes.fromhex(name)] = int(rest)
+            elif _NAME.fullmatch(name) and rest in (GONE, LOST):
+                (gone if rest == GONE else lost)[bytes.fromhex(name)] = None
+    return stored, gone, lost
+
+
+def files_in(store: Store, seat: str) -> ByName[int]:
+    """The files that a store has of a seat, with their sizes. Raises ``StoreError``."""
+    there = sizes_in(Scratch(), b"s")
+    for name, stored in store.each_size(f"{seat}/files"):
+        if _NAME.fullmatch(name) and (size := size_of_stored(stored)):
+            there[bytes.fromhex(name)] = size
+    return there
 
 
 class StoreShelf(Shelf):
@@ -67,17 +89,21 @@ class StoreShelf(Shelf):
         self._marks, self._cache_bytes = home / MARKS, cache_bytes
         self._lock = threading.RLock()
         self._failed: tuple[float, StoreError] | None = None
+        self._has_missed = False
         with self._marking():
             self._marks.mkdir(mode=FOLDER_MODE, exist_ok=True)
             flush_folder(home)
-            self._stored, self._gone = marks_in(home)
+            self._stored, self._gone, _ = marks_in(home)
+        for file in self._gone:
+            self._unmark(file)  # a kill came between the two marks
 
     # --- as a shelf -----------------------------------------------------------------------------
 
-    def held(self) -> dict[bytes, int]:
-        """Every whole file, on the disk or in the store."""
+    def each_held(self) -> Iterator[tuple[bytes, int]]:
+        """Every whole file, on the disk or in the store; one on both comes twice."""
         with self._lock:
-            return dict(sorted((self._stored | super().held()).items()))
+            yield from super().each_held()
+            yield from self._stored.pairs()
 
     def room(self) -> int:
         """Bytes that may still come and wait for the store."""
@@ -97,7 +123,11 @@ class StoreShelf(Shelf):
         try:
             return self._reader.read(self._object(file), offset, length)
         except NoSuchObject:
-            raise
+            self._has_missed = True
+            raise StoreError(
+                "the store has lost this attachment",
+                hint="the seat asks other nodes for it; see `p2pmed doctor`",
+            ) from None
         except StoreError as error:
             self._failed = time.monotonic() + REST_S, error
             raise
@@ -119,7 +149,7 @@ class StoreShelf(Shelf):
     def doubt(self, file: bytes) -> None:
         """Make a rotten file a part again. Its object stays until a whole file replaces it."""
         size = self._stored.get(file)
-        self._unmark(file)
+        self._is_lost(file)
         if self._path(file).exists():
             super().doubt(file)
         elif size:
@@ -137,7 +167,7 @@ class StoreShelf(Shelf):
             try:
                 with self._marking():
                     self._mark(file, GONE).touch(FILE_MODE)
-                    self._gone.add(file)
+                    self._gone[file] = None
                     flush_folder(self._marks)  # ``compare`` makes the other marks again
                 self._unmark(file)
             finally:
@@ -145,23 +175,33 @@ class StoreShelf(Shelf):
 
     # --- keeping the store ----------------------------------------------------------------------
 
-    def compare(self) -> tuple[dict[bytes, int], list[bytes]]:
-        """List the store: the files that turned up there, and those that are now nowhere."""
-        listed = self.store.sizes(f"{self.seat}/files")
-        there = {
-            bytes.fromhex(name): size
-            for name, stored in listed.items()
-            if _NAME.fullmatch(name) and (size := size_of_stored(stored))
-        }
-        new = {
-            file: size
-            for file, size in there.items()
+    def compare(self) -> Iterator[tuple[dict[bytes, int], list[bytes]]]:
+        """List the store: the files that turned up there, and those that are now nowhere.
+
+        They come a few at a time; nothing comes if nothing differs.
+        """
+        there = files_in(self.store, self.seat)
+        new = (
+            (file, size)
+            for file, size in there.pairs()
             if file not in self._stored and not self._path(file).exists()
             if not self._path(file, PART).exists() or self._is_good(self.store, file, size)
-        }
-        missing = [f for f, size in self._stored.copy().items() if there.get(f) != size]
-        lost = [file for file in missing if self._unmark(file) and not self._path(file).exists()]
-        return {file: size for file, size in new.items() if self._note(file, size)}, lost
+            if self._note(file, size)
+        )
+        missing = (file for file, size in self._stored.pairs() if there.get(file) != size)
+        lost = filter(self._is_lost, missing)
+        while some := list(islice(lost, COMPARED_MAX)):
+            yield {}, some
+        while found := dict(islice(new, COMPARED_MAX)):
+            yield found, []
+
+    def _is_lost(self, file: bytes) -> bool:
+        """Note that the store lacks a whole file; whether the disk does too."""
+        with self._marking():
+            if is_lost := file in self._stored and not self._path(file).exists():
+                self._mark(file, LOST).touch(FILE_MODE)
+            self._unmark(file)
+            return is_lost
 
     def move(self) -> bool:
         """Delete, upload, and make room on the disk; whether anything was done.
@@ -169,12 +209,12 @@ class StoreShelf(Shelf):
         What the store has is evicted even if it takes nothing more.
         """
         end, done = time.monotonic() + MOVE_S, False
-        for file in sorted(self._gone.copy()):
+        for file in self._gone:
             self.store.delete(self._object(file))
             with self._marking():
-                for mark in (*self._marks.glob(f"{file.hex()}.[0-9]*"), self._mark(file, GONE)):
-                    mark.unlink(missing_ok=True)
-                self._gone.discard(file)
+                for what in (LOST, GONE):
+                    self._mark(file, what).unlink(missing_ok=True)
+                self._gone.pop(file, None)
             done = True
         done |= self._evict(end)
         for file, size in self._waiting().items():
@@ -184,12 +224,12 @@ class StoreShelf(Shelf):
 
     def answered(self) -> None:
         """The store works: readers may ask it again."""
-        self._failed = None
+        self._failed, self._has_missed = None, False
 
     @property
     def has_failed(self) -> bool:
         """Whether a reader met a failure since ``answered``."""
-        return self._failed is not None
+        return self._failed is not None or self._has_missed
 
     def _upload(self, file: bytes, size: int) -> bool:
         if not super().check(file, size, 0, chunk_count(size)):
@@ -202,7 +242,7 @@ class StoreShelf(Shelf):
         here, ages = self._here(), {}
         used = sum(map(stored_bytes, here.values()))
         over = used - min(self._cache_bytes, (used + super().room()) // 2)
-        for file in here.keys() & self._stored.copy().keys() if over > 0 else ():
+        for file in filter(self._stored.__contains__, here) if over > 0 else ():
             with suppress(FileNotFoundError):
                 ages[file] = self._path(file).stat().st_mtime_ns
         for file in sorted(ages, key=ages.__getitem__):
@@ -266,6 +306,7 @@ class StoreShelf(Shelf):
         with self._marking():
             if file not in self._gone:
                 self._mark(file, str(size)).touch(FILE_MODE)
+                self._mark(file, LOST).unlink(missing_ok=True)
                 self._stored[file] = size
             return file in self._stored
 

@@ -14,19 +14,21 @@ The table is there only if it has rows. A file comes back whole, by its own hash
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from p2pmed.node.core.attaching import WANTED
 from p2pmed.storage.reader import Reader
+from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.shelf import FOLDER, Shelf, held_in
+from p2pmed.sync.attachments.by_name import names_in
 from p2pmed.sync.attachments.neighbours import HELD
 from p2pmed.values import Value
 from p2pmed.wire.chunks import FILE_BYTES_MAX, chunk_count, size_of_stored, stored_bytes
 from p2pmed.wire.hashing import HASH_BYTES
-from p2pmed.world import Disk, Space, rows_under
+from p2pmed.world import ROWS_A_PAGE, Space
 
 TABLE: Final = "home_attachment"
 PIECE_BYTES: Final = 1024 * 1024
@@ -54,20 +56,16 @@ class Choice(Value):
 def choose_files(home: Path, database: sqlite3.Connection) -> Choice:
     """What only the ``home`` has, by its ``database``. Raises ``OSError`` or ``sqlite3.Error``."""
     database.execute("BEGIN")
-    rows = Reader(database)
-    told, elsewhere = _names(rows, WANTED), _names(rows, HELD)
+    rows, elsewhere = Reader(database), names_in(Scratch(), b"e")
+    elsewhere.update((name, None) for name in _names(rows, HELD))
     held = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
-    here = {name: size for name, size in held.items() if name in told - elsewhere}
-    return Choice(here=here, elsewhere=len(told & elsewhere))
-
-
-def only_here(held: Iterable[bytes], disk: Disk) -> list[bytes]:
-    """Those of the files ``held`` that nobody else is known to hold, by a node's ``disk``."""
-    told, elsewhere = (
-        {key[-HASH_BYTES:] for key, _ in rows_under(disk, Space.LOCAL, prefix)}
-        for prefix in (WANTED, HELD)
-    )
-    return [name for name in held if name in told and name not in elsewhere]
+    here, count = {}, 0
+    for name in _names(rows, WANTED):
+        if name in elsewhere:
+            count += 1
+        elif name in held:
+            here[name] = held[name]
+    return Choice(here=here, elsewhere=count)
 
 
 def add_files(home: Path, chosen: Choice, target: sqlite3.Connection) -> None:
@@ -103,7 +101,9 @@ def put_files(source: sqlite3.Connection, home: Path) -> int:
     return whole
 
 
-def _names(rows: Reader, prefix: bytes) -> set[bytes]:
+def _names(rows: Reader, prefix: bytes) -> Iterator[bytes]:
     """Names of files that rows under ``prefix`` end with."""
-    found = rows.scan_unchecked(Space.LOCAL, prefix, prefix + b"\xff" * 65, limit=1 << 40)
-    return {key[-HASH_BYTES:] for key, _, _ in found}
+    start, end = prefix, prefix + b"\xff" * 65
+    while found := rows.scan_unchecked(Space.LOCAL, start, end, limit=ROWS_A_PAGE):
+        yield from (key[-HASH_BYTES:] for key, _, _ in found)
+        start = found[-1][0] + b"\x00"

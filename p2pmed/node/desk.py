@@ -258,9 +258,10 @@ class NodeDesk:
 
     def files_only_here(self) -> int:
         """How many attachments on this disk no other device is known to hold."""
-        from p2pmed.node.backup_files import only_here
-
-        return len(only_here(self.shelf.held(), self.disk))
+        files = self.files
+        return sum(
+            each in files.wanted and not files.neighbours.having(each) for each in files.held
+        )
 
     def is_judged_elsewhere(self, device: bytes) -> bool:
         """Whether a device belongs to another mesh, whose ledger decides its transactions."""

@@ -17,7 +17,7 @@ Implements ``spec/attachments.md``, section 4, and ``sync.attachments.events.Fil
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -25,6 +25,7 @@ from typing import Final
 
 from p2pmed.errors import StorageError
 from p2pmed.storage.files import FILE_MODE, FOLDER_MODE, disk_error, flush_folder
+from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.system import PRIVATELY, pread, pwrite, reserve, room
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
@@ -72,7 +73,15 @@ class Shelf:
 
     def held(self) -> dict[bytes, int]:
         """Every whole file by its name, and how long its ciphertext is."""
-        return held_in(self._folder)
+        return dict(sorted(self.each_held()))
+
+    def each_held(self) -> Iterator[tuple[bytes, int]]:
+        """The same one by one, in any order."""
+        return _whole_in(self._folder)
+
+    def scratch(self) -> Scratch:
+        """Empty rows for tables that are made again at each start."""
+        return Scratch()
 
     def room(self) -> int:
         """Bytes that the disk has left for attachments."""
@@ -222,15 +231,17 @@ class Shelf:
 
 def held_in(folder: Path) -> dict[bytes, int]:
     """``Shelf.held`` of a folder that a node may be using."""
-    found = {}
+    return dict(sorted(_whole_in(folder)))
+
+
+def _whole_in(folder: Path) -> Iterator[tuple[bytes, int]]:
     with os.scandir(folder) as entries:
         for entry in entries:
             if len(entry.name) == 2 * HASH_BYTES:
                 with suppress(ValueError, FileNotFoundError):
                     size = size_of_stored(entry.stat().st_size)
                     if size:
-                        found[bytes.fromhex(entry.name)] = size
-    return dict(sorted(found.items()))
+                        yield bytes.fromhex(entry.name), size
 
 
 class Incoming:

@@ -64,7 +64,7 @@ from p2pmed.node.core.scrubbing import AWAITED_MAX
 from p2pmed.node.core.shared_logs import PATIENTS_MAX
 from p2pmed.node.shredding import HEARD_MAX
 from p2pmed.sync.attachments import neighbours as shelves
-from p2pmed.sync.attachments.engine import ROOM_REQUESTS_MAX
+from p2pmed.sync.attachments.engine import LOOK_MAX, ROOM_REQUESTS_MAX
 from p2pmed.sync.attachments.fetching import FETCHES_MAX
 from p2pmed.sync.attachments.releasing import RELEASES_MAX, RESTING_MAX
 from p2pmed.sync.chains import LOOSE_BLOCKS_MAX, UNKNOWN_MAX
@@ -340,18 +340,16 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (PEERS_MAX * urgent.NAMES_MAX, "node.core.urgent.Urgent _wishes"),
     # What is fetched for others, or from them.
     (ROOM_REQUESTS_MAX, "sync.attachments.engine.AttachmentEngine _for_room"),
-    (shelves.FILES_MAX, "sync.attachments.engine.AttachmentEngine _look _news _passed"),
+    (2 * LOOK_MAX, "sync.attachments.engine.AttachmentEngine _look _news"),
     (FETCHES_MAX, "sync.attachments.fetching.Fetching _fetches"),
     (CHUNKS_MAX * HASH_BYTES, "sync.attachments.fetching._Ask buffer"),
     (CHUNKS_MAX, "sync.attachments.fetching._Fetch leaves missing"),
     (FILE_JOBS_MAX, "sync.attachments.fetching._Fetch requests"),
-    (shelves.FILES_MAX, "sync.attachments.giving.Giving _held"),
-    (shelves.FILES_MAX, "sync.attachments.neighbours.Neighbour files fresh"),
+    (LANES_MAX, "sync.attachments.copies.Copies _by_author"),
     (shelves.REMEMBERED_MAX, "sync.attachments.neighbours.Neighbours _nodes"),
     (RELEASES_MAX, "sync.attachments.releasing.Releasing _attempts"),
     (RESTING_MAX, "sync.attachments.releasing.Releasing _resting _answered"),
     (LANES_MAX, "sync.attachments.shares.Shares _files _used"),
-    (shelves.FILES_MAX, "sync.attachments.shares.Shares _wanted"),
     (LANES_MAX, "sync.attachments.shares._Used by"),
     (FILE_JOBS_MAX, "sync.attachments.step.Jobs _then"),
     (

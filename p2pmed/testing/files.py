@@ -6,9 +6,11 @@ The checks are those of ``storage/shelf.py``, on memory.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from random import Random
 
 from p2pmed.errors import DiskFull
+from p2pmed.storage.scratch import Scratch
 from p2pmed.wire.chunks import (
     CHUNK_BYTES,
     chunk_count,
@@ -48,8 +50,16 @@ class SimFiles:
         return name, len(content)
 
     def held(self) -> dict[bytes, int]:
-        """See ``Files``."""
+        """Every whole file, and how long its ciphertext is."""
         return {file: self.whole[file][0] for file in sorted(self.whole)}
+
+    def each_held(self) -> Iterator[tuple[bytes, int]]:
+        """See ``Files``."""
+        return iter(self.held().items())
+
+    def scratch(self) -> Scratch:
+        """See ``Files``."""
+        return Scratch()
 
     def room(self) -> int:
         """See ``Files``."""

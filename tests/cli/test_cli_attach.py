@@ -74,6 +74,6 @@ def test_a_picture_goes_in_and_comes_out(typed: Typed, tmp_path: Path) -> None:
     assert json.loads(typed("attach status --json"))["held"] == 1
     typed(f"attach drop {patient} {name[:8]}")
     assert json.loads(typed("attach status --json"))["held"] == 0
-    assert "not on this disk" in typed(f"attach list {patient}")
+    assert "(not on this disk)  (deleted)" in typed(f"attach list {patient}")
     gone = typed(f"attach get {patient} {name[:8]}", tmp_path / "late.jpg", status=1)
     assert "deleted everywhere" in gone

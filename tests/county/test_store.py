@@ -160,6 +160,7 @@ async def test_a_seat_comes_back_from_a_bucket_that_tells_nothing(run, access, t
         await eventually(lambda: len(node.attachments.held()) == 6, "found in the store")
         assert await read(node, added[0][0]) == added[0][1]
         assert not held_in(again / "files")
+        await eventually(lambda: (again / "backed-up").exists(), "its backup counts")
         staff = [PersonKeys.generate(node.inner.world.entropy) for _ in range(2)]
         await node.erasure.shred(erased, (), reason=ShredReason.WRONG_PATIENT, staff=staff)
         gone = set(keys) - set(secrets_of(node)[1])
@@ -246,11 +247,12 @@ async def test_damage_and_loss_are_named(run, access, tmp_path):
             await eventually(lambda: (home / "backed-up").exists(), "the first backup")
             seats.forget(store, seat)
             told = await doctor(run, home)
-            assert "fail it has lost 2 attachments" in told
+            assert "fail it has lost 3 attachments" in told
             assert "no backup of this seat" in told
             (home / "backed-up").unlink()
             node.desk.shelf._failed = 0.0, StoreError("a reader's")  # so that it compares now
             await eventually(lambda: (home / "backed-up").exists(), "another backup")
+        assert "fail it has lost" in await doctor(run, home), "the damaged one is nowhere"
         assert seats.backups_of(store, seat)
 
 
@@ -357,7 +359,7 @@ def test_silence_is_not_rot(access, seaweed, tmp_path, monkeypatch):
     os.kill(seaweed.pid, signal.SIGSTOP)
     try:
         assert hasty.check(file, size, 0, 64)
-        for work in (partial(hasty.read, file, 0, 1), hasty.compare):
+        for work in (partial(hasty.read, file, 0, 1), lambda: [*hasty.compare()]):
             with pytest.raises(StoreError, match="too slow"):
                 work()
         assert hasty.held() == {file: size}
@@ -366,7 +368,7 @@ def test_silence_is_not_rot(access, seaweed, tmp_path, monkeypatch):
     assert shelf.read(file, 0, CHUNK_BYTES) == chunk
     shelf.drop(file)
     shelf = StoreShelf(tmp_path, shelf.store, "seats/a", 0)
-    assert shelf.compare() == ({}, [])
+    assert not [*shelf.compare()]
     assert shelf.move()
     assert not raw_copy(shelf.store)
     assert not [*(tmp_path / "stored").iterdir()]
@@ -386,14 +388,19 @@ def test_what_the_store_spoils_is_found(access, tmp_path):
     assert shelf.check(file, size, 0, 64)
     shelf.store.delete(name)
     assert shelf.check(file, size, 0, 64)
-    assert shelf.compare() == ({}, [file])
+    with pytest.raises(StoreError, match="has lost this attachment"):
+        shelf.read(file, 0, 1)
+    assert shelf.has_failed
+    assert [*shelf.compare()] == [({}, [file])]
+    assert [*marks_in(tmp_path)[2]] == [file]
     shelf.store.put(name, [bad], 0)
-    assert shelf.compare() == ({file: size}, [])
+    assert [*shelf.compare()] == [({file: size}, [])]
+    assert not marks_in(tmp_path)[2]
     assert not shelf.check(file, size, 0, 64)
     shelf.doubt(file)
     assert shelf.begin(file, size)[1] == (1,)
     assert shelf.read(file, 0, CHUNK_BYTES) == chunk
-    assert (shelf.compare(), shelf.held()) == (({}, []), {})
+    assert ([*shelf.compare()], shelf.held()) == ([], {})
 
 
 async def test_a_month_is_archived_and_comes_back(run, county, access, tmp_path):

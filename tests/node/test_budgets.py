@@ -13,8 +13,9 @@ from p2pmed.node.core import events
 from p2pmed.node.core.budgets import FREE, PRICES, price
 from p2pmed.node.core.messages import NodeMessage
 from p2pmed.node.core.urgent import UrgentEntry, UrgentNames
+from p2pmed.storage.scratch import Scratch
 from p2pmed.sync.attachments.messages import CHANGES_MAX, ShelfHead
-from p2pmed.sync.attachments.neighbours import FILES_MAX, Neighbours
+from p2pmed.sync.attachments.neighbours import Neighbours
 from p2pmed.sync.attachments.shares import Shares
 from p2pmed.sync.attachments.step import Step
 from p2pmed.sync.snapshots import Outline, OutlineAsk
@@ -82,14 +83,13 @@ def test_urgent_entries_that_nobody_asked_for_cost_no_signature_check(pair) -> N
     assert checks == [other.key]
 
 
-def test_a_list_of_files_that_never_ends_is_cut() -> None:
-    """Heads that come while a list is awaited grow it no further than a list may be."""
-    neighbours = Neighbours(SimDisk(), lambda: 0, 0, Shares({}))
+def test_a_list_of_files_that_never_ends_is_cut(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A peer's made-up names take only so many rows more than the files that are known."""
+    monkeypatch.setattr("p2pmed.sync.attachments.neighbours.UNKNOWN_MAX", 200)
+    neighbours = Neighbours(SimDisk(), lambda: 0, 0, Shares({}), scratch=Scratch(), wanted=[1, 2])
     step = Step(0)
     neighbours.up(step, PEER)
-    for at in range(0, FILES_MAX + 20 * CHANGES_MAX, CHANGES_MAX):
+    for at in range(0, 20 * CHANGES_MAX, CHANGES_MAX):
         held = tuple((at + n).to_bytes(32, "big") for n in range(CHANGES_MAX))
         neighbours.on_head(step, PEER, ShelfHead(0, bytes(32), 0, False, held, ()))
-    fresh = neighbours[PEER].fresh
-    assert fresh is not None
-    assert len(fresh) <= FILES_MAX + CHANGES_MAX
+    assert len(neighbours[PEER].files) == 202

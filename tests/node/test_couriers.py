@@ -17,6 +17,7 @@ from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.node.home.backup import copy_home, restore_home
 from p2pmed.node.node import Node, open_node
 from p2pmed.node.stick import parcel
+from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing import PASSPHRASE, LocalNetwork, local_network, until
 from p2pmed.web.server import serve_http
@@ -240,3 +241,28 @@ async def test_a_stick_as_people_leave_it_and_a_photograph_at_home(network, tmp_
         copy.write_bytes(Path(made.file).read_bytes())
         copy.with_name(f"._{copy.name}").write_bytes(b"a Mac's")
         assert (await theirs.take(tmp_path / str(number))).whole
+
+
+async def test_images_without_room_are_named_at_both_ends(network, tmp_path, monkeypatch) -> None:
+    """Until they have come or are deleted; and so are parcels beyond those that are read."""
+    monkeypatch.setattr("p2pmed.sync.attachments.engine.ROOM_MS", 10)
+    village, county = await pair(network)
+    county.desk.files.policy = AttachmentPolicy(store_mb=1)
+    ours, theirs = village.service("couriers"), county.service("couriers")
+    patient, _ = await register(village)
+    (tmp_path / "rash.jpg").write_bytes(bytes(400_000))
+    for _ in range(4):
+        await village.attachments.attach(patient, tmp_path / "rash.jpg")
+    made = Path((await ours.pack(COUNTY, tmp_path, attachments=True)).file)
+    taken = await theirs.take(made)
+    assert (taken.whole, taken.parcels[0].no_room) == (False, 2)
+    await theirs.take(await pack(village, COUNTY, tmp_path))
+    await ours.take(await pack(county, MU, tmp_path))
+    assert (road(county).no_room_here, road(village).no_room_there) == (2, 2)
+    county.desk.files.policy = AttachmentPolicy()
+    assert (await theirs.take(made)).whole
+    await until(lambda: not road(county).no_room_here, "all are here")
+    await ours.take(await pack(county, MU, tmp_path))
+    assert not road(village).no_room_there
+    monkeypatch.setattr("p2pmed.node.couriers.service.IN_A_FOLDER_MAX", 1)
+    assert "not read: 3" in (await ours.take(tmp_path)).left[0]

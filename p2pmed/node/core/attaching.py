@@ -3,13 +3,13 @@
 Rule: a file that an ``attachment.add`` tells of is noted in the commit that stores the entry, so
 that none is forgotten; one that an ``attachment.drop`` names is deleted if that word counts. What
 came by a block or a snapshot and not as an entry is found by a slow walk over the certified state.
-Where no further file can be known, the member with most of them makes room for another's.
+However many files there are, none is forgotten or deleted to make room for another.
 A node without files (``None``) says and hears nothing of attachments.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.engine import DeadlineReached, Instant, earliest
@@ -22,7 +22,6 @@ from p2pmed.node.core import events
 from p2pmed.node.core.step import Turn
 from p2pmed.sync.attachments import events as attached
 from p2pmed.sync.attachments.engine import AttachmentEngine
-from p2pmed.sync.attachments.neighbours import FILES_MAX
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.attachments.shares import Wish
 from p2pmed.wire import codec
@@ -79,19 +78,19 @@ class Attaching:
             wall_ms=world.clock.wall_ms,
             entropy=world.entropy,
             policy=policy,
-            held=files.held(),
+            scratch=files.scratch(),
+            held=files.each_held(),
             wanted=self._read(),
             disk_room=files.room(),
         )
         self._walk_at = Instant(world.clock.now() + WALK_MS)
 
-    def _read(self) -> dict[bytes, Wish]:
+    def _read(self) -> Iterator[tuple[bytes, Wish]]:
         """What was wanted when the node was stopped."""
-        authors, found = dict(rows_under(self._disk, Space.LOCAL, AUTHOR)), {}
         for file, raw in rows_under(self._disk, Space.LOCAL, WANTED):
             row = codec.decode(raw, _Wanted)
-            found[file] = Wish(row.size, row.copies, authors.get(file, b""))
-        return found
+            author = self._disk.get(Space.LOCAL, AUTHOR + file) or b""
+            yield file, Wish(row.size, row.copies, author)
 
     @property
     def deadline(self) -> Instant | None:
@@ -148,24 +147,12 @@ class Attaching:
     def _want(self, turn: Turn, file: bytes, wish: Wish) -> None:
         assert self.engine is not None
         known = self.engine.wanted.get(file)
-        if known is None and not self._has_room(turn, wish.author):
-            return
         author = known.author if known and known.author else wish.author
         row = _Wanted(size=wish.size, copies=wish.copies)
         self._disk.stage(Space.LOCAL, WANTED + file, codec.encode(row))
         self._disk.stage(Space.LOCAL, AUTHOR + file, author)
         event = attached.Wanted(file, wish.size, wish.copies, author)
         turn.when_durable(lambda later: self.run(later, event))
-
-    def _has_room(self, turn: Turn, author: bytes) -> bool:
-        """Whether one more file can be known, perhaps in the place of who has most."""
-        assert self.engine is not None
-        if len(self.engine.wanted) < FILES_MAX:
-            return True
-        other = self.engine.copies.surplus(author)
-        if other is not None:
-            self._unwant(turn, other)
-        return other is not None
 
     def _drop_later(self, turn: Turn, file: bytes) -> None:
         def then(later: Turn) -> None:

@@ -32,6 +32,8 @@ class TakenParcel(Value, kw_only=True):
     """Entries that it should have brought, and that are not here."""
     details: tuple[str, ...]
     """As ``bundle import`` says them."""
+    no_room: int = 0
+    """Attachments in it for which this disk had no room."""
 
 
 class TakenParcels(Value, kw_only=True):
@@ -61,6 +63,10 @@ class Road(Value, kw_only=True):
     lacking: int
     """Entries that were sent from there, and are not here."""
     awaits_answer: bool
+    no_room_here: int = 0
+    """Attachments from there for which this disk had no room, and that are still missing."""
+    no_room_there: int = 0
+    """The same of those from here, as its last parcel said."""
 
 
 class Roads(Value):

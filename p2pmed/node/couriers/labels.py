@@ -59,6 +59,8 @@ class Label(Wire):
     """Which of ``logs`` this parcel brings up to their ends, by their positions."""
     took: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=PARCELS_MAX)]
     """The last parcels from the receiver's place that came whole."""
+    no_room: Count = 0
+    """Attachments from the receiver's place for which it had no room, and that it still lacks."""
 
     @property
     def known(self) -> Known:
@@ -89,6 +91,8 @@ class Route(Wire):
     """Whether a parcel was packed for that place since."""
     sender: tuple[Bytes32, Bytes32] | None = None
     """The device that packed ``last``, and its X25519 key: its log may not be here."""
+    unfit: tuple[Bytes32, ...] = ()
+    """Attachments from there for which there was no room."""
 
 
 def routes(disk: Disk) -> Iterator[tuple[str, Route]]:

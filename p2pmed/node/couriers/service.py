@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -95,7 +95,7 @@ class Couriers:
         label = self._label(to, known, first_only)
         own = tuple(each for each in label.logs if each.author == node.key)
         path = await in_thread(_new_path, file, _number(label.id))
-        lacks = sum(name not in known.files for name, _ in node.attachments.held())
+        lacks = sum(name not in known.files for name, _ in node.attachments.each_held())
         told = await export_bundle(
             node,
             path,
@@ -173,7 +173,10 @@ class Couriers:
     def _label(self, to: str, known: Known, first_only: frozenset[LaneKey]) -> Label:
         node, here = self._node, known_here(self._node)
         logs = tuple(Reach(*lane, end) for lane, end in here.lanes.items())
-        is_county = node.ledger in node.desk.counties
+        held, route = node.desk.files.held, route_to(node.desk.disk, to)
+        files: Iterable[bytes] = (name for name, _ in node.attachments.each_held())
+        if node.ledger in node.desk.counties:
+            files = (name for name in sorted(known.files) if name in held)
         return Label(
             id=node.desk.entropy.token(16),
             made_ms=node.desk.clock.wall_ms(),
@@ -181,13 +184,14 @@ class Couriers:
             ledger=node.ledger or b"",
             logs=logs,
             ledgers=tuple(here.ledgers.items()),
-            files=tuple(sorted(here.files & known.files if is_county else here.files)[:FILES_MAX]),
+            files=tuple(islice(files, FILES_MAX)),
             carried=tuple(
                 at
                 for at, each in enumerate(logs)
                 if each.lane not in first_only and known.lanes.get(each.lane, 0) < each.end
             ),
-            took=route_to(node.desk.disk, to).took,
+            took=route.took,
+            no_room=len(self._missing(route.unfit)),
         )
 
     # --- taking in ----------------------------------------------------------------------------
@@ -202,16 +206,19 @@ class Couriers:
         """Take in what somebody carried here; taking it twice changes nothing."""
         if not await in_thread(file.is_dir):
             one = await self._take(file)
-            return TakenParcels(parcels=(one,), left=(), whole=one.whole)
+            return TakenParcels(parcels=(one,), left=(), whole=one.whole and not one.no_room)
         paths = await in_thread(_parcels_in, file)
         parcels, left, whole = [], [], True
-        for path in paths:
+        if len(paths) > IN_A_FOLDER_MAX:
+            count, whole = len(paths) - IN_A_FOLDER_MAX, False
+            left.append(say("older parcels that were not read: {0}; name each by itself", count))
+        for path in paths[-IN_A_FOLDER_MAX:]:
             try:
                 parcels.append(await self._take(path))
             except (ConfigError, CredentialError) as error:
                 left.append(say("{0}: {1}", path.name, error.sentence))
                 whole &= isinstance(error, NotOurs)
-        whole &= bool(parcels) and all(each.whole for each in parcels)
+        whole &= bool(parcels) and all(each.whole and not each.no_room for each in parcels)
         return TakenParcels(parcels=tuple(parcels), left=tuple(left), whole=whole)
 
     async def _take(self, path: Path) -> TakenParcel:
@@ -221,7 +228,8 @@ class Couriers:
                 label, device, sender = await Parcel(node, file).label(Label)
         except OSError as error:
             raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
-        told = await import_bundle(node, path, unseal=lambda file: Parcel(node, file))
+        unfit: list[bytes] = []
+        told = await import_bundle(node, path, unseal=lambda file: Parcel(node, file), unfit=unfit)
         lacking = self._lacking(label)
         whole = told["complete"] and not told["refusals"] and not lacking
         route = route_to(node.desk.disk, sender.place)
@@ -233,7 +241,9 @@ class Couriers:
             route = replace(route, is_answered=whole and not self._is_answered_here())
         took = (*route.took, label.id) if whole and is_new else route.took
         route = replace(route, out=route.out[max(arrived, default=0) :], took=took[-PARCELS_MAX:])
-        await self._keep(sender.place, route)
+        if missing := self._missing((*unfit, *route.unfit)):
+            route = replace(route, is_answered=route.is_answered and not (is_new and unfit))
+        await self._keep(sender.place, replace(route, unfit=missing))
         return TakenParcel(
             number=_number(label.id),
             sender=sender.place,
@@ -241,7 +251,14 @@ class Couriers:
             entries_new=told["entries_new"],
             lacking=lacking,
             details=tuple(imported(told)[1:]),
+            no_room=len(unfit),
         )
+
+    def _missing(self, names: Iterable[bytes]) -> tuple[bytes, ...]:
+        """Those of some attachments that are neither here nor deleted."""
+        files = self._node.desk.files
+        lacking = (e for e in dict.fromkeys(names) if e in files.wanted and e not in files.held)
+        return tuple(islice(lacking, FILES_MAX))
 
     def _is_answered_here(self) -> bool:
         """Whether this is a county's or a hospital's device, of which villages await news."""
@@ -281,6 +298,8 @@ class Couriers:
                 heard_ms=route.heard_ms or None,
                 lacking=self._lacking(route.last) if route.last else 0,
                 awaits_answer=not route.is_answered,
+                no_room_here=len(self._missing(route.unfit)),
+                no_room_there=route.last.no_room if route.last else 0,
             )
 
     def _is_anchored(self, place: str, parcel: Packed) -> bool:
@@ -320,4 +339,4 @@ def _parcels_in(folder: Path) -> list[Path]:
     found = sorted(_files_in(folder), key=lambda path: path.stat().st_mtime)
     if not found:
         raise ConfigError(say("no parcel is in {0}", folder))
-    return found[-IN_A_FOLDER_MAX:]
+    return found

@@ -31,9 +31,17 @@ def _taken(each: Mapping[str, Any]) -> Iterator[str]:
     yield say(
         "parcel {0} from {1}; new entries: {2}", each["number"], each["sender"], each["entries_new"]
     )
+    if each["no_room"]:
+        yield _no_room(each["no_room"])
     if not each["whole"]:
         yield say("NOT WHOLE: copy it again, or send a parcel back; the next one brings the rest")
         yield from each["details"]
+
+
+def _no_room(count: int) -> str:
+    return say(
+        "NO ROOM here for images and documents: {0}; raise store_mb, and take it again", count
+    )
 
 
 def roads(answer: Mapping[str, Any]) -> list[str]:
@@ -52,5 +60,9 @@ def _road(road: Mapping[str, Any]) -> Iterator[str]:
         )
     if road["lacking"]:
         yield say("from {0}: entries that have not arrived: {1}", place, road["lacking"])
+    if road["no_room_here"]:
+        yield say("{0}: {1}", place, _no_room(road["no_room_here"]))
+    if road["no_room_there"]:
+        yield say("{0} had NO ROOM for images and documents: {1}", place, road["no_room_there"])
     if road["awaits_answer"]:
         yield say("{0} waits for a parcel back", place)

@@ -103,7 +103,7 @@ def describe_summary(summary: BundleSummary) -> dict[str, Any]:
     }
 
 
-def describe_known(node: Machine) -> dict[str, Any]:
+def describe_known(node: Machine, *, attachments: bool = True) -> dict[str, Any]:
     """What a node holds, in the shape of ``describe_summary``: a list for the exporting node.
 
     A log counts up to the first entry that a snapshot left out: a stick may bring it.
@@ -133,13 +133,15 @@ def describe_known(node: Machine) -> dict[str, Any]:
             }
             for ledger, height in node.inner.replica.chains.heads()
         ],
-        "attachments": [file.hex() for file, _ in node.attachments.held()],
+        "attachments": [file.hex() for file, _ in node.attachments.each_held()]
+        if attachments
+        else [],
     }
 
 
 def known_here(node: Machine) -> Known:
-    """What a node holds."""
-    return _known(describe_known(node))
+    """What a node holds of logs and ledgers."""
+    return _known(describe_known(node, attachments=False))
 
 
 def read_known(path: Path, network: bytes) -> Known:

@@ -95,12 +95,14 @@ async def import_bundle(
     *,
     unseal: Callable[[BinaryIO], Contents] = lambda file: file,
     report: Callable[[dict[str, Any]], None] = lambda progress: None,
+    unfit: list[bytes] | None = None,
 ) -> dict[str, Any]:
     """Take in the bundle at ``path``; what came of it, durable on return.
 
     ``status`` of the answer is ``complete``, ``torn``, ``damaged`` or ``refused``; ``fault`` says
     where reading stopped. Raises ``ConfigError`` (no such file), ``StorageError`` (our own
-    disk). Cancelled: every batch until then is kept.
+    disk). Cancelled: every batch until then is kept. ``unfit`` gets the names of the attachments
+    for which there was no room.
     """
     importer = _Importer(node, report)
     try:
@@ -116,6 +118,8 @@ async def import_bundle(
         await node.import_state(())
     except OSError as error:
         raise ConfigError(say("{0} cannot be read: {1}", path, error.strerror)) from None
+    if unfit is not None:
+        unfit += importer.files.unfit
     return importer.describe(path, reader)
 
 
@@ -128,7 +132,7 @@ class _Importer:
         self.seen = _Pass()
         self.new_entries = 0
         self.new_blocks = 0
-        self._files = node.attachments.importer()
+        self.files = node.attachments.importer()
         self._state = StateReader(node)
         self._frames: list[LaneFrame] = []
         self._count = self._size = 0
@@ -195,7 +199,7 @@ class _Importer:
         elif isinstance(frame, FileFrame):
             await self._flush_entries()  # they tell which files are wanted
             await self._flush_blocks()
-            await self._files.take(frame)
+            await self.files.take(frame)
 
     # --- entries ----------------------------------------------------------------------------
 
@@ -387,7 +391,7 @@ class _Importer:
             "refused": seen.refused,
             "refusals": seen.refusals,
             "forked_logs": seen.forked,
-            "attachments_new": self._files.new,
-            "attachments_without_room": self._files.no_room,
+            "attachments_new": self.files.new,
+            "attachments_without_room": self.files.no_room,
             "halted": home.halted if home else "",
         }

@@ -164,7 +164,7 @@ class _Sink:
 async def _put_files(node: Machine, known: Known, writer: BundleWriter, sink: _Sink) -> int:
     """Every attachment that is here and wanted, but for those that the receiver has."""
     count = 0
-    for file, size in node.attachments.held():
+    for file, size in node.attachments.each_held():
         if file in known.files:
             continue
         async for offset, data in node.attachments.pieces(file, size):

@@ -10,12 +10,14 @@ as following everything; then a copy is waited for that never comes, for a momen
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+import heapq
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Final
 
 from p2pmed.engine import Instant
+from p2pmed.sync.attachments.by_name import ByName, names_in
 from p2pmed.sync.attachments.events import Wanted
-from p2pmed.sync.attachments.neighbours import FILES_MAX, Neighbours
+from p2pmed.sync.attachments.neighbours import Neighbours
 from p2pmed.sync.attachments.placement import AttachmentPolicy, rank, takers
 from p2pmed.sync.attachments.shares import Shares, Wish
 from p2pmed.wire.chunks import stored_bytes
@@ -33,31 +35,50 @@ class Copies:
         self,
         *,
         me: bytes,
-        held: Mapping[bytes, int],
-        wanted: dict[bytes, Wish],
+        held: ByName[int],
+        wanted: Iterable[tuple[bytes, Wish]],
         disk: Disk,
+        scratch: Disk,
         wall_ms: Callable[[], int],
         policy: AttachmentPolicy,
     ) -> None:
-        self._me, self._held = me, held
-        self.wanted = wanted
-        self.shares = Shares(wanted)
-        self.neighbours = Neighbours(disk, wall_ms, policy.patience_h * HOUR_MS, self.shares)
+        self._me, self._held, self._scratch = me, held, scratch
+        self.wanted = ByName(scratch, b"w", Wish.packed, Wish.unpacked)
+        self.shares = Shares(self.wanted)
+        for file, wish in wanted:
+            self.wanted[file] = wish
+            self.shares.want(file)
+        patience_ms = policy.patience_h * HOUR_MS
+        self.neighbours = Neighbours(
+            disk, wall_ms, patience_ms, self.shares, scratch=scratch, wanted=self.wanted
+        )
+        self._by_author: dict[bytes, ByName[None]] = {}
+        """The files here that are wanted."""
         self.leaves_out: frozenset[bytes] = frozenset()
         """Authors whose logs this node does not follow."""
         self.told_of: Callable[[bytes], Collection[bytes] | None] = lambda peer: None
         """The only authors that a peer is told of, or ``None``; may be set."""
         self._moved = False
         for file in held:
-            self.shares.came(me, file)
+            self.came(me, file)
+
+    def came(self, node: bytes, file: bytes, count: int = 1) -> None:
+        """``node`` holds ``file``; with -1, no more."""
+        self.shares.came(node, file, count)
+        if node != self._me or not (author := self.author_of(file)):
+            return
+        if author not in self._by_author:
+            self._by_author[author] = names_in(self._scratch, b"a" + author)
+        if count > 0:
+            self._by_author[author][file] = None
+        else:
+            self._by_author[author].pop(file, None)
 
     # --- what is wanted -----------------------------------------------------------------------
 
     def want(self, event: Wanted) -> None:
         """Somebody wants a file; of two words the one that asks for more copies counts."""
         file, before = event.file, self.wanted.get(event.file)
-        if before is None and len(self.wanted) >= FILES_MAX:
-            return
         wish = Wish(event.size, event.copies, event.author)
         if before is not None:
             author = before.author or event.author
@@ -66,26 +87,18 @@ class Copies:
         self.wanted[file] = wish
         self.shares.want(file)
         for node in self._having(file):
-            self.shares.came(node, file)
+            self.came(node, file)
 
     def unwant(self, file: bytes) -> None:
         """Nobody does any more."""
         if file in self.wanted:
             for node in self._having(file):
-                self.shares.came(node, file, -1)
+                self.came(node, file, -1)
             self.shares.want(file, -1)
             del self.wanted[file]
 
     def _having(self, file: bytes) -> list[bytes]:
         return [*self.neighbours.having(file), *([self._me] if file in self._held else ())]
-
-    def surplus(self, author: bytes) -> bytes | None:
-        """A file that is not here, of the member with most files, if ``author`` has fewer."""
-        fullest, count = self.shares.fullest()
-        if count <= self.shares.files(author) + 1:
-            return None
-        wishes = self.wanted.items()
-        return next((f for f, w in wishes if w.author == fullest and f not in self._held), None)
 
     def leave_out(self, node: bytes, authors: frozenset[bytes]) -> None:
         """``node``, a peer or this one, does not follow the logs of ``authors``."""
@@ -164,6 +177,16 @@ class Copies:
         """Those of ``files`` that ``peer`` is told of."""
         only = self.told_of(peer)
         return files if only is None else (f for f in files if self.author_of(f) in only)
+
+    def shown_to(self, peer: bytes) -> list[ByName[None]] | list[ByName[int]]:
+        """The files here that ``peer`` is told of, in tables that share none."""
+        if (only := self.told_of(peer)) is None:
+            return [self._held]
+        return [self._by_author[author] for author in only if author in self._by_author]
+
+    def listed_to(self, peer: bytes, after: bytes) -> Iterator[bytes]:
+        """The names of those that come after ``after``, ascending."""
+        return iter(heapq.merge(*(each.after(after) for each in self.shown_to(peer))))
 
     def author_of(self, file: bytes) -> bytes:
         """The device that added a file; empty if that is not known."""

@@ -21,13 +21,15 @@ two want to drop the same file    see ``releasing.py``
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import islice
 from typing import Any, Final
 
 from p2pmed.engine import DeadlineReached, Entropy, Instant, earliest
 from p2pmed.errors import LocalProtocolError
 from p2pmed.sync.attachments import events
+from p2pmed.sync.attachments.by_name import ByName, sizes_in
 from p2pmed.sync.attachments.copies import Copies
 from p2pmed.sync.attachments.events import (
     Answer,
@@ -49,7 +51,6 @@ from p2pmed.sync.attachments.messages import (
     ShelfHead,
     ShelfPage,
 )
-from p2pmed.sync.attachments.neighbours import FILES_MAX
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.attachments.releasing import Releasing
 from p2pmed.sync.attachments.shares import SPARE, Wish
@@ -60,6 +61,8 @@ from p2pmed.world import Disk
 LOOK_MS: Final = 50
 LOOK_FILES: Final = 256
 """Files looked at in one go: some milliseconds."""
+LOOK_MAX: Final = 4_096
+"""Files that wait to be looked at; for more, all are gone through."""
 TELL_MS: Final = 250
 REPEAT_MS, RELOOK_MS = 60_000, 600_000
 """How often a head is told again, and all files are looked at: somebody may be away for good."""
@@ -72,6 +75,7 @@ class AttachmentEngine:
     """See the module's docstring.
 
     ``held`` are the whole files on the disk when it starts, ``wanted`` those that were wanted.
+    Their tables are rows of ``scratch``: there is no limit to their number.
     """
 
     def __init__(
@@ -82,38 +86,50 @@ class AttachmentEngine:
         wall_ms: Callable[[], int],
         entropy: Entropy,
         policy: AttachmentPolicy,
-        held: dict[bytes, int],
-        wanted: dict[bytes, Wish],
+        scratch: Disk,
+        held: Iterable[tuple[bytes, int]],
+        wanted: Iterable[tuple[bytes, Wish]],
         disk_room: int,
     ) -> None:
         self.me = me
         self.policy = policy
-        self.held = held
-        self.wanted = wanted
+        self.held = sizes_in(scratch, b"s")
+        self.held.update(held)
         self.rotten = 0
         """Files found rotten since the start."""
-        self.used = sum(map(stored_bytes, held.values()))
+        self.used = sum(stored_bytes(size) for _, size in self.held.pairs())
         """Bytes that whole files take here."""
         self._disk_room = disk_room
         self._jobs = Jobs()
         self.copies = Copies(
-            me=me, held=held, wanted=wanted, disk=disk, wall_ms=wall_ms, policy=policy
+            me=me,
+            held=self.held,
+            wanted=wanted,
+            disk=disk,
+            scratch=scratch,
+            wall_ms=wall_ms,
+            policy=policy,
         )
-        self.neighbours = self.copies.neighbours
+        self.neighbours, self.wanted = self.copies.neighbours, self.copies.wanted
         self.fetching = Fetching(self.neighbours, self._jobs, self._hold)
         self.releasing = Releasing(
-            me=me, held=held, jobs=self._jobs, entropy=entropy, let_go=self._let_go
+            me=me, held=self.held, jobs=self._jobs, entropy=entropy, let_go=self._let_go
         )
         self._look: dict[bytes, None] = {}
         """Files to be looked at: does one need a copy here?"""
-        self._passed: dict[bytes, None] = {}
-        """Files that may be taken once others have moved to the store."""
+        self._swept = b""
+        self._sweeps = 0
+        """How often the end of all files is still to be reached, from the name ``_swept`` on."""
+        self._has_passed = False
+        """Whether files may be taken once others have moved to the store."""
+        self._measures = 0
+        """1 while the disk's room is being asked for, 2 if that is due again."""
         self._look_at: Instant | None = None
         self._news: tuple[dict[bytes, None], dict[bytes, None]] = {}, {}
         """Held and gone since the last head."""
         self._tell_at: Instant | None = None
         self._repeat_at = Instant(0)
-        self._giving = Giving(held, self._jobs, self._rotted)
+        self._giving = Giving(self.held, self._jobs, self._rotted)
         self._for_room: dict[int, tuple[int, Instant]] = {}
         """Requests that wait for room: how much, and until when."""
         self._sought = b""
@@ -165,8 +181,8 @@ class AttachmentEngine:
                 self._on_deadline(step)
             case events.PeerUp(peer):
                 self.neighbours.up(step, peer)
-                step.say(peer, self._head(self.held, (), ()))
-                self._look_again(step, self.wanted)
+                step.say(peer, self._head([self.held], (), ()))
+                self._look_again(step, None)
             case events.PeerDown(peer):
                 self.neighbours.down(step, peer)
                 self.fetching.peer_gone(step, peer)
@@ -199,7 +215,7 @@ class AttachmentEngine:
             self._repeat_at = Instant(now + REPEAT_MS)
             self._tell(step, everybody=True)
             if self.copies.moved() or now // RELOOK_MS != (now - REPEAT_MS) // RELOOK_MS:
-                self._look_again(step, self.wanted)
+                self._look_again(step, None)
         if self._look_at is not None and self._look_at <= now:
             self._look_some(step)
         self._giving.on_deadline(step)
@@ -221,7 +237,7 @@ class AttachmentEngine:
         if file not in self.held:
             self.held[file] = size
             self.used += stored_bytes(size)
-            self.copies.shares.came(self.me, file)
+            self.copies.came(self.me, file)
             self._changed(step, file, held=True)
         self._measure(step)
 
@@ -235,11 +251,19 @@ class AttachmentEngine:
         size = self.held.pop(file, None)
         if size is not None:
             self.used -= stored_bytes(size)
-            self.copies.shares.came(self.me, file, -1)
+            self.copies.came(self.me, file, -1)
             self._changed(step, file, held=False)
 
     def _measure(self, step: Step) -> None:
-        self._jobs.ask(step, lambda files: files.room(), self._measured)
+        if not self._measures:
+            self._jobs.ask(step, lambda files: files.room(), self._measured_once)
+        self._measures = min(2, self._measures + 1)
+
+    def _measured_once(self, step: Step, result: Any) -> None:
+        is_stale, self._measures = self._measures > 1, 0
+        self._measured(step, result)
+        if is_stale:
+            self._measure(step)
 
     def _measured(self, step: Step, result: Any) -> None:
         self._disk_room = result if isinstance(result, int) else 0
@@ -252,27 +276,28 @@ class AttachmentEngine:
 
     def _freed(self, step: Step, result: Any) -> None:
         self._measured(step, result)
-        passed, self._passed = self._passed, {}
-        self._look_again(step, passed)
+        has_passed, self._has_passed = self._has_passed, False
+        self._look_again(step, None if has_passed else ())
 
     # --- telling ------------------------------------------------------------------------------
 
     def _changed(self, step: Step, file: bytes, *, held: bool) -> None:
         now_held, now_gone = self._news
-        (now_held if held else now_gone)[file] = None
+        if len(news := now_held if held else now_gone) < LOOK_MAX:  # far more than a head tells
+            news[file] = None
         (now_gone if held else now_held).pop(file, None)
         self._tell_at = self._tell_at or Instant(step.now + TELL_MS)
         self._look_again(step, (file,))
         step.effects.append(Grown(file))
 
     def _head(
-        self, files: Collection[bytes], held: Iterable[bytes], gone: Iterable[bytes]
+        self, tables: Sequence[ByName[Any]], held: Iterable[bytes], gone: Iterable[bytes]
     ) -> ShelfHead:
         joined = 0
-        for file in files:
-            joined ^= int.from_bytes(file, "big")
+        for table in tables:
+            joined ^= table.sum
         return ShelfHead(
-            count=len(files),
+            count=sum(map(len, tables)),
             sum=joined.to_bytes(32, "big"),
             room=self.room,
             pressed=self.pressed,
@@ -286,30 +311,26 @@ class AttachmentEngine:
         self._news, self._tell_at = ({}, {}), None
         if max(len(held), len(gone)) > CHANGES_MAX:
             held = gone = ()  # the sum does not fit then, and they ask
-        head, copies = self._head(self.held, held, gone), self.copies
-        by_author: dict[bytes, list[bytes]] = {}
+        head, copies = self._head([self.held], held, gone), self.copies
         for peer in self.neighbours.linked():
-            if (authors := copies.told_of(peer)) is None:
+            if copies.told_of(peer) is None:
                 step.say(peer, head)
                 continue
             came, went = ([*copies.for_peer(peer, files)] for files in (held, gone))
             if came or went or everybody:
-                for file in () if by_author else self.held:
-                    by_author.setdefault(copies.author_of(file), []).append(file)
-                files = [file for author in authors for file in by_author.get(author, ())]
-                step.say(peer, self._head(files, came, went))
+                step.say(peer, self._head(copies.shown_to(peer), came, went))
 
     def _hear(self, step: Step, peer: bytes, message: AttachmentMessage) -> None:
         match message:
             case ShelfHead():
                 if set(message.held).isdisjoint(message.gone):
                     about = self.neighbours.on_head(step, peer, message)
-                    self._look_again(step, self.wanted if about is None else about)
+                    self._look_again(step, about)
                     self.fetching.pump(step)
                 else:
                     step.effects.append(Blame(peer, "an attachment both held and gone"))
             case AskShelf(after):
-                step.say(peer, self._giving.page(self.copies.for_peer(peer, self.held), after))
+                step.say(peer, self._giving.page(self.copies.listed_to(peer, after)))
             case ShelfPage():
                 self._look_again(step, self.neighbours.on_page(step, peer, message))
                 self.fetching.pump(step)
@@ -324,24 +345,34 @@ class AttachmentEngine:
 
     # --- copies -------------------------------------------------------------------------------
 
-    def _look_again(self, step: Step, files: Iterable[bytes]) -> None:
-        self._look.update((file, None) for file in files if file in self.wanted)
-        if self._look or self._sheds:
+    def _look_again(self, step: Step, files: Iterable[bytes] | None) -> None:
+        """At ``files``; ``None``: at all."""
+        if files is not None and len(self._look) < LOOK_MAX:
+            self._look.update((file, None) for file in files if file in self.wanted)
+        elif self.wanted:
+            self._sweeps = 2 if self._swept else 1
+        if self._look or self._sweeps or self._sheds:
             self._look_at = earliest(self._look_at, Instant(step.now + LOOK_MS))
 
     def _look_some(self, step: Step) -> None:
         """Look at some files; the others wait for the next time."""
+        if self._sweeps and len(self._look) < LOOK_FILES:
+            files = list(islice(self.wanted.after(self._swept), LOOK_FILES))
+            self._look.update((file, None) for file in files if file not in self.held)
+            self._swept = files[-1] if len(files) == LOOK_FILES else b""
+            self._sweeps -= not self._swept
         for file in list(self._look)[:LOOK_FILES]:
             del self._look[file]
             self._consider(step, file)
         seeks = self._sheds and self._seek_release(step)
-        self._look_at = Instant(step.now + LOOK_MS) if self._look or seeks else None
+        goes_on = self._look or self._sweeps or seeks
+        self._look_at = Instant(step.now + LOOK_MS) if goes_on else None
 
     def _consider(self, step: Step, file: bytes) -> None:
         """Take a copy of ``file`` if this is the node that should."""
         if self._for_room or file in self.fetching or not self.copies.may_take(file, self.room):
-            if self.policy.cached and file not in self.held and len(self._passed) < FILES_MAX:
-                self._passed[file] = None
+            if self.policy.cached and file not in self.held and self.neighbours.sources(file):
+                self._has_passed = True
             return
         if len(self.fetching) >= FETCHES_MAX // 2:  # the other half is for people
             self._look[file] = None
@@ -356,8 +387,7 @@ class AttachmentEngine:
 
     def _seek_release(self, step: Step) -> bool:
         """Find held files that this node can do without; whether more are to be looked at."""
-        after = [file for file in self.held if file > self._sought] if self._sought else None
-        files = sorted(after if after is not None else self.held)[:LOOK_FILES]
+        files = list(islice(self.held.after(self._sought), LOOK_FILES))
         for file in files:
             self._sought = file
             if not self.releasing.may_try(file, step.now):

@@ -6,19 +6,23 @@ what came of them comes back as ``Done``. Work about different chunks may be don
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, Protocol, TypeAlias
 
 from p2pmed.engine import DeadlineReached
 from p2pmed.sync.attachments.messages import AttachmentMessage
 from p2pmed.values import Discreet, Value
+from p2pmed.world import Disk
 
 
 class Files(Protocol):
     """Files by name, whole or in parts (``storage/shelf.py``, ``testing/files.py``)."""
 
-    def held(self) -> dict[bytes, int]:
+    def each_held(self) -> Iterator[tuple[bytes, int]]:
         """Every whole file, and how long its ciphertext is."""
+
+    def scratch(self) -> Disk:
+        """Empty rows for tables that are made again at each start."""
 
     def room(self) -> int:
         """Bytes that the disk has left for attachments."""

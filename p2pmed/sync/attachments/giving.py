@@ -6,11 +6,13 @@ checks it anyhow, and the scrub finds here what has rotted, a few chunks at a ti
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import partial
+from itertools import islice
 from typing import Any, Final
 
 from p2pmed.engine import Instant
+from p2pmed.sync.attachments.by_name import ByName
 from p2pmed.sync.attachments.messages import PAGE_FILES_MAX, AskBytes, FileBytes, ShelfPage
 from p2pmed.sync.attachments.step import Jobs, Step
 from p2pmed.wire.chunks import chunk_count
@@ -26,7 +28,7 @@ class Giving:
     """``held`` are the whole files by name; ``rotted(step, file, size)`` is told of a bad one."""
 
     def __init__(
-        self, held: Mapping[bytes, int], jobs: Jobs, rotted: Callable[[Step, bytes, int], None]
+        self, held: ByName[int], jobs: Jobs, rotted: Callable[[Step, bytes, int], None]
     ) -> None:
         self._held, self._jobs, self._rotted = held, jobs, rotted
         self._serving: dict[bytes, int] = {}
@@ -40,9 +42,9 @@ class Giving:
         """When to check some more; at once after a start."""
         return (self._scrub_at or Instant(0)) if self._held else None
 
-    def page(self, files: Iterable[bytes], after: bytes) -> ShelfPage:
-        """The names of ``files`` after ``after``."""
-        names = sorted(file for file in files if file > after)
+    def page(self, files: Iterable[bytes]) -> ShelfPage:
+        """The first names of ``files``, which ascend."""
+        names = list(islice(files, PAGE_FILES_MAX + 1))
         return ShelfPage(files=tuple(names[:PAGE_FILES_MAX]), more=len(names) > PAGE_FILES_MAX)
 
     def on_ask(self, step: Step, peer: bytes, ask: AskBytes) -> None:
@@ -72,8 +74,7 @@ class Giving:
         self._scrub_at = Instant(step.now + SCRUB_MS)
         file, at = self._scrubbed
         if file not in self._held or at >= chunk_count(self._held[file]):
-            later = [name for name in self._held if name > file]
-            file, at = min(later or self._held, default=b""), 0
+            file, at = next(self._held.after(file), b"") or next(iter(self._held), b""), 0
         if file:
             self._scrubbed = file, at + SCRUB_CHUNKS
             size = self._held[file]

@@ -10,23 +10,27 @@ A claim is believed for placement, never for deleting a copy (``releasing.py``).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Sized
+from itertools import islice
 from typing import Final
 
 from p2pmed.engine import Instant
+from p2pmed.sync.attachments.by_name import ByName, names_in
 from p2pmed.sync.attachments.events import Blame, Staged
 from p2pmed.sync.attachments.messages import AskShelf, ShelfHead, ShelfPage
 from p2pmed.sync.attachments.shares import Shares
 from p2pmed.sync.attachments.step import Step
-from p2pmed.values import Mutable, field
-from p2pmed.world import Disk, Space
+from p2pmed.values import Mutable
+from p2pmed.world import Disk, Space, rows_under
 
 HELD: Final = b"files.held"
 """Before a device's key and a file's name: it says that it holds it."""
 SEEN: Final = b"files.seen"
 """Before a device's key: when it was last connected, by this node's wall clock."""
-FILES_MAX: Final = 65_536
-"""Files that a node knows: twenty a day for nine years."""
+_HOLDER: Final = b"h"
+"""In the scratch rows, before a file's name and a device's key: ``HELD`` the other way round."""
+UNKNOWN_MAX: Final = 65_536
+"""A peer is believed to hold so many files more than this node knows of."""
 REMEMBERED_MAX: Final = 256
 """Nodes whose shelves are remembered; the longest away is forgotten first."""
 ASK_AGAIN_MS: Final = 5_000
@@ -34,24 +38,23 @@ ASK_AGAIN_MS_MAX: Final = 600_000
 """Between two lists from a peer whose sums never fit."""
 GRACE_MS: Final = 600_000
 """After a start everybody may come back before anybody is missed."""
-READ_ROWS: Final = 4_096
+COMPARED_MAX: Final = 2_048
+"""Remembered names that one page is compared with."""
 NEVER_ASKED: Final = Instant(0)
 
 
 class Neighbour(Mutable):
     """One other node."""
 
-    files: dict[bytes, None] = field(default_factory=dict)
-    sum: int = 0
-    """Exclusive or of the names in ``files``."""
+    files: ByName[None]
     linked: bool = False
     seen_ms: int = 0
     room: int = 0
     pressed: bool = False
     leaves_out: frozenset[bytes] = frozenset()
     """Authors whose logs it does not follow, as it last said: their files are not for it."""
-    fresh: dict[bytes, None] | None = None
-    """A list that is being told, page by page."""
+    listed: bytes | None = None
+    """Up to which name its list was told, while pages are awaited."""
     ask_at: Instant = NEVER_ASKED
     """No list is asked for before."""
     wait_ms: int = ASK_AGAIN_MS
@@ -61,19 +64,26 @@ class Neighbours:
     """All other nodes that ever told what they hold."""
 
     def __init__(
-        self, disk: Disk, wall_ms: Callable[[], int], patience_ms: int, shares: Shares
+        self,
+        disk: Disk,
+        wall_ms: Callable[[], int],
+        patience_ms: int,
+        shares: Shares,
+        *,
+        scratch: Disk,
+        wanted: Sized,
     ) -> None:
         self._disk, self._wall_ms, self._patience_ms = disk, wall_ms, patience_ms
-        self._shares = shares
+        self._shares, self._scratch, self._wanted = shares, scratch, wanted
         self._nodes: dict[bytes, Neighbour] = {}
         self.started: Instant | None = None
         """When this node's engine took its first step."""
         for key, raw in disk.scan(Space.LOCAL, SEEN, SEEN + b"\xff" * 33, limit=REMEMBERED_MAX):
-            self._nodes[key[len(SEEN) :]] = Neighbour(seen_ms=int.from_bytes(raw, "big"))
-        for node, neighbour in self._nodes.items():
-            for file in self._read(node):
-                neighbour.files[file] = None
-                neighbour.sum ^= int.from_bytes(file, "big")
+            node = key[len(SEEN) :]
+            files = names_in(disk, HELD + node)
+            self._nodes[node] = Neighbour(files, seen_ms=int.from_bytes(raw, "big"))
+            for file in files.found():
+                scratch.stage(Space.LOCAL, _HOLDER + file + node, b"")
                 shares.came(node, file)
 
     def __getitem__(self, peer: bytes) -> Neighbour:
@@ -82,25 +92,22 @@ class Neighbours:
     def __len__(self) -> int:
         return len(self._nodes)
 
-    def _read(self, node: bytes) -> Iterator[bytes]:
-        prefix = HELD + node
-        start, end = prefix, prefix + b"\xff" * 33
-        while rows := self._disk.scan(Space.LOCAL, start, end, limit=READ_ROWS):
-            yield from (key[len(prefix) :] for key, _ in rows)
-            start = rows[-1][0] + b"\x00"
-
     # --- who is there -----------------------------------------------------------------------
 
     def up(self, step: Step, peer: bytes) -> None:
         """A channel to ``peer`` opened."""
         while peer not in self._nodes and len(self._nodes) >= REMEMBERED_MAX:
             away = [node for node, each in self._nodes.items() if not each.linked]
-            self._forget(step, min(away, key=lambda node: self._nodes[node].seen_ms))
-        neighbour = self._nodes.setdefault(peer, Neighbour())
-        neighbour.linked, neighbour.fresh = True, None
+            self._forget(step, min(away, key=self._worth))
+        neighbour = self._nodes.setdefault(peer, Neighbour(names_in(self._disk, HELD + peer)))
+        neighbour.linked, neighbour.listed = True, None
         neighbour.leaves_out = frozenset()  # it says so again, if it still does
         neighbour.ask_at, neighbour.wait_ms = step.now, ASK_AGAIN_MS
         self._see(step, peer)
+
+    def _worth(self, node: bytes) -> tuple[bool, int]:
+        """A long list is forgotten last: it would not fit one commit."""
+        return len(self._nodes[node].files) > UNKNOWN_MAX, self._nodes[node].seen_ms
 
     def down(self, step: Step, peer: bytes) -> None:
         """It is gone."""
@@ -132,19 +139,15 @@ class Neighbours:
 
     def holders(self, file: bytes, now: Instant) -> list[bytes]:
         """Who holds ``file`` and counts."""
-        return [
-            node
-            for node, each in self._nodes.items()
-            if file in each.files and self.counts(node, now)
-        ]
+        return [node for node in self.having(file) if self.counts(node, now)]
 
     def having(self, file: bytes) -> list[bytes]:
         """Who holds ``file``, however long away."""
-        return [node for node, each in self._nodes.items() if file in each.files]
+        return [node for node, _ in rows_under(self._scratch, Space.LOCAL, _HOLDER + file)]
 
     def sources(self, file: bytes) -> list[bytes]:
         """Who holds ``file`` and can be asked for it."""
-        return [node for node, each in self._nodes.items() if each.linked and file in each.files]
+        return [node for node in self.having(file) if self._nodes[node].linked]
 
     # --- what they say ----------------------------------------------------------------------
 
@@ -154,56 +157,57 @@ class Neighbours:
         eased = (neighbour.pressed, neighbour.room > 0) != (head.pressed, head.room > 0)
         neighbour.room, neighbour.pressed = head.room, head.pressed
         self._change(step, peer, head.held, head.gone)
-        if neighbour.fresh is not None:
-            if len(neighbour.fresh) < FILES_MAX:
-                neighbour.fresh.update(dict.fromkeys(head.held))
-            for file in head.gone:
-                neighbour.fresh.pop(file, None)
         told = (head.count, int.from_bytes(head.sum, "big"))
-        if told == (len(neighbour.files), neighbour.sum):
+        if told == (len(neighbour.files), neighbour.files.sum):
             neighbour.wait_ms = ASK_AGAIN_MS
         elif step.now >= neighbour.ask_at:  # also if a page was lost on its way
-            neighbour.fresh = {}
+            neighbour.listed = b""
             neighbour.ask_at = Instant(step.now + neighbour.wait_ms)
             neighbour.wait_ms = min(2 * neighbour.wait_ms, ASK_AGAIN_MS_MAX)
             step.say(peer, AskShelf(after=b""))
         return None if eased else [*head.held, *head.gone]
 
     def on_page(self, step: Step, peer: bytes, page: ShelfPage) -> list[bytes]:
-        """The files about which something changed, once the list is whole."""
+        """The files about which something changed, among the names that the page spans."""
         neighbour = self._nodes[peer]
-        if neighbour.fresh is None:
+        after, files = neighbour.listed, page.files
+        if after is None:
             return []
-        if list(page.files) != sorted(set(page.files)) or (page.more and not page.files):
+        if list(files) != sorted(set(files)) or (page.more and not files):
             step.effects.append(Blame(peer, "a list of attachments out of order"))
             return []
-        neighbour.fresh.update(dict.fromkeys(page.files))
-        if page.more and len(neighbour.fresh) < FILES_MAX:
-            neighbour.ask_at = Instant(step.now + neighbour.wait_ms)
-            step.say(peer, AskShelf(after=page.files[-1]))
-            return []
-        fresh, neighbour.fresh = neighbour.fresh, None
-        held = tuple(file for file in fresh if file not in neighbour.files)
-        gone = tuple(file for file in neighbour.files if file not in fresh)
+        if files and files[0] <= after:
+            return []  # the answer to an earlier question
+        known = list(islice(neighbour.files.after(after), COMPARED_MAX))
+        ends = [*(files[-1:] if page.more else ()), *known[COMPARED_MAX - 1 :]]
+        end, told, remembered = min(ends, default=None), frozenset(files), frozenset(known)
+        held = [f for f in files if f not in remembered and (end is None or f <= end)]
+        gone = [f for f in known if f not in told and (end is None or f <= end)]
         self._change(step, peer, held, gone)
+        neighbour.listed = None if self._is_full(neighbour) and held else end
+        if neighbour.listed is not None:
+            neighbour.ask_at = Instant(step.now + neighbour.wait_ms)
+            step.say(peer, AskShelf(after=neighbour.listed))
         return [*held, *gone]
+
+    def _is_full(self, neighbour: Neighbour) -> bool:
+        return len(neighbour.files) >= len(self._wanted) + UNKNOWN_MAX
 
     def _change(
         self, step: Step, node: bytes, held: Iterable[bytes], gone: Iterable[bytes]
     ) -> None:
         neighbour = self._nodes[node]
-        before = neighbour.sum, len(neighbour.files)
+        files = neighbour.files
+        before = files.sum, len(files)
         for file in held:
-            if file not in neighbour.files and len(neighbour.files) < FILES_MAX:
-                neighbour.files[file] = None
-                neighbour.sum ^= int.from_bytes(file, "big")
+            if file not in files and not self._is_full(neighbour):
+                files[file] = None
                 self._shares.came(node, file)
-                self._disk.stage(Space.LOCAL, HELD + node + file, b"")
+                self._scratch.stage(Space.LOCAL, _HOLDER + file + node, b"")
         for file in gone:
-            if file in neighbour.files:
-                del neighbour.files[file]
-                neighbour.sum ^= int.from_bytes(file, "big")
+            if file in files:
+                del files[file]
                 self._shares.came(node, file, -1)
-                self._disk.stage(Space.LOCAL, HELD + node + file, None)
-        if before != (neighbour.sum, len(neighbour.files)):
+                self._scratch.stage(Space.LOCAL, _HOLDER + file + node, None)
+        if before != (files.sum, len(files)):
             step.effects.append(Staged())

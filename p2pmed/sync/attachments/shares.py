@@ -30,6 +30,15 @@ class Wish(Value):
     author: bytes = b""
     """The device that added it; empty in a home that did not note it."""
 
+    def packed(self) -> bytes:
+        """As a row."""
+        return self.size.to_bytes(8, "big") + bytes([self.copies]) + self.author
+
+    @classmethod
+    def unpacked(cls, raw: bytes) -> Wish:
+        """From a row."""
+        return cls(int.from_bytes(raw[:8], "big"), raw[8], raw[9:])
+
 
 class _Used(Mutable):
     """Bytes on one node."""
@@ -49,8 +58,6 @@ class Shares:
         self._files: dict[bytes, int] = {}
         """By member: files that somebody wants."""
         self._used: dict[bytes, _Used] = {}
-        for file in wanted:
-            self.want(file)
 
     # --- what changes -----------------------------------------------------------------------
 
@@ -91,14 +98,6 @@ class Shares:
     def _exceeds(self, used: _Used, author: bytes, size: int, room: int) -> bool:
         members = len(self._files)
         return members > 1 and (used.by.get(author, 0) + size) * members > used.all + room
-
-    def fullest(self) -> tuple[bytes, int]:
-        """The member with most files, and how many; only if there are any."""
-        return max(self._files.items(), key=lambda each: (each[1], each[0]))
-
-    def files(self, author: bytes) -> int:
-        """Files of ``author`` that somebody wants."""
-        return self._files.get(author, 0)
 
 
 def _add(table: dict[bytes, int], key: bytes, count: int) -> None:

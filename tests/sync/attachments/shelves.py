@@ -70,8 +70,9 @@ class Shelves:
             wall_ms=lambda: self.agenda.now,
             entropy=self.entropy,
             policy=node.policy,
-            held=node.files.held(),
-            wanted={},
+            scratch=node.files.scratch(),
+            held=node.files.each_held(),
+            wanted=(),
             disk_room=node.files.room(),
         )
         for file, copies in self.wanted.items():

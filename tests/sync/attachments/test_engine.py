@@ -6,9 +6,12 @@ from random import Random
 
 import pytest
 
+from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import Received
 from p2pmed.sync.attachments.messages import AskKeep, Keep
 from p2pmed.sync.attachments.placement import rank
+from p2pmed.sync.attachments.shares import Wish
+from p2pmed.testing.tables import tables
 from p2pmed.wire.fragments import NUMBER_BYTES
 
 from .shelves import Shelves
@@ -225,3 +228,48 @@ def test_one_copy_of_another_file_stays_where_it_is() -> None:
     world.run(10_000)
     assert len(world.nodes[0].files.whole) == 10
     assert not any(node.files.whole for node in world.nodes[1:])
+
+
+def test_a_long_list_is_mended_page_by_page(monkeypatch: pytest.MonkeyPatch) -> None:
+    """More files than a peer is believed unknown ones get copies; losses while apart are seen."""
+    for name in ("giving.PAGE_FILES_MAX", "neighbours.COMPARED_MAX", "engine.LOOK_FILES"):
+        monkeypatch.setattr(f"p2pmed.sync.attachments.{name}", 7)
+    for name in ("neighbours.UNKNOWN_MAX", "engine.LOOK_MAX"):
+        monkeypatch.setattr(f"p2pmed.sync.attachments.{name}", 10)
+    world = Shelves(9, 2)
+    one, other = world.nodes
+    world.part(one, other, apart=True)
+    files = sorted(world.put(one, 100, copies=2) for _ in range(60))
+    world.part(one, other, apart=False)
+    world.run(30_000)
+    assert sorted(other.files.whole) == files
+    world.stop(one)
+    world.wanted.clear()
+    for file in files[5:45]:
+        del one.files.whole[file]
+    world.start(one)
+    world.run(30_000)
+    assert other.engine is not None
+    assert list(other.engine.neighbours[one.key].files) == files[:5] + files[45:]
+
+
+def test_no_file_is_forgotten_however_many_there_are() -> None:
+    """Beyond 65,536 files a further one is known and held too, and no table in memory has them."""
+    world = Shelves(10, 1)
+    [node] = world.nodes
+    names = [world.dice.randbytes(32) for _ in range(65_536)]
+    node.engine = engine = AttachmentEngine(
+        me=node.key,
+        disk=node.disk,
+        wall_ms=lambda: 0,
+        entropy=world.entropy,
+        policy=node.policy,
+        scratch=node.files.scratch(),
+        held=((name, 4_096) for name in names[:2_000]),
+        wanted=((name, Wish(4_096, 1, node.key)) for name in names),
+        disk_room=0,
+    )
+    file = world.put(node, 4_096)
+    assert file in engine.wanted
+    assert (len(engine.wanted), len(engine.held)) == (65_537, 2_001)
+    assert max(size for _, size in tables(engine)) < 100

@@ -54,6 +54,7 @@ class AttachmentRow(Discreet, kw_only=True):
     bytes: int
     here: bool
     """Whether all of it is on this disk."""
+    deleted: bool = False
 
 
 class AllAttachments(Discreet):

@@ -34,8 +34,13 @@ class AttachmentImport:
         self._lacking: set[int] = set()
         self.new = 0
         """Attachments that are here whole now."""
-        self.no_room = 0
+        self.unfit: dict[bytes, None] = {}
         """Those that this node had no room for."""
+
+    @property
+    def no_room(self) -> int:
+        """How many those are."""
+        return len(self.unfit)
 
     async def take(self, frame: FileFrame) -> None:
         """One piece. Raises ``StorageError`` if the disk fails."""
@@ -55,11 +60,15 @@ class AttachmentImport:
         wish, size = self._engine.wanted.get(frame.file), frame.size
         if wish is None or wish.size != size or frame.file in self._engine.held:
             return False
+        if self.unfit and self._engine.room < stored_bytes(size):
+            self.unfit[frame.file] = None  # others had their time to take files over
+            return False
         try:
             await self._node.ask_files(lambda request: MakeRoom(request, stored_bytes(size)))
         except LocalProtocolError:
-            self.no_room += 1
+            self.unfit[frame.file] = None
             return False
+        self.unfit.pop(frame.file, None)
         return True
 
     async def _take_tail(self, frame: FileFrame) -> None:

@@ -11,9 +11,10 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterable, AsyncIterator, Callable
+from collections.abc import AsyncIterable, AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from datetime import datetime
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
@@ -88,6 +89,8 @@ ROOM_STEP_BYTES: Final = 64 * 1024 * 1024
 """Room asked for at a time where nobody knows how long a source is."""
 
 WRITE_BYTES: Final = 1024 * 1024
+COUNTED_MAX: Final = 65_536
+"""``status`` counts the copies of so many files; names are hashes, so it is a fair sample."""
 
 Progress = Callable[[int, int], None]
 """Takes what is done and the whole, in bytes; the whole is 0 where nobody knows it."""
@@ -402,9 +405,12 @@ class Attachments:
 
     def held(self) -> list[tuple[bytes, int]]:
         """The complete files on this disk that are still needed, with their sizes."""
-        return [
-            (file, size) for file, size in self._engine.held.items() if file in self._engine.wanted
-        ]
+        return list(self.each_held())
+
+    def each_held(self) -> Iterator[tuple[bytes, int]]:
+        """The same one by one, in the order of their names: a county has very many."""
+        engine = self._engine
+        return ((file, size) for file, size in engine.held.pairs() if file in engine.wanted)
 
     async def pieces(self, file: bytes, size: int) -> AsyncIterator[tuple[int, bytes]]:
         """Iterate over a stored file as offsets and bytes, its trailer first."""
@@ -440,7 +446,7 @@ class Attachments:
         """Show disk space, copies and transfers of attachments."""
         engine, now = self._engine, self._node.desk.clock.now()
         lacking = unreachable = 0
-        for file, wish in engine.wanted.items():
+        for file, wish in islice(engine.wanted.pairs(), COUNTED_MAX):
             holders = len(engine.neighbours.holders(file, now)) + (file in engine.held)
             lacking += 0 < holders < wish.copies
             unreachable += not holders
@@ -453,7 +459,7 @@ class Attachments:
             "held_by_nobody_known": unreachable,
             "on_their_way": len(engine.fetching),
             "rotten_since_start": engine.rotten,
-        }
+        } | ({"copies_counted_of": COUNTED_MAX} if len(engine.wanted) > COUNTED_MAX else {})
 
     @act(name="add", example="3f2a wound.jpg", words=field_lines, progress="report", within=by_hand)
     async def attach_file(
@@ -509,6 +515,7 @@ class Attachments:
             type=attached.type,
             bytes=attached.link.size,
             here=here == chunks,
+            deleted=self.is_dropped(attached.link),
         )
 
     @act(name="get", example="3f2a 77c0 wound.jpg", reads=True, progress="report")

@@ -21,5 +21,6 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
             each["title"],
         )
         + ("" if each["here"] else say("  (not on this disk)"))
+        + (say("  (deleted)") if each.get("deleted") else "")
         for each in answer["attachments"]
     ] or [say("no attachment that this device may read")]
