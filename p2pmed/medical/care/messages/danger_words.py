@@ -21,6 +21,8 @@ _ANYBODY: Final = (
     "snake*,poison*,overdose*,too many pills,too many tablets,suicid*,kill myself,want to die,"
     "wants to die,severe pain,water broke,waters broke,in labour,in labor,baby not moving,"
     "baby is not moving,throat swell*,tongue swell*,"
+    "low sugar,low blood sugar,sugar low,sugar is low,sugar very low,sugar is very low,hypoglyc*,"
+    "hipogluc*,低血糖,血糖低,血糖很低,血糖太低,هبوط السكر,"
     "救命,急救,救护车,胸痛,胸口痛,胸口疼,胸疼,胸闷,喘不,呼吸困难,不能呼吸,昏迷,晕倒,昏倒,叫不醒,"
     "抽搐,出血,流血,吐血,咳血,中风,嘴歪,说不出话,蛇咬,中毒,农药,自杀,想死,不想活,破水,要生了,"
     "طوارئ,إسعاف,ألم في الصدر,ألم في صدري,ألم الصدر,ضيق تنفس,ضيق في التنفس,لا أستطيع التنفس,"

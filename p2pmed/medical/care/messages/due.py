@@ -135,18 +135,26 @@ class Occasions:
                 if got.patient and got.outcome not in reached:
                     yield self._due(got.patient, Occasion.RECALL, lot)
         agenda = node.visits.agenda
-        for patient, rows in (await agenda.rows(today)).items():
-            if any(row.on is DayList.MISSED for row in rows):
+        listed = await agenda.rows(today)
+        here = {  # nobody in the waiting room is asked to come
+            name
+            for patient, rows in listed.items()
+            if any(row.on is DayList.WAITING and row.day >= today for row in rows)
+            for name in self.names(patient)
+        }
+        for patient, rows in listed.items():
+            if patient not in here and any(row.on is DayList.MISSED for row in rows):
                 facts = [e for some in agenda.facts(self.names(patient)).values() for e in some]
                 for row in rows_of(facts, today):
                     if row.on is DayList.MISSED and row.late <= LATE_DAYS:
                         yield self._due(patient, Occasion.MISSED, row.day, day_text(row.day))
         for late in (await node.monitoring.alarms()).late:
-            if late.late <= LATE_DAYS:
+            if late.late <= LATE_DAYS and late.patient not in here:
                 yield self._due(late.patient, Occasion.READING, late.due)
         if node.vaccines.schedule:
             for child in (await node.vaccines.due(late=True, limit=CHILDREN_MAX)).people:
-                yield self._due(child.patient, Occasion.VACCINE, today // LATE_DAYS)
+                if child.patient not in here:
+                    yield self._due(child.patient, Occasion.VACCINE, today // LATE_DAYS)
 
     def _of_visits(self) -> Iterator[Due]:
         node = self._node

@@ -21,10 +21,11 @@ from p2pmed.medical.care.messages.due import AHEAD_DAYS, Occasions
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import ERASED, HEEDED, IN, NUMBER
 from p2pmed.medical.care.messages.spool import Arrived, Spool
+from p2pmed.medical.care.messages.texts import Occasion
 from p2pmed.medical.care.messages.understanding import dialled, is_same_number, understand
 from p2pmed.medical.care.monitoring.service import Line
 from p2pmed.medical.care.visits.facts import KEPT, What
-from p2pmed.medical.care.visits.lists import DayList, rows_of
+from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.writing import Together
@@ -197,7 +198,7 @@ class Inbox:
             return
         if not message.text.strip():
             raise ConfigError("words: nothing is written", hint="call the sender, and drop it")
-        understood = said.is_whole and (not said.yes or self._was_asked(patient, at_ms))
+        understood = said.is_whole and (not said.yes or await self._confirms(patient, at_ms))
         if not understood:
             await self._must_be_listed(patient)
         written = Together(node, patient)
@@ -224,11 +225,19 @@ class Inbox:
         if len(asked) >= KEPT[What.ASKED] and any(is_open):
             raise ConfigError("answer this patient’s earlier questions first")
 
-    def _was_asked(self, patient: bytes, at_ms: int) -> bool:
-        sql = "SELECT 1 FROM text_told WHERE patient = ? AND occasion = 'visit' AND written > ?"
-        since = at_ms - (AHEAD_DAYS + 1) * DAY_MS
+    async def _confirms(self, patient: bytes, at_ms: int) -> bool:
+        """Whether a yes answers the reminder of a visit that is still planned for that day."""
+        sql = """SELECT written, name, patient FROM text_told
+            WHERE patient = ? AND occasion = 'visit' AND written > ?"""
+        node, since = self._node, at_ms - (AHEAD_DAYS + 1) * DAY_MS
         names = self._occasions.names(patient)
-        return any(self._node.views.query(TEXTED, sql, [each, since]) for each in names)
+        told = [row for each in names for row in node.views.query(TEXTED, sql, [each, since])]
+        if not told:
+            return False
+        _, name, owner = max(told)
+        plan = last_plan(await node.visits.agenda.of(owner))
+        key = self._occasions.key(owner, Occasion.VISIT.value, plan.day) if plan else b""
+        return bool(key.hex() == name)
 
     def sent_ms(self, message: Arrived) -> int:
         """By the network's clock, if that can be; else when it came."""

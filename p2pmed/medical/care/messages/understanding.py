@@ -107,6 +107,19 @@ _NEAR: Final = re.compile(
 """A number some words behind a name: "sugar very low 2.1"."""
 _PAIR: Final = re.compile(r"(?<![\d/.,:])([12]\d\d)(?=[^\d.:]{1,5}([4-9]\d|1\d\d)(?![\d/:]))")
 """Two numbers that may be a pressure, also where a modem has lost the words."""
+_TOP: Final = re.compile(r"(?:高压|收缩压|(?<![a-z])sys(?:tolic)?)\D{0,4}(\d{3})(?![\d/])")
+_IN_CM: Final = re.compile(
+    rf"(?<![a-z])(?:{_CALLED['upper']})\D{{0,8}}([12]\d)(?:[.,](\d))? ?(?:/|sur) ?(1\d|[4-9])"
+    r"(?:[.,](\d))?(?![\d/])"
+)
+"""A pressure in centimetres, as French and Spanish say it: 22/13. It may be a date too."""
+_HAN: Final = {**{each: n for n, each in enumerate("零一二三四五六七八九")}, "两": 2}
+_ONE: Final = f"[{''.join(_HAN)}]"
+_SPOKEN: Final = re.compile(
+    rf"(?={_ONE}?[十百]|{_ONE}[点度]{_ONE})(?:({_ONE})百(零)?)?(?:({_ONE})?(十))?({_ONE})?"
+    rf"(?:[点度]({_ONE}))?"
+)
+"""A number in Chinese numerals. One numeral alone is mostly part of a word: 一直."""
 
 
 class Understood(Discreet, kw_only=True):
@@ -126,8 +139,11 @@ class Understood(Discreet, kw_only=True):
     """Whether a message with readings says what they do not keep, such as "fasting"."""
 
 
-def understand(text: str) -> Understood:
-    """Digits of any script are read; a bare ``150/95`` is a pressure, a bare number is nothing."""
+def understand(text: str, *, spoken: bool = False) -> Understood:
+    """Digits of any script are read; a bare ``150/95`` is a pressure, a bare number is nothing.
+
+    ``spoken``: its Chinese numerals have been turned into digits already.
+    """
     letters = (str(decimal(c, c)) for c in normalize("NFKC", text[:CHARS_MAX]).casefold())
     plain = " ".join("".join(c for c in letters if category(c) != "Cf").split())
     word = plain.strip(" .!。؟။")
@@ -156,7 +172,23 @@ def understand(text: str) -> Understood:
     is_wrong = not found and bool(_WRONG.search(word))
     found += tuple(map(_named, _NEAR.finditer(others)))
     found += tuple(("upper", "/".join(e)) for e in _PAIR.findall(plain) if int(e[0]) > int(e[1]))
+    if (in_digits := _SPOKEN.sub(_digits, word)) != word and not spoken:
+        other = understand(in_digits, spoken=True)
+        found += (*other.numbers.items(), *other.perhaps)
+    if "upper" not in dict(found):
+        found += tuple(("upper", each) for each in _TOP.findall(written))
+        found += tuple(
+            ("upper", f"{a}{b or 0}/{c}{d or 0}") for a, b, c, d in _IN_CM.findall(written)
+        )
     return Understood(perhaps=tuple(dict.fromkeys(found))[:GUESSES_MAX], wrong_number=is_wrong)
+
+
+def _digits(number: re.Match[str]) -> str:
+    """一百九 is 190, 一百零九 is 109, and 三十九度五 is 39.5."""
+    hundreds, zero, tens, ten, ones, tenths = number.groups()
+    whole = 100 * _HAN.get(hundreds, 0) + (10 * _HAN.get(tens, 1) if ten else 0)
+    whole += _HAN.get(ones, 0) * (10 if hundreds and not (zero or ten) else 1)
+    return number[0] and f"{whole}" + (f".{_HAN[tenths]}" if tenths else "")
 
 
 def _named(reading: re.Match[str]) -> tuple[str, str]:

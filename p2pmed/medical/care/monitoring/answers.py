@@ -130,3 +130,5 @@ class ReadingsSaved(Written, Discreet, kw_only=True):
     alarms: tuple[HomeAlarm, ...]
     """All that are open for this patient now."""
     left_out: LeftOut | None = None
+    taken_back: int = 0
+    """Of the known ones, how many had been corrected or retracted."""

@@ -49,6 +49,8 @@ class Taken(Discreet, kw_only=True, tag=1):
     doubted: bool
     device: str
     mine: bool
+    misdated: bool = False
+    """Its own time is missing or cannot be, so ``day`` and ``at`` say when it came."""
 
     @property
     def identity(self) -> tuple[object, ...]:
@@ -153,7 +155,7 @@ def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iter
             if name := by_code.get(_SAME.get(code, code)):
                 found.setdefault(Measure.of(name), {})[name] = _value(name, part)
     day, written = day_of(occurred_day(members)), written_ms // DAY_MS
-    is_dated = 0 < day <= written + 1
+    is_dated, device = 0 < day <= written + 1, plain(_inner(members, "device", "display"))
     for measure, parts in found.items():
         values = {name: value for name, (value, _) in parts.items() if value is not None}
         texts = [parts[name][1] for name in sorted(parts, reverse=True)]
@@ -168,8 +170,9 @@ def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iter
             values=values,
             text="/".join(texts) + (f" {unit}" if has_unit else ""),
             doubted=not (is_sure and is_dated),
-            device=plain(_inner(members, "device", "display")),
+            device=device,
             mine=mine,
+            misdated=not is_dated or (not is_sure and device.endswith("?)")),
         )
 
 

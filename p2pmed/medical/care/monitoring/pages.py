@@ -66,7 +66,8 @@ async def _decide(site: Site, typed: Mapping[str, str]) -> None:
     if "done" in typed:
         await monitoring.close(reading, choice(Done, typed["done"]), note=typed.get("note", ""))
     else:
-        await monitoring.correct(reading, typed.get("value", "")[:40])
+        at = picked_moment(typed.get("at", ""))
+        await monitoring.correct(reading, typed.get("value", "")[:40], at=at)
 
 
 async def _change(
@@ -87,7 +88,8 @@ async def _change(
         return await monitoring.upload(patient, text)
     else:
         numbers: dict[str, Any] = {each.value: typed.get(each, "")[:40] for each in Measure}
-        return await monitoring.record(patient, at=picked_moment(typed.get("at", "")), **numbers)
+        at = picked_moment(typed.get("at", ""))
+        return await monitoring.record(patient, at=at, again=True, **numbers)
     return None
 
 

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied
-from p2pmed.functions.asked import Day, Patient, Record, When
+from p2pmed.functions.asked import Day, Patient, Record
+from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.typed_dates import read_stamp, zone_s
@@ -60,12 +61,29 @@ PATIENCE_S: Final = 2.0
 TREND_DAYS: Final = 14
 AT_ONCE: Final = 16
 """Lines or patients before other tasks get their turn."""
+ASK_WHEN: Final = say("Its time cannot be right: ask when it was taken")
+_MISDATED: Final = re.compile(r" ?\([\dT:+-]+\?\)$")
 _LISTED: Final = """SELECT min(patient) FROM home_listed JOIN registration USING (patient)
     WHERE day < ? OR person IN (SELECT person FROM registration GROUP BY 1 HAVING count(*) > 1)
     GROUP BY person"""
 
 Typed: TypeAlias = Annotated[str, Says(help="a number; with its unit if that is another", limit=40)]
 Device: TypeAlias = Annotated[str, Says(help="which meter, or who told it", limit=80)]
+
+
+class WholeDay(int):
+    """The beginning of a day that came without an hour; a plain number there is midnight."""
+
+
+def _taken_ms(desk: Desk, text: str) -> int:
+    at_ms, days = moment_ms(desk.days, text, "at"), desk.days
+    has_hour = ":" in text or read_stamp(text.strip()) is not None
+    return at_ms if has_hour or at_ms != days.begins_ms(days.begun(at_ms)) else WholeDay(at_ms)
+
+
+TakenAt: TypeAlias = Annotated[
+    int | None, Says(name="at", metavar="TIME", help="when it was measured", find=_taken_ms)
+]
 
 
 class Line(Discreet):
@@ -96,13 +114,15 @@ class Monitoring:
         weight: Typed = "",
         temperature: Typed = "",
         breaths: Typed = "",
-        at: When = None,
+        at: TakenAt = None,
         device: Device = "",
+        again: Annotated[bool, Says(help="although it was corrected or retracted")] = False,
     ) -> ReadingsSaved:
         """Record what was measured at home; the same values with the same time count once."""
         texts = (pressure, pulse, sugar, oxygen, weight, temperature, breaths)
         typed = {each.first: text for each, text in zip(Measure, texts, strict=True)}
-        return await self.save(Together(self._node, patient), patient, [Line(typed, at)], device)
+        written = Together(self._node, patient)
+        return await self.save(written, patient, [Line(typed, at)], device, again=again)
 
     @act(example="3f2a meter.csv", words=words.saved)
     async def upload(
@@ -117,7 +137,7 @@ class Monitoring:
         for where, row in found.rows:
             lines.append(Line({name: row[name] for name in NAMES}, self._when(row, where)))
         written = Together(self._node, patient)
-        saved = await self.save(written, patient, lines, device, is_file=True)
+        saved = await self.save(written, patient, lines, device)
         return replace(saved, left_out=found.left_out)
 
     def _when(self, row: Mapping[str, str], where: str) -> int:
@@ -128,7 +148,7 @@ class Monitoring:
             raise ConfigError(say("{0}: not a date", where))
         if stamp is None:
             at_ms = moment_ms(days, when, where)
-            return at_ms if ":" in when else days.begins_ms(calendar_day(days, when, where))
+            return at_ms if ":" in when else self._whole(calendar_day(days, when, where))
         zone = zone_s(row["zone"]) if stamp.zone_s is None else stamp.zone_s
         if zone is None:
             return moment_ms(days, when, where)
@@ -141,19 +161,23 @@ class Monitoring:
         lines: Sequence[Line],
         device: str,
         *,
-        is_file: bool = False,
+        again: bool = False,
     ) -> ReadingsSaved:
         """Write readings together with what ``written`` has already: all or nothing."""
         async with self._writing:  # the same file twice at once
             person, history = await self._living(patient), await self._history(patient)
             is_timed = any(each.at_ms is not None for each in lines)
-            gone = await self._gone(patient) if is_timed and (is_file or device) else []
+            gone = await self._gone(patient) if is_timed and not again else []
             there = {each.identity: each.record for each in (*gone, *history.readings)}
+            dropped = {e.record for e in gone} - {e.record for e in history.readings}
             new, known = list[Taken](), list[bytes]()
             for number, line in enumerate(lines, 1):
                 for raw, taken in self._observations(patient, line, history, device):
-                    if line.at_ms is not None and taken.identity in there:
-                        known.append(there[taken.identity])
+                    # Its time may have been still to come when it was first sent.
+                    early = replace(taken, device=_misdated(device, self._time(line.at_ms or 0)))
+                    copies = [there[e.identity] for e in (taken, early) if e.identity in there]
+                    if line.at_ms is not None and copies:
+                        known.append(copies[0])
                         continue
                     there[taken.identity] = b""
                     new.append(taken)
@@ -168,6 +192,7 @@ class Monitoring:
             saved=len(new),
             doubted=sum(each.doubted for each in new),
             known=len(known),
+            taken_back=sum(each in dropped for each in known),
             alarms=_alarms(person, await self._history(patient)),
         )
 
@@ -207,31 +232,36 @@ class Monitoring:
         is_misdated = (line.at_ms or 0) > now + AHEAD_MS or (today.is_known and not age.is_known)
         is_reset = not sure and day_of(at) < self._node.desk.days.this_day() - OLDEST_DAYS
         if is_misdated or is_reset or day_of(at) <= 0:
-            is_misdated, device, at, age = True, f"{device} ({at}?)".strip(), self._time(now), today
+            is_misdated, device, at, age = True, _misdated(device, at), self._time(now), today
         readings = read_typed(line.typed, age, sure=sure, doubted=is_misdated)
         for raw in fhir.observations(About(patient=patient, visit="", at=at), readings, device):
             facts = facts_of(b"", parse(raw, "record"), written_ms=now, mine=True)
             yield raw, next(each for each in facts if isinstance(each, Taken))
 
     @act(example="77c0 '126 mg/dl'", words=words.saved)
-    async def correct(self, reading: Record, value: Typed) -> ReadingsSaved:
-        """Replace or confirm a reading, after asking the patient."""
+    async def correct(
+        self, reading: Record, value: Typed = "", *, at: TakenAt = None
+    ) -> ReadingsSaved:
+        """Replace or confirm a reading's value, its time or both, after asking the patient."""
         patient, history = await self._of_reading(reading)
         # A device may put a pressure and its pulse into one record: the other one is kept.
         parts = [each for each in history.readings if each.record == reading]
-        if not parts or not value.strip():
+        if not parts or not (value.strip() or at is not None):
             raise ConfigError("there is no reading in it", hint="`p2pmed monitoring show`")
         is_pair = bool(re.search(r"\d ?/ ?\d", value))
         old = min(parts, key=lambda e: ((e.measure is Measure.PRESSURE) != is_pair, not e.doubted))
-        at_ms = old.at or self._node.desk.days.begins_ms(old.day)
-        line = Line({old.measure.first: value}, at_ms)
-        [(raw, taken)] = self._observations(patient, line, history, old.device, sure=True)
+        if old.misdated and at is None:
+            raise ConfigError(ASK_WHEN, hint="correct its time too, or close the alarm")
+        at_ms = (old.at or self._whole(old.day)) if at is None else at
+        device, sure = _MISDATED.sub("", old.device), bool(value.strip()) or not old.doubted
+        line = Line({old.measure.first: value.strip() or old.text}, at_ms)
+        [(raw, taken)] = self._observations(patient, line, history, device, sure=sure)
         if taken.doubted:
             raise ConfigError(_question(taken, history) or "a number is needed")
         written = Together(self._node, patient)
         written.add(raw, instead=reading, reason="asked-again")
         others = Line({each.measure.first: each.text for each in parts if each is not old}, at_ms)
-        for raw, _ in self._observations(patient, others, history, old.device):
+        for raw, _ in self._observations(patient, others, history, device):
             written.add(raw, about=reading)
         receipt = (await written.write())[-1]
         alarms = _alarms(await self._person(patient), await self._history(patient))
@@ -419,8 +449,15 @@ class Monitoring:
 
     def _time(self, at_ms: int) -> str:
         """As FHIR writes it; a day that came without an hour stays a day."""
-        days, text = self._node.desk.days, local_time(at_ms)
-        return text[:10] if at_ms == days.begins_ms(days.begun(at_ms)) else text
+        return local_time(at_ms)[: 10 if isinstance(at_ms, WholeDay) else None]
+
+    def _whole(self, day: int) -> WholeDay:
+        return WholeDay(self._node.desk.days.begins_ms(day))
+
+
+def _misdated(device: str, at: str) -> str:
+    """A time that cannot be is kept behind the device's name."""
+    return f"{device} ({at}?)".strip()
 
 
 def _reading(each: Taken) -> HomeReading:
@@ -443,8 +480,7 @@ def _question(reading: Taken, history: History) -> str:
     read = read_typed({reading.measure.first: reading.text[:40]}, history.age(reading.day))
     asked = next((each.question for each in read if each.question), None)
     if asked is None:
-        is_misdated = reading.device.endswith("?)")
-        return say("Its time cannot be right: ask when it was taken") if is_misdated else ""
+        return ASK_WHEN if reading.misdated else ""
     is_pair = re.fullmatch(r"\d+/\d+", asked.typed) and not asked.offers
     return say("{0}? That cannot be right", reading.text) if is_pair else asked.text
 

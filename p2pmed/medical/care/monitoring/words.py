@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from datetime import datetime
 from typing import Any, Final
 
 from p2pmed.functions.table_files import left_out_lines
@@ -22,7 +23,9 @@ def _line(*parts: object) -> str:
 
 def _reading(each: Answer) -> str:
     doubt = say("not confirmed") if each["doubted"] else ""
-    return _line(each["record"][:8], each["day"], say(each["label"]), each["text"], doubt)
+    at = datetime.fromisoformat(each["at"]).astimezone() if each.get("at") else None
+    when = f"{at:%Y-%m-%d %H:%M}" if at else each["day"]
+    return _line(each["record"][:8], when, say(each["label"]), each["text"], doubt)
 
 
 def _alarms(answer: Answer) -> Iterator[str]:
@@ -43,7 +46,9 @@ def saved(answer: Answer) -> list[str]:
     """How many readings were saved, and the alarms."""
     counts = answer["saved"], answer["doubted"], answer["known"]
     told = say("readings saved: {0}; in doubt: {1}; there already: {2}", *counts)
-    return [told, *left_out_lines(answer), *_alarms(answer)]
+    gone = answer.get("taken_back")
+    why = [say("corrected or retracted before, and not saved again: {0}", gone)] if gone else []
+    return [told, *why, *left_out_lines(answer), *_alarms(answer)]
 
 
 def watchlist(answer: Answer) -> list[str]:

@@ -14,7 +14,7 @@ from aiohttp import web
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.care.traditional.answers import FormulaCheck
-from p2pmed.medical.care.traditional.typed import read_ingredients
+from p2pmed.medical.care.traditional.typed import herb_key, read_ingredients
 from p2pmed.medical.supply.medicines.alike import plainly
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, second_person, staff_of
@@ -54,12 +54,12 @@ async def _pressed(site: Site, patient: bytes, typed: dict[str, str], told: dict
     lines = (typed["ingredients"],)
     if typed["act"] == "keep":
         await traditional.formula(name, ingredients=lines)
-    kept = {plainly(each.name) for each in read_ingredients(lines)}
+    kept = {herb_key(each.name) for each in read_ingredients(lines)}
     left_out = () if typed["act"] == "keep" else read_ingredients(usual)
     asked: dict[str, Any] = {
         "diagnoses": tuple(typed["diagnoses"].splitlines()),
         "ingredients": lines,
-        "without": tuple(each.name for each in left_out if plainly(each.name) not in kept),
+        "without": tuple(each.name for each in left_out if herb_key(each.name) not in kept),
         "days": whole_number(typed["days"] or "0", "days") or 0,
         "weight": typed["weight"],
     }

@@ -157,6 +157,9 @@ class Traditional:
         judged = await visits.preview(patient, wishes, words=diagnoses, weight=weight)
         if not (happened or (at is not None and calendar.begun(at) < calendar.this_day())):
             _must_pass(judged, because, seconded=bool(second))
+        if not parts:  # needles or massage: no formula carries the directions
+            told = (note.strip(), how.strip(), f"days: {days}" if days else "")
+            note = "; ".join(filter(None, told))
 
         def more(about: About) -> Iterator[bytes]:
             yield from (resources.condition(about, each) for each in found)

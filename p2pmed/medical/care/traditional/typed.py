@@ -57,7 +57,7 @@ def read_ingredients(texts: Iterable[str]) -> tuple[Ingredient, ...]:
     if len(text) > TEXT_MAX or len(lines) > INGREDIENTS_MAX:
         raise ConfigError(say("a formula has at most {0} ingredients", INGREDIENTS_MAX))
     found = tuple(_ingredient(number, line) for number, line in enumerate(lines, 1))
-    if len({plainly(each.name) for each in found}) < len(found):
+    if len({herb_key(each.name) for each in found}) < len(found):
         raise ConfigError("an ingredient stands twice", hint="write it once, with its whole amount")
     return found
 
@@ -96,15 +96,38 @@ def line_of(ingredient: Ingredient) -> str:
     return f"{ingredient.name} {amount_of(ingredient)}"
 
 
+def herb_key(name: str) -> str:
+    """The same for ``Ma Huang``, ``má huáng`` and ``Mahuang``."""
+    return plainly(name).replace(" ", "")
+
+
+def _bare(name: str) -> str:
+    """Without what stands in brackets, which mostly says how it is boiled."""
+    return herb_key(name.partition("(")[0])
+
+
 def changed(
     base: Sequence[Ingredient], given: Sequence[Ingredient], without: Iterable[str]
 ) -> tuple[Ingredient, ...]:
     """A formula of the book with other amounts, additions and omissions. Raises ``ConfigError``."""
-    found = {plainly(each.name): each for each in (*base, *given)}
+    found = {herb_key(each.name): each for each in base}
+    for each in given:  # the book's spelling stays: tables and the stock know that one
+        known = found.get(herb_key(each.name), each)
+        found[herb_key(each.name)] = Ingredient(
+            name=known.name, thousandths=each.thousandths, is_counted=each.is_counted
+        )
     for name in without:
-        if found.pop(plainly(name), None) is None:
+        if found.pop(herb_key(name), None) is None:
             hint = "see `p2pmed traditional list`"
             raise ConfigError("without: the formula has no such ingredient", hint=hint)
+    named, booked = ({herb_key(each.name) for each in some} for some in (given, base))
+    added = {_bare(each.name) for each in given if herb_key(each.name) not in booked}
+    for key, each in found.items():
+        if key not in named and _bare(each.name) in added:
+            raise ConfigError(
+                say("{0} is there already{1}. Instead of it, or on top?", each.name, ""),
+                hint="leave it out with --without, or write both with their amounts",
+            )
     if len(found) > INGREDIENTS_MAX:
         raise ConfigError(say("a formula has at most {0} ingredients", INGREDIENTS_MAX))
     return tuple(found.values())

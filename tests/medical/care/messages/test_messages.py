@@ -117,6 +117,12 @@ def leave(spool, to="sent"):
         ("bp 150", {"upper": "150"}, False),
         ("体重120", {"weight": "120"}, False),
         ("体重120斤", {"weight": "120斤"}, True),
+        ("血糖二点五", {"sugar": "2.5"}, False),
+        ("高压一百九", {"upper": "190"}, False),
+        ("高压一百八十五低压一百零九", {"upper": "185/109"}, False),
+        ("体温三十九度五", {"temperature": "39.5"}, False),
+        ("血糖一直很高", {}, False),
+        ("TA 22/13", {"upper": "220/130"}, False),
         ("28/12", {}, False),
         ("sugar 1234567", {}, False),
         ("7.8", {}, False),
@@ -430,3 +436,23 @@ async def test_what_may_be_urgent_is_marked_whoever_sent_it(clinic, tmp_path):
     assert asked == {"thanks": "", "chest pain": "first", "baby temp 38.2": "first"}
     assert [each.text for each in (await node.monitoring.show(mei)).readings] == ["6.1 mmol/L"]
     assert any(b"Fasting" in each.resource for each in await node.timelines.of(mei))
+
+
+async def test_a_yes_to_a_day_that_was_moved_reaches_a_person(opened_at, tmp_path):
+    """Numbers as they are spoken are marked, and nobody in the waiting room is asked to come."""
+    node = await opened_at("clinic")
+    texts, spool = node.messages, await with_modem(node, tmp_path / "spool")
+    mei, today = await expected(node, "Mei", NUMBER, "en"), node.desk.days.this_day()
+    await texts.exchange()
+    leave(spool)
+    await node.visits.plan(mei, today + 20)
+    for text in ("1", "高压一百九", "TA 22/13"):
+        comes(spool, text)
+    await texts.receive()
+    asked = {each.text: each.level for each in (await node.visits.today()).asked}
+    assert asked == {"1": "", "高压一百九": "first", "TA 22/13": "first"}
+    late = await person(node, "Li")
+    await node.visits.record(late, diagnoses=("Cough",), at=ago(node, 20), next_visit=today - 9)
+    assert [each.patient for each in (await texts.due()).people] == [late]
+    await node.visits.arrive(late)
+    assert not (await texts.due()).people

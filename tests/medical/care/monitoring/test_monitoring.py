@@ -444,7 +444,10 @@ async def test_a_file_keeps_its_zone_and_brings_back_nothing_that_was_put_right(
     await node.patients.retract(other.record, reason="wrong-patient")
     again = await watch.upload(mei, table)
     assert (again.saved, again.known, again.alarms) == (0, 2, ())
-    assert (await watch.record(mei, pressure="210/120", at=other.at)).saved == 1
+    for old, text in ((slip, "1300/80"), (other, "210/120")):
+        sent = await watch.record(mei, pressure=text, at=old.at)
+        assert (sent.saved, sent.taken_back, sent.alarms) == (0, 1, ())
+    assert (await watch.record(mei, pressure="210/120", at=other.at, again=True)).saved == 1
     for when in ("08:00", "2026-03"):
         with pytest.raises(ConfigError, match="date"):
             await watch.upload(mei, f"date,sugar\n{when},5\n")
@@ -471,3 +474,24 @@ async def test_correcting_one_number_of_a_devices_record_keeps_the_other(opened_
     await node.monitoring.correct(alarm.reading.record, "72")
     readings = (await node.monitoring.show(mei)).readings
     assert {each.text.split()[0] for each in readings} == {"150/95", "72"}
+
+
+async def test_midnight_is_an_hour_and_a_time_in_doubt_can_be_corrected(opened_at, ask):
+    """A date alone stays a day, also when its value is corrected."""
+    node = await opened_at("clinic")
+    mei, watch = await person(node), node.monitoring
+    day, midnight = day_text(node.desk.days.this_day() - 3), ago(node, 3, 0)
+    await watch.upload(mei, f"date,pulse\n{day} 00:00,60\n{day},61\n")
+    for pulse, at in (("62", f"{day} 00:00"), ("63", day), ("64", "2091-01-01 08:00")):
+        await ask(node, "monitoring.record", patient=mei.hex(), pulse=pulse, at=at)
+    found = {each.text[:2]: each for each in (await watch.show(mei)).readings}
+    for at in (None, ago(node, -5)):
+        with pytest.raises(ConfigError, match="time cannot be right"):
+            await watch.correct(found["64"].record, "64", at=at)
+    assert not (await watch.correct(found["64"].record, at=ago(node, 2))).alarms
+    await watch.correct(found["62"].record, "72")
+    await watch.correct(found["63"].record, "73")
+    readings = (await watch.show(mei)).readings
+    times = {"60": midnight, "61": None, "72": midnight, "73": None, "64": ago(node, 2)}
+    assert {each.text[:2]: each.at for each in readings} == times
+    assert not any(each.device or each.doubted for each in readings)

@@ -10,7 +10,7 @@ from toy_scheme import TERMS, Village
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
-from p2pmed.medical.care.traditional.typed import line_of, read_diagnosis, read_ingredients
+from p2pmed.medical.care.traditional.typed import changed, line_of, read_diagnosis, read_ingredients
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.medicines.gate import Against
@@ -63,6 +63,7 @@ def test_ingredients_are_read_as_practitioners_write_them(typed: str, lines: lis
         "Gui Zhi 6-9 g",
         "A 0 g",
         "A 2 g; a 3 g",
+        "Ma Huang 6 g; Mahuang 3 g",
         "A 1,500 g",
         "Xi Xin .5 g",
         "细辛。5克",
@@ -218,3 +219,22 @@ async def test_a_summary_has_all_directions_and_marks_a_course_that_is_over(open
     assert sum("course is over" in each for each in lines) == 2
     assert all(("course is over" in each) == ("Fu Zi" in each) for each in lines)
     assert any("never raw; until" in each for each in lines)
+
+
+def test_lowering_an_amount_never_adds_the_herb_a_second_time() -> None:
+    """Whether it is spelled without its space, or without its brackets."""
+    book, less = read_ingredients(["Ma Huang 6 g, 附子6g(先煎)"]), read_ingredients(["附子3g"])
+    found = changed(book, read_ingredients(["Mahuang 3 g"]), ())
+    assert list(map(line_of, found)) == ["Ma Huang 3 g", "附子 (先煎) 6 g"]
+    with pytest.raises(ConfigError, match="on top"):
+        changed(book, less, ())
+    assert changed(book, less, ["附子 (先煎)", "mahuang"]) == less
+    assert changed(book, (*book, *less), ()) == (*book, *less)
+
+
+async def test_a_treatment_without_herbs_keeps_its_directions(opened_at: Any) -> None:
+    """They stand in the note, since there is no formula."""
+    node = await opened_at("clinic")
+    patient = await patient_of(node)
+    await node.traditional.record(patient, how="needles at ST36", days=5)
+    assert any(b"needles at ST36; days: 5" in e.resource for e in await node.timelines.of(patient))
