@@ -40,13 +40,14 @@ def lacking(
         block: Any = cbor2.loads(value)[2] if is_raft else cbor2.loads(value)
         for author, incarnation, seq, _ in cbor2.loads(block[1])[1] if block else ():
             lane = author + incarnation
-            if author in suspects or _holds(own, lane, seq):
+            if author in suspects or holds(own, lane, seq):
                 continue
-            holders = sum(disk is None or _holds(disk, lane, seq) for disk in seats)
+            holders = sum(disk is None or holds(disk, lane, seq) for disk in seats)
             if not is_raft or 2 * holders <= len(seats):
                 yield f"block {block[0][4]}, of which {holders} seats hold an entry"
 
 
-def _holds(disk: SimDisk, lane: bytes, seq: int) -> bool:
+def holds(disk: SimDisk, lane: bytes, seq: int) -> bool:
+    """Whether a power cut now would leave this place of a log on ``disk``."""
     row = disk.durable(Space.LANE, lane)
     return row is not None and codec.decode(row, LaneRow).next_seq > seq

@@ -8,6 +8,7 @@ one verdict                             an entry has one height and verdict in a
 monotone height                         a node never says a height final twice, nor goes back
 final means durable                     block, state and bodies are flushed before ``Final``
 final means certified                   a quorum's certificate, for it or a descendant, is stored
+a copy is durable                       a peer's entry is flushed before it is announced as stored
 a block has its bodies                  who stores it holds them; in Raft, or a quorum does
 nothing acknowledged is lost            what a caller was told is stored is there after any cut
 no log has a gap                        each place of a stored log can be read

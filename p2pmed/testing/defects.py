@@ -284,10 +284,10 @@ PATCHED: Final[Mapping[str, Plant]] = MappingProxyType(
             "a block has its bodies",
             ("p2pmed.consensus.raft.following:Following", "on_offer", _offers_believed),
         )),
-        "shared commit not awaited": _in_raft(defect(
+        "shared commit not awaited": defect(
             "entries whose commit was put off are announced after it", "storage.md 2.4",
-            "a block has its bodies", (_STEP + ":Turn", "with_next_commit", _told_at_once),
-        )),
+            "a copy is durable", (_STEP + ":Turn", "with_next_commit", _told_at_once),
+        ),
         "commit put off for good": defect(
             "a commit that waits for a vote has a time limit", "storage.md 2.4", "progress",
             (_STEP + ":Flushes", "ask", _no_time_limit),

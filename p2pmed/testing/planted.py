@@ -142,7 +142,7 @@ class _StoredTooSoon(Admission):
 
 
 class _SharedTooSoon(Admission):
-    """Counts entries as durable, and hands them on, in the step that took them."""
+    """Counts its own entries as durable, and hands them on, in the step that took them."""
 
     def _when_stored(
         self,
@@ -153,7 +153,8 @@ class _SharedTooSoon(Admission):
         error: DecodeError | None = None,
     ) -> None:
         super()._when_stored(turn, entries, source, None, error)
-        turn.after.pop()(turn)
+        if source is None:
+            turn.after.pop()(turn)
         if request is not None:
             reply = events.Reply(request, entries=tuple(entries), error=error)
             turn.when_durable(lambda later: later.effects.append(reply))
@@ -264,7 +265,7 @@ FOR_DICE: Final[Mapping[str, Plant]] = MappingProxyType(
             replica=_node(admission=_StoredTooSoon),
         ),
         "shared before durable": Plant(
-            rule="an entry is flushed before it is handed on, or counted as a block's body",
+            rule="an own entry is flushed before it is handed on, or counted as a block's body",
             source="storage.md 2",
             promise="honest logs do not fork",
             found_within=30,

@@ -54,7 +54,7 @@ from p2pmed.node.shredding import medical_rules
 from p2pmed.sync.attachments.events import Done, Work
 from p2pmed.sync.attachments.placement import AttachmentPolicy
 from p2pmed.sync.founding import MeshPolicy, Propose
-from p2pmed.testing.bodies import lacking
+from p2pmed.testing.bodies import holds, lacking
 from p2pmed.testing.bounds import overgrown
 from p2pmed.testing.checkers import Oracle
 from p2pmed.testing.clock import EPOCH_MS, Agenda, SimClock, SimEntropy, seeded
@@ -782,6 +782,10 @@ class Simulation:
                     self._violated("honest logs do not fork", f"{node.name} alarms: {kind}")
             case events.EntriesStored(entries):
                 self._check_authors(node, entries)
+                for last in entries[-1:] if node.home else ():
+                    lane = last.lane.to_bytes()
+                    if last.author != node.key and not holds(node.disk, lane, last.seq):
+                        self._violated("a copy is durable", f"{node.name}: {last.kind}")
 
     def _check_successor(self, node: SimNode) -> None:
         """A home that follows another ledger goes on where that one was final."""
