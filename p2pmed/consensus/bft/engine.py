@@ -180,7 +180,7 @@ class BftEngine:
             case Heard():
                 self._heard(event.sender)
             case Work():
-                self._execution.look_again()
+                self._on_work()
             case Certified():
                 self._on_certified(event)
             case Read():
@@ -228,6 +228,11 @@ class BftEngine:
         self._pacemaker.heard(seat, self._now)
         if self._greeting.phase is not Phase.VOTING:
             self._greeting.heard(seat, self._now)
+
+    def _on_work(self) -> None:
+        """Only a block that waits for bodies, and a leader, look again; timers do in any case."""
+        if self._execution.waits or self._ballots.leader(self._ballots.view) == self._seat:
+            self._execution.look_again()
 
     def _on_certified(self, event: Certified) -> None:
         """Decided elsewhere, stored and applied by the driver: move on, possibly over views."""

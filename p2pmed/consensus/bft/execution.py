@@ -23,6 +23,11 @@ class Execution:
         self._application = application
         self._unsure: dict[bytes, None] = {}
 
+    @property
+    def waits(self) -> bool:
+        """Whether a block was ``MISSING`` at the last look."""
+        return bool(self._unsure)
+
     def look_again(self) -> None:
         """What was missing may have come."""
         self._unsure.clear()

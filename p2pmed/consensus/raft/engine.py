@@ -295,7 +295,7 @@ class RaftEngine:
         r = self._replica
         self._finality.retry()
         self._following.look_again()
-        if self._leadership is not None:
+        if self._leadership is not None and r.bodies is not None:
             self._leadership.eager = True  # it may propose before anything is pending
         office = self._leadership or r
         if (office is not r or r.beat_ms != HEARTBEAT_MS) and r.application.pending():

@@ -223,7 +223,7 @@ class Leadership:
         while self.eager and self.hand_over.target is None:
             last = r.log.last_block
             height = last.block.header.height if last and last.block else r.finality.height
-            if not self._has_room(last, height):
+            if not self._has_room(last, height) or not (r.bodies or r.application.pending()):
                 self._barren = False
                 return
             block = self._build(r.finality.tip_digest if last is None else last.digest)

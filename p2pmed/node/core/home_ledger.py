@@ -321,7 +321,7 @@ class HomeLedger:
                 continue
             if self.chain.check(stored.block) is not Check.VALID:
                 raise InvariantError(say("block {0} is decided and does not apply", height))
-            self._apply(turn, with_tail(stored, run[place + 1 :]))
+            self._apply(turn, with_tail(stored, run[place + 1 :]), is_own=True)
 
     def take(self, turn: Turn, stored: StoredBlock) -> None:
         """A block that is proven final: apply it now, or when its bodies are here."""
@@ -351,8 +351,11 @@ class HomeLedger:
     def _go_on(self, turn: Turn) -> None:
         self._room, turn.work = ENTRIES_A_TURN, True
 
-    def _apply(self, turn: Turn, stored: StoredBlock) -> int:
-        """Decide a block that was checked; how many entries it orders."""
+    def _apply(self, turn: Turn, stored: StoredBlock, *, is_own: bool = False) -> int:
+        """Decide a block that was checked; how many entries it orders.
+
+        The engine is told, unless the decision is its own.
+        """
         decided = self.chain.decide(stored.block, stored.certificate, stored.tail)
         turn.staged = turn.work = True
         self._ended = decided.next_epoch is not None
@@ -360,6 +363,8 @@ class HomeLedger:
         if self._ended:
             if not self._stepping:
                 self._hand_over(turn)
+            return len(decided.entries)
+        if is_own:
             return len(decided.entries)
         self._unproven.append(stored.block.header)
         if stored.certificate is not None:
