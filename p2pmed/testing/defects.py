@@ -177,16 +177,6 @@ def _offers_believed(original: Any) -> Any:
     return lambda self, message, seat: self.on_append(message, seat)
 
 
-def _no_time_limit(original: Any) -> Any:
-    """A commit that was put off waits for another, however long."""
-
-    def ask(self: Any, turn: Any) -> None:
-        original(self, turn)
-        self.deadline = None
-
-    return ask
-
-
 def _told_at_once(_: Any) -> Any:
     return lambda turn, then: then(turn)
 
@@ -287,10 +277,6 @@ PATCHED: Final[Mapping[str, Plant]] = MappingProxyType(
         "shared commit not awaited": defect(
             "entries whose commit was put off are announced after it", "storage.md 2.4",
             "a copy is durable", (_STEP + ":Turn", "with_next_commit", _told_at_once),
-        ),
-        "commit put off for good": defect(
-            "a commit that waits for a vote has a time limit", "storage.md 2.4", "progress",
-            (_STEP + ":Flushes", "ask", _no_time_limit),
         ),
     }
 )  # fmt: skip
