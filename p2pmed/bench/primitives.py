@@ -70,7 +70,7 @@ async def crypto_bench(machine: Machine, size: Size) -> list[Result]:
 async def _verify_threads(machine: Machine) -> float:
     """Checks a second through the node's own ``Verifier``, the loop being free."""
     loop = asyncio.get_running_loop()
-    verifier = Verifier()
+    verifier = Verifier(process=False)
     entries = machine.entries
     checks = [
         (e.author, e.signature, e.to_be_signed)

@@ -397,6 +397,7 @@ class Replica:
                 turn.cause = peer
                 hear(self, turn, peer, message)
             case Persisted(token):
+                turn.is_frequent = self._others_stale  # as those are that it comes between
                 self.flushes.done(turn, token)
             case events.SignaturesChecked(token, good):
                 turn.is_frequent = True

@@ -57,6 +57,9 @@ REDIRECT_S: Final = 0.02
 """After a form is saved, the browser asks for the next page within this time."""
 WRITTEN_S: Final = 0.2
 """An SD card takes about half of this to write what a commit has left to it."""
+BUSY_ENTRIES: Final = 256
+"""While more come between two looks that waits, for sixty looks at most: in the middle of a
+catch-up it would execute every entry before its block does."""
 FEW: Final = 256
 FEW_RECORDS: Final = 2_048
 """So many patients with so many records are read while the caller waits, whatever its patience."""
@@ -292,11 +295,15 @@ class Views:
         """Background task: finish pending erasures when somebody signs in, and keep the views of
         the ledger's state nearly up to date.
         """
+        due = FIRST_TURN
         for turn in count(1):
+            grown = self._node.desk.logs.grown
             await asyncio.sleep(LOOK_S)
+            is_busy = self._node.desk.logs.grown - grown > BUSY_ENTRIES
             if self._node.sessions.unlocked:
                 await self.finish_erasures()
-            if turn % STATE_TURNS == FIRST_TURN:
+            if turn >= due + (STATE_TURNS if is_busy else 0):
+                due = turn + STATE_TURNS
                 try:
                     await self.refresh(*(view for view in self.declared() if view.state))
                 except Exception as error:  # whoever asks is told; erasures must go on
