@@ -83,16 +83,16 @@ class Driver(Generic[EventT, EffectT]):
         slice_end = now + SLICE_MS
         asked_at = None
         while True:
-            if now != asked_at or not inbox:  # nothing is due before the clock moves
+            if now != asked_at or not inbox.count:  # nothing is due before the clock moves
                 deadline = engine.deadline
-                while not inbox and (deadline is None or deadline > now):
+                while not inbox.count and (deadline is None or deadline > now):
                     self._eased()
                     self._asleep = loop.create_future()
                     self._wake_at(deadline, now)
                     await self._asleep
                     now = clock()
                     slice_end = now + SLICE_MS
-                    if not inbox:  # its owner may have stepped the engine meanwhile
+                    if not inbox.count:  # its owner may have stepped the engine meanwhile
                         deadline = engine.deadline
                 asked_at = now if deadline is None or deadline > now else None
             for effect in engine.step(DeadlineReached() if asked_at is None else inbox.take(), now):

@@ -29,6 +29,8 @@ class Inbox(Generic[EventT]):
 
     def __init__(self, join: Callable[[EventT, EventT], EventT | None] | None = None) -> None:
         self._join = join
+        self.count = 0
+        """Events that wait; to be read."""
         self._own: deque[EventT] = deque()
         self._of: dict[bytes, deque[tuple[EventT, int]]] = {}
         self._bytes: dict[bytes, int] = {}
@@ -36,10 +38,10 @@ class Inbox(Generic[EventT]):
         """Peers with something to say, the next one first."""
 
     def __len__(self) -> int:
-        return len(self._own) + sum(map(len, self._of.values()))
+        return self.count
 
     def __bool__(self) -> bool:
-        return bool(self._own or self._turns)
+        return self.count > 0
 
     def is_full(self, peer: bytes | None) -> bool:
         """Whether enough of ``peer`` waits."""
@@ -53,6 +55,7 @@ class Inbox(Generic[EventT]):
             both = self._join(self._own[-1], event) if self._own and self._join else None
             if both is None:
                 self._own.append(event)
+                self.count += 1
             else:
                 self._own[-1] = both
             return
@@ -61,9 +64,11 @@ class Inbox(Generic[EventT]):
             self._turns.append(peer)
         self._of[peer].append((event, size))
         self._bytes[peer] += size
+        self.count += 1
 
     def take(self) -> EventT:
         """The next event; there is one."""
+        self.count -= 1
         if self._own:
             return self._own.popleft()
         peer = self._turns.popleft()
@@ -77,5 +82,7 @@ class Inbox(Generic[EventT]):
 
     def sift(self, is_stale: Callable[[EventT], bool]) -> list[EventT]:
         """Forget own events that nobody waits for any more; those that are left."""
+        self.count -= len(self._own)
         self._own = deque(event for event in self._own if not is_stale(event))
+        self.count += len(self._own)
         return list(self._own)

@@ -10,7 +10,7 @@ The mask lies over what is there, sealed bodies and search tokens alike: it repl
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import lru_cache
 from typing import Any, Final
 
@@ -39,13 +39,26 @@ def masked(body: Any, kind: type, key: bytes) -> Any:
     ``key`` (32 bytes) is of one transaction, and used for nothing else.
     """
     copy = _copied(body) if type(body) is list else body
-    found = [(container, at, len(container[at])) for container, at in _found(copy, kind)]
-    stream = sealing.mask(key, b"".join(container[at] for container, at, _ in found))
-    start = 0
-    for container, at, size in found:
-        container[at] = stream[start : start + size]
-        start += size
+    _mask(_found(copy, kind), key)
     return copy
+
+
+def masked_if_any(body: Any, kind: type, new_key: Callable[[], bytes]) -> tuple[Any, bytes]:
+    """``masked`` with a new key, and that; ``body`` and no key if nothing can be erased."""
+    copy = _copied(body) if type(body) is list else body
+    found = _found(copy, kind)
+    if not any(container[at] for container, at in found):
+        return body, b""
+    _mask(found, key := new_key())
+    return copy, key
+
+
+def _mask(found: list[tuple[list[Any], int]], key: bytes) -> None:
+    clear = [container[at] for container, at in found]
+    stream, start = sealing.mask(key, b"".join(clear)), 0
+    for (container, at), part in zip(found, clear, strict=True):
+        end = start + len(part)
+        container[at], start = stream[start:end], end
 
 
 def _found(body: Any, kind: type) -> list[tuple[list[Any], int]]:

@@ -104,7 +104,8 @@ class Shell:
         self._verifier = Verifier(self._fail)
         self._checks: Counter[bytes | None] = Counter()
         """Signatures that wait, by the peer they came from."""
-        self._eased = asyncio.Event()
+        self._eased: asyncio.Event | None = None
+        """What crowded peers wait for, while there are any."""
         self.links = self._make_links()
         self.finder = Finder(
             links=self.links,
@@ -235,7 +236,7 @@ class Shell:
             log.error("the node stops: %s", type(error).__name__)
             self.stopped.set_exception(error)
             self._disk.abandon("the node failed in the middle of a step")
-            self._eased.set()
+            self._ease()
             self.stopped.exception()  # it is reported where it is awaited, never as unretrieved
 
     def _recall(self) -> None:
@@ -317,12 +318,14 @@ class Shell:
     async def _room(self, peer: bytes | None) -> None:
         """Wait until what was read of ``peer`` is worked off, so that it waits too."""
         while self._is_crowded(peer):
-            self._eased.clear()
+            self._eased = self._eased or asyncio.Event()
             await self._eased.wait()
 
     def _ease(self) -> None:
         """Something was worked off: each that waits looks for itself."""
-        self._eased.set()
+        if self._eased is not None:
+            self._eased.set()
+            self._eased = None
 
     def _persisted(self, tokens: Sequence[int]) -> None:
         self._driver.put(Persisted(max(tokens)))  # it covers all before it

@@ -22,6 +22,7 @@ T = TypeVar("T")
 
 FIRST_USES: Final = 8
 KINDS_MAX: Final = 1_024
+_ARRAYS: Final = (list, tuple)
 _WHOLE: Final[dict[Any, None]] = {}
 """Types that were found to have no field with a default."""
 ERASABLE: Final = {"erasable": True}
@@ -115,9 +116,14 @@ class Tagged(Generic[T]):
 
 def _as_long(given: Any, made: Any) -> bool:
     """Whether every array of ``given`` has the length of the one that it was read as."""
-    if not isinstance(made, list | tuple):
+    if not isinstance(made, _ARRAYS):
         return True
-    return len(given) == len(made) and all(map(_as_long, given, made))
+    if len(given) != len(made):
+        return False
+    for place, item in enumerate(made):
+        if isinstance(item, _ARRAYS) and not _as_long(given[place], item):
+            return False
+    return True
 
 
 def _is_cut(given: Any, made: Any, kind: Any) -> bool:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import traceback
 from typing import Any
 
 import pytest
 
 from p2pmed.bench.load import records, registration
+from p2pmed.bench.worker import ACCEPTS
 from p2pmed.engine import DeadlineReached, Instant, Persist, Persisted
+from p2pmed.ledger import transaction
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.logs import Logs
 from p2pmed.node.core import events
 from p2pmed.node.core.replica import OTHERS_MS, WORK_MS, Replica
 from p2pmed.node.restarting import requests
@@ -89,6 +93,38 @@ def test_consensus_looks_for_work_when_nothing_waits_or_in_time(
     replica.has_more = lambda: False
     store(replica, submit(4), Instant(now + WORK_MS))
     assert len(looks) > 1
+
+
+@pytest.mark.parametrize("engine", ["bft", "raft"])
+def test_a_transaction_is_decoded_once_and_no_node_walks_its_logs(
+    engine: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """From its submission until it is final everywhere, whatever the number of logs."""
+    simulation = Simulation(1)
+    nodes = [simulation.add_node(name, policy=ACCEPTS) for name in "abcd"]
+    simulation.run_for(3_000)
+    simulation.found(nodes[0], nodes, engine=engine)
+    simulation.submit(nodes[0], registration(PATIENT))
+    simulation.run_for(2_000)
+    callers: list[str] = []
+
+    def watch(owner: object, name: str) -> None:
+        real = getattr(owner, name)
+
+        def watched(*given: Any) -> Any:
+            stack = [each.name for each in traceback.extract_stack()]
+            callers.extend([name] * ("step" in stack))  # the simulator's own checks do not count
+            return real(*given)
+
+        monkeypatch.setattr(owner, name, watched)
+
+    watch(transaction, "_read")
+    watch(Logs, "__iter__")
+    request = simulation.submit(nodes[0], *records(PATIENT, 1))
+    simulation.run_for(500)
+    (entry,) = simulation.replies[request].entries
+    assert all(node.home and node.home.chain.height_of(entry) for node in nodes)
+    assert callers == ["_read"] * len(nodes)
 
 
 def test_a_deadline_that_a_frequent_event_set_is_found(

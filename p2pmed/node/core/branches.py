@@ -21,7 +21,7 @@ from typing import Annotated, Final
 
 import msgspec
 
-from p2pmed.engine import Instant, earliest
+from p2pmed.engine import Instant
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
@@ -79,7 +79,7 @@ class Branches:
     @property
     def deadline(self) -> Instant | None:
         """When a silent peer is passed over."""
-        return earliest(self._search.until if self._search else None)
+        return self._search.until if self._search else None
 
     def turn(self, peers: Sequence[bytes], now: Instant) -> tuple[bytes, BranchAsk] | None:
         """Whom to ask for what now, if anybody for anything."""

@@ -17,7 +17,7 @@ from typing import Any
 
 from p2pmed.engine import Entropy
 from p2pmed.errors import LocalProtocolError, RottenRow
-from p2pmed.kinds.erasable import has_erasable, masked
+from p2pmed.kinds.erasable import masked_if_any
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.hlc import HybridClock
@@ -119,12 +119,12 @@ class OwnLog:
         Raises ``InvalidTransaction``, ``ConfigError``, ``LocalProtocolError`` if the log forked,
         and whatever a draft's own function raises.
         """
-        if self.frozen:
+        lane = self._logs.lane(self.key)
+        if lane is not None and lane.frozen:
             raise LocalProtocolError(
                 "this device's log forked, and takes no more transactions",
                 hint="somebody has a copy of its key: enrol the device again",
             )
-        lane = self._logs.lane(self.key)
         seq, prev = (lane.next_seq, lane.head) if lane else (0, GENESIS_PREV)
         seq, prev = (after[-1].seq + 1, after[-1].id) if after else (seq, prev)
         entries: list[Entry] = []
@@ -164,10 +164,10 @@ class OwnLog:
     def _plain(self, body: Wire, subject: bytes) -> tuple[Any, bytes]:
         """A body as it is signed, and the key that masks its erasable fields, if it has any."""
         plain = codec.plain(body)
-        if not subject or not has_erasable(plain, type(body)):
-            return plain, b""
-        loose = self._entropy.token(LOOSE_BYTES)
-        return masked(plain, type(body), loose), loose
+        return masked_if_any(plain, type(body), self._loose_key) if subject else (plain, b"")
+
+    def _loose_key(self) -> bytes:
+        return self._entropy.token(LOOSE_BYTES)
 
 
 def shows(disk: Disk, key: LaneKey, chain: tuple[bytes, ...], network: bytes) -> bool:

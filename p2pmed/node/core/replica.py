@@ -393,9 +393,9 @@ class Replica:
         """Take one event; return effects, to be carried out in this order."""
         turn = self.turn = Turn(now)
         match event:
-            case events.Frame(peer, message):
-                turn.cause = peer
-                hear(self, turn, peer, message)
+            case events.Frame():
+                turn.cause = event.peer
+                hear(self, turn, event.peer, event.message)
             case Persisted(token):
                 turn.is_frequent = self._others_stale  # as those are that it comes between
                 self.flushes.done(turn, token)
