@@ -105,6 +105,9 @@ GOALS: Final[Mapping[str, tuple[Goal, ...]]] = {
     ),
 }
 BESIDES: Final[Mapping[str, tuple[Goal, ...]]] = {
+    "bytes written for each transaction of that import, before its views are built": (
+        Goal(_itself(f"{IMPORT}, before")),
+    ),
     "Raft 3, in times of PySyncObj with as many in flight as we have, synced / default": (
         Goal(_beside(_RAFT + _MANY, _SYNCED + "as many")),
         Goal(_beside(_RAFT + _MANY, _DEFAULT + "as many")),

@@ -64,7 +64,7 @@ QUICK: Final = Size(seconds=0.15, load_s=2.0, entries=1_024, stored=4_000, gossi
 """About a minute."""
 
 OF_GOALS: Final = Size(
-    seconds=0.6, load_s=6.0, entries=4_096, stored=30_000, gossip=4_000, watch_s=0, idle_s=0.5
+    seconds=0.6, load_s=5.0, entries=4_096, stored=30_000, gossip=4_000, watch_s=0, idle_s=0.5
 )
 """Of ``p2pmed bench goals``."""
 

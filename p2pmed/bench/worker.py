@@ -204,9 +204,11 @@ class Worker:
         await fill(self._node, patients, patients * A_VISIT)
         return {}
 
-    async def make_views(self) -> dict[str, Any]:
-        """Complete all views, as the first *Today* begins to."""
-        await self._node.views.refresh(*self._node.views.declared())
+    async def make_views(self, *, of_records: bool = True) -> dict[str, Any]:
+        """Complete the public views, and those ``of_records`` as the first *Today* does."""
+        views = self._node.views
+        await views.refresh(*(each for each in views.declared() if of_records or each.is_public))
+        await views.saved()
         return {}
 
     async def serve(self) -> dict[str, Any]:

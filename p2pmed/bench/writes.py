@@ -50,7 +50,7 @@ async def _lone(machine: Machine, size: Size, engine: str, nodes: int) -> Result
     folder = machine.folder / f"lone-{engine}-{nodes}"
     async with village(folder, nodes, engine=engine, metered=True) as mesh:
         await mesh.nodes[0].ask("register")
-        await mesh.ask_all("make_views")
+        await mesh.ask_all("make_views", of_records=False)
         before = await _quiet(mesh)
         for _ in range(size.lone):
             await mesh.nodes[0].ask("lone")
@@ -147,6 +147,7 @@ async def _clinic(machine: Machine, size: Size, name: str) -> AsyncIterator[Vill
     async with village(machine.folder / name, size.nodes, engine="bft", metered=True) as mesh:
         await mesh.nodes[0].ask("import_people", patients=size.residents)
         await mesh.settle()
+        await mesh.ask_all("make_views", of_records=False)
         await mesh.nodes[0].ask("make_views")
         yield mesh
 

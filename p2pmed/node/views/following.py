@@ -215,7 +215,7 @@ class Follower:
             at += 1
         self.store.sql.executemany("INSERT OR IGNORE INTO queued VALUES (?, ?, x'')", rows)
         self.store.sql.execute("UPDATE view SET listed = ? WHERE name = ?", (at, name))
-        if len(rows) >= STEP:  # one commit of a long list would hold the loop
+        if self.store.is_overdue:  # one commit of a long list would hold the loop
             self.commit()
         return True
 

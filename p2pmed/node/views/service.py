@@ -225,6 +225,14 @@ class Views:
 
     # --- saving -------------------------------------------------------------------------------
 
+    async def saved(self) -> None:
+        """Internal: wait for the commits that are due, which otherwise run in the background."""
+        for _ in range(3):  # one may be under way, and there are two stores
+            with self._guarded():
+                self._save_if_due()
+            if self._saving is not None:
+                await asyncio.wait([self._saving])
+
     def _savable(self) -> list[Store]:
         """The open stores, unless a power cut could still take away the entries behind one."""
         follower = self._follower

@@ -640,7 +640,7 @@ async def test_a_few_changes_wait_and_deleted_rows_do_not(pair, monkeypatch):
 
     async def files():
         await views.refresh(NOTES)
-        await asyncio.gather(*filter(None, [views._saving]))
+        await views.saved()
         return [file.read_bytes() for file in sorted(pair.home.glob("views.db*"))]
 
     patient, grant = await pair.shared("Wang")
