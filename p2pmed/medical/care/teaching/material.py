@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.consultations.service import Consultation, attachments_of
 from p2pmed.medical.care.consultations.teaching import OLDEST_YEARS
 from p2pmed.medical.care.teaching.pictures import Box, Cleaned, cleaned
@@ -20,9 +21,12 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.attachments.xrays import BYTES_MAX
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.files import FHIR_TYPE
+from p2pmed.medical.record.access.refiled import refilings
 from p2pmed.medical.record.attachments import Link, attached_in
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.naming import Names, of_name, of_person, of_place
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import later_versions
 from p2pmed.mesh.membership import member
 from p2pmed.values import Discreet
 
@@ -72,13 +76,23 @@ async def material_of(node: Records, found: Consultation) -> Material:
     findings = (describe(e).line() for e in copies if e.get("resourceType") not in NO_FINDINGS)
     replies = [each.reply.words for each in answers if not each.withdrawn]
     parts = (who, question.words, "\n".join(findings), *replies)
-    is_closed = node.consultations.is_confidential(found.id, question)
+    is_closed = node.consultations.is_confidential(found.id, question) or any(
+        node.patients.category_of(node.find(later_versions(node.state(), each.id)[-1]))
+        in (None, *SENSITIVE)
+        for each in refiled_in(node, found.id)
+    )
     return Material(
         text="\n\n".join(filter(None, parts)),
         files=tuple(_files(sent)),
         names=Names(terms),
         is_confidential=is_closed or bool(hints_at("; ".join(replies))),
     )
+
+
+def refiled_in(node: Records, consult: bytes) -> list[Entry]:
+    """The versions by which records that came with a question were closed or opened since."""
+    asked = node.find(consult)
+    return refilings(node, asked.envelope.refs if asked else ())
 
 
 def _of_carers(node: Records, place: str, devices: Sequence[bytes]) -> Iterator[str]:

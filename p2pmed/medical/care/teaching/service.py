@@ -34,7 +34,7 @@ from p2pmed.medical.care.teaching.answers import (
     TakenBack,
     TeachingCases,
 )
-from p2pmed.medical.care.teaching.material import Material, material_of, picture_of
+from p2pmed.medical.care.teaching.material import Material, material_of, picture_of, refiled_in
 from p2pmed.medical.care.teaching.pictures import Box, Cleaned
 from p2pmed.medical.care.teaching.rules import (
     CASES,
@@ -273,7 +273,8 @@ class Teaching:
         """
         node = self._node
         self._island.must_treat()
-        heeded = self._last_withdrawal(consult)  # first: one may arrive while the case is made
+        # First: one may arrive while the case is made.
+        heeded = [*self._last_withdrawal(consult), *self._last_refiling(consult)]
         found, terms, material = await self._material(consult)
         title, text = " ".join(title.split()), text.strip() or material.text
         _must_fit(title, text, len(readers), len(pictures), reviewed=reviewed)
@@ -390,7 +391,13 @@ class Teaching:
         self._refuse_withdrawn(body.consult)
         if not {*self._last_withdrawal(body.consult)} <= {*entry.envelope.refs}:
             raise Denied("an answer was withdrawn after this case was made")
+        if not {*self._last_refiling(body.consult)} <= {*entry.envelope.refs}:
+            raise Denied("this case was taken back, or its consent has ended")
         return entry, body, self._island.keys(patient, body.wraps)
+
+    def _last_refiling(self, consult: bytes) -> list[bytes]:
+        """A case that does not refer to it may be more open than its records."""
+        return [each.id for each in refiled_in(self._node, consult)[-1:]]
 
     def _last_withdrawal(self, consult: bytes) -> list[bytes]:
         """A case that does not refer to it may teach the wrong answer."""

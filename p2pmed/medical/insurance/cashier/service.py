@@ -46,7 +46,7 @@ from p2pmed.medical.supply.prices.rules import listed_price
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
-from p2pmed.values import asdict
+from p2pmed.values import asdict, replace
 from p2pmed.wire.hashing import digest
 from p2pmed.wire.keyboards import plainly
 
@@ -119,7 +119,7 @@ class Cashier:
     """``node.cashier``: signed receipts for what patients pay."""
 
     def __init__(self, desk: Desk, *, scheme: Scheme) -> None:
-        self._desk, self._book = desk, scheme.book
+        self._desk, self._scheme, self._book = desk, scheme, scheme.book
         self._writing = desk.one_at_a_time()  # a button that is pressed twice books once
 
     @act(example="c4c4", words=words.bill)
@@ -306,10 +306,11 @@ class Cashier:
         dues = _spread(0 if is_void else claim.patient_pays, [e.patient for e in claim.lines])
         after = sum(dues) if amount is None else before + amount
         parts = zip(claim.lines, dues, _spread(before, dues), _spread(after, dues), strict=True)
+        is_closed = claim.closed or self._scheme.closed_later(claim.claim, day=claim.first_day)
         lines = tuple(
             PaidLine(
-                item="" if claim.closed else line.item,
-                name="" if claim.closed else line.name or line.item,
+                item="" if is_closed else line.item,
+                name="" if is_closed else line.name or line.item,
                 quantity=line.units,
                 listed=line.listed,
                 insurer=0 if is_void else line.insurer,
@@ -397,6 +398,8 @@ class Cashier:
         paid = decrypt(key, row.body.sealed, row.author, Paid)
         if paid is None:
             return None
+        if row.body.claim and self._scheme.closed_later(row.body.claim):
+            paid = replace(paid, lines=tuple(replace(e, item="", name="") for e in paid.lines))
         return PatientReceipt(
             **asdict(_bill(paid, row.body.claim)),
             id=receipt,

@@ -29,6 +29,7 @@ FUNCTION: Final = Function(
         "p2pmed.medical.insurance.scheme.views:SENT",
         "p2pmed.medical.insurance.scheme.views:DECIDED",
         "p2pmed.medical.insurance.scheme.views:RETRACTED",
+        "p2pmed.medical.insurance.scheme.views:REFILINGS",
         "p2pmed.medical.insurance.scheme.views:DEAD",
     ),
     pages=("p2pmed.medical.insurance.scheme.pages:add_insurance",),

@@ -17,7 +17,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.roles import Role
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.insurance.scheme import rules, words, writing
+from p2pmed.medical.insurance.scheme import rules, views, words, writing
 from p2pmed.medical.insurance.scheme.answers import (
     Changed,
     Covered,
@@ -78,6 +78,7 @@ from p2pmed.medical.insurance.scheme.settling import Waiting, steps
 from p2pmed.medical.insurance.scheme.table_file import terms_at
 from p2pmed.medical.insurance.scheme.terms import Product, Terms, packed
 from p2pmed.medical.ports import Records
+from p2pmed.medical.record.access.refiled import closed_since
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
@@ -306,13 +307,31 @@ class Scheme:
                 by = self._insuring.insurer_name(product)
                 found.append(insurance(family, policy, product, keys.name, place, day, by))
         people = dict.fromkeys((patient, *self._node.linking.person(patient)))
-        claims = [self._veiled(each) for one in people for each in self.book.of_patient(one)]
+        claims = [self._veiled(e, one) for one in people for e in self.book.of_patient(one)]
         return Covered(policies=tuple(found), claims=tuple(claims))
 
-    def _veiled(self, claim: Judged) -> Judged:
+    def _veiled(self, claim: Judged, patient: bytes | None = None) -> Judged:
         """A claim that tells a secret has no lines for a provider's staff who read no records."""
-        is_open = not claim.closed or claim.insurer == self._desk.key or self._desk.reads_records()
+        if claim.insurer == self._desk.key:
+            return claim
+        later = self.closed_later(claim.claim, patient, claim.first_day)
+        claim = replace(claim, closed=True) if later else claim
+        is_open = not claim.closed or (self._desk.reads_records() and all(later))
         return claim if is_open else replace(claim, lines=())
+
+    def closed_later(self, claim: bytes, patient: bytes | None = None, day: int = 0) -> list[bool]:
+        """For each entry of a claim's days that was closed since: whether this device reads it.
+
+        The claim's ``patient`` and first ``day`` are looked up unless they are given.
+        """
+        entry = self._desk.find(claim)
+        if entry is None or not views.has_refiled(self._desk, entry.envelope.hlc):
+            return []
+        patient = patient or self.book.patient_of(claim)
+        if not patient or not closed_since(self._node, patient, entry, 0):
+            return []
+        day = day or (judged.first_day if (judged := self.book.claim(claim)) else 1)
+        return closed_since(self._node, patient, entry, self._desk.days.begins_ms(day))
 
     @act(words=words.policies)
     def policies(

@@ -10,7 +10,8 @@ from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.insurance.scheme.rules import HEADS, SETTLED
-from p2pmed.medical.record.records import RecordRetract, first_version, record_row
+from p2pmed.medical.record.access.opening import REFILED
+from p2pmed.medical.record.records import RecordAmend, RecordRetract, first_version, record_row
 
 PAGE: Final = 500
 SENT: Final = View(
@@ -36,6 +37,11 @@ def _retraction(desk: Desk, entry: Entry) -> Iterator[Row]:
         yield "scheme_retracted", body.record
 
 
+def _refiling(desk: Desk, entry: Entry) -> Iterator[Row]:
+    if isinstance(body := desk.body(entry), RecordAmend) and body.reason == REFILED:
+        yield "scheme_refiled", entry.envelope.hlc
+
+
 def _death(record: OpenedRecord) -> Iterator[Row]:
     if record.type == "Patient" and (died := describe_person(record.raw)["died"]):
         yield "scheme_dead", died
@@ -46,6 +52,13 @@ RETRACTED: Final = View(
     tables={"scheme_retracted": "target BLOB"},
     kinds=("record.retract",),
     transaction=_retraction,
+)
+REFILINGS: Final = View(
+    name="scheme_refiled",
+    tables={"scheme_refiled": "hlc INT"},
+    indexes=("scheme_refiled (hlc)",),
+    kinds=("record.amend",),
+    transaction=_refiling,
 )
 DEAD: Final = View(
     name="scheme_dead", tables={"scheme_dead": "died TEXT"}, record=_death, categories=()
@@ -60,6 +73,12 @@ def retracted(desk: Desk, place: str) -> dict[bytes, set[bytes]]:
         if row and row.retracted and row.place == place and not row.superseded_by:
             found.setdefault(row.subject, set()).add(first_version(state, record))
     return found
+
+
+def has_refiled(desk: Desk, hlc: int) -> bool:
+    """Whether anybody has closed or opened a record by hand since."""
+    sql = "SELECT 1 FROM scheme_refiled WHERE hlc > ? LIMIT 1"
+    return bool(desk.views.query(REFILINGS, sql, (hlc,)))
 
 
 async def dead(desk: Desk) -> list[bytes]:

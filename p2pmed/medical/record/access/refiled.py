@@ -1,8 +1,8 @@
-"""In which category a prescription, a booking or a pack was put after it was written."""
+"""In which category a record, a prescription, a booking or a pack was put after it was written."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -11,14 +11,45 @@ from p2pmed.errors import DecodeError
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named, open_keys
+from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import RecordAmend, first_version, later_versions
 from p2pmed.medical.record.refiling import REFILE, Filing, RecordRefile, open_filing
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+
+def refilings(node: Records, records: Iterable[bytes]) -> list[Entry]:
+    """The versions by which these records were closed or opened by hand, the oldest first."""
+    later = (each for one in records for each in later_versions(node.state(), one)[1:])
+    found = (each for each in map(node.find, later) if each and _is_refiling(node, each))
+    return sorted(found, key=lambda each: (each.envelope.hlc, each.id))
+
+
+def _is_refiling(node: Records, entry: Entry) -> bool:
+    body = node.body(entry) if entry.kind == "record.amend" else None
+    return isinstance(body, RecordAmend) and body.reason == REFILED
+
+
+def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> list[bool]:
+    """For each record that was closed after ``copy``: whether this device still reads it.
+
+    Only records count that the copy's place wrote from ``since_ms`` until the copy was made.
+    Nothing is decrypted, so the copy need not be of them.
+    """
+    state, made, found = node.state(), copy.envelope.hlc, []
+    for entry in node.desk.logs.about(patient):
+        if entry.envelope.hlc > made and _is_refiling(node, entry):
+            first = node.find(first_version(state, entry.id))
+            is_source = first and since_ms << 16 <= first.envelope.hlc < made
+            if first and is_source and _same_place(node, first, copy):
+                category = node.patients.category_of(node.find(later_versions(state, entry.id)[-1]))
+                found += [category is not None] if category in (None, *SENSITIVE) else []
+    return found
 
 
 def _naming_keys(node: Records, patient: bytes) -> Iterator[tuple[Use, CategoryKey]]:

@@ -185,6 +185,25 @@ async def test_a_case_is_as_closed_as_its_records_and_ends_with_them(at: Any) ->
     assert mu.teaching.cases().cases == ()
 
 
+async def test_a_record_that_is_closed_later_ends_its_cases(at: Any) -> None:
+    """The next case is read at the device alone, until the record is opened again."""
+    mu, to = at.mu, at.hospital.keys.box_public
+    record = await mu.patients.add(Condition(patient=at.patient, code="The slim disease"))
+    asked = (await mu.consultations.ask(at.patient, to, "Why?", records=[record.id])).id
+    await mu.teaching.consent(asked, card=at.card)
+    made = await mu.teaching.publish(asked, "A rash", readers=at.readers, reviewed=True)
+    closed = await mu.closing.close(at.patient, record.id)
+    await at.meet(*at.nodes)
+    with pytest.raises(Denied, match="taken back"):
+        await at.north.teaching.show(made.receipt.id)
+    with pytest.raises(ConfigError, match="confidential"):
+        await mu.teaching.publish(asked, "A rash", readers=at.readers, reviewed=True)
+    await mu.closing.open(at.patient, closed.receipt.id)
+    again = await mu.teaching.publish(asked, "A rash", readers=at.readers, reviewed=True)
+    await at.meet(*at.nodes)
+    assert [each.case for each in at.north.teaching.cases().cases] == [again.receipt.id]
+
+
 async def test_a_withdrawn_answer_is_marked_and_no_longer_taught(at: Any) -> None:
     """Only its own place withdraws it, also after the close; a new case has the correction."""
     await at.mu.teaching.consent(at.consult, card=at.card)

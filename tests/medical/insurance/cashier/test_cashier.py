@@ -67,6 +67,29 @@ async def test_a_share_is_paid_in_parts_and_checked_anywhere(
     assert not any(each in rows for each in (b"X-ray", b"QAB1", b"CNY", patient))
 
 
+async def test_an_entry_that_is_closed_later_closes_its_claim_and_receipt(
+    opened: Any, meet: Any
+) -> None:
+    """Only a device that still reads the entry sees the lines; opening it undoes that."""
+    village = await Village.of(opened, meet)
+    insurer, clinic, hospital = village.nodes
+    [patient] = await village.family()
+    await village.seen(clinic, patient, tests=("X-ray: a shadow",))
+    claim = (await clinic.scheme.claim(patient)).receipt.id
+    paid = (await clinic.cashier.pay(claim)).issued
+    assert [each.name for each in paid.lines] == ["Consultation", "X-ray"]
+    [test] = [e.id for e in await clinic.timelines.of(patient) if b"shadow" in (e.resource or b"")]
+    closed = await clinic.closing.close(patient, test)
+    await village.meet()
+    assert [each.name for each in clinic.cashier.receipt(paid.id).lines] == ["", ""]
+    assert [each.name for each in clinic.cashier.bill(claim).lines] == ["", ""]
+    assert hospital.scheme.cover(patient).claims[0].lines == ()
+    assert [len(node.scheme.show(claim).lines) for node in (clinic, insurer)] == [2, 2]
+    await clinic.closing.open(patient, closed.receipt.id)
+    await village.meet()
+    assert len(hospital.scheme.cover(patient).claims[0].lines) == 2
+
+
 async def test_a_sale_stands_beside_the_list_price(opened: Any, meet: Any) -> None:
     """An authority's price or the scheme's; an item without one is not called within the list."""
     village = await Village.of(opened, meet)
