@@ -237,6 +237,8 @@ class Messages:
                 is_fresh = now - since < patience
                 if is_fresh and keep is not None and key not in keep:
                     end = others
+                elif is_fresh and self._has_closed(patient):
+                    end = Fate.WITHDRAWN
                 elif is_fresh:
                     del files[key]
                     if where == STAGED:
@@ -252,6 +254,15 @@ class Messages:
         if is_changed:
             await desk.flush()
         await asyncio.to_thread(spool.delete, *(path for _, path in files.values()))
+
+    def _has_closed(self, patient: bytes) -> bool:
+        """Whether this place has lost the right to a record; a locked node cannot tell."""
+        try:
+            with contextlib.suppress(Locked), self._node.sessions.unattended():
+                self._node.desk.ring(patient)
+        except Denied:
+            return self._node.sessions.unlocked
+        return False
 
     async def _withdraw_stopped(self) -> None:
         if modem := self._modem():

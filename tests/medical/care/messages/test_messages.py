@@ -381,6 +381,19 @@ async def test_a_wrong_number_gets_nothing_until_a_person_renews_the_consent(
     assert len((await texts.unsorted()).messages) == is_shared
 
 
+async def test_what_has_not_left_is_withdrawn_when_the_grant_is_revoked(opened_at, tmp_path):
+    """At the next look at the spool, and not only at the next round."""
+    node = await opened_at("clinic")
+    spool = await with_modem(node, tmp_path / "spool")
+    gone = await expected(node, "Mei", NUMBER, "en")
+    await expected(node, "Lin", "0005550200", "en")
+    assert (await node.messages.exchange()).modem.queued == 4
+    for each in node.consent.overview(gone).readers:
+        await node.consent.revoke(gone, each.grant)
+    await node.messages.receive()
+    assert (len(leave(spool)), node.messages.status().failed) == (2, 0)
+
+
 async def test_a_message_that_waits_past_the_hours_does_not_leave_at_night(
     opened_at, tmp_path, monkeypatch
 ):
