@@ -18,6 +18,7 @@ if TYPE_CHECKING:  # commands load this module, and need none of these
     from p2pmed.functions.views import Views
     from p2pmed.identity.persons import PersonKeys
     from p2pmed.identity.sealing import BoxSecret
+    from p2pmed.kinds.tables import Table
     from p2pmed.ledger.state import Readable, Verdict
     from p2pmed.ledger.transaction import Entry
     from p2pmed.medical.record.keyring import KeyRing
@@ -26,6 +27,7 @@ if TYPE_CHECKING:  # commands load this module, and need none of these
 __all__ = ["Days", "Desk", "Device", "Library", "Place", "Receipt", "Rows"]
 
 T = TypeVar("T")
+RowT = TypeVar("RowT", bound="Wire")
 
 
 class Place(Protocol):
@@ -248,6 +250,9 @@ class Desk(Protocol):
 
     async def give_way(self) -> None:
         """Let other tasks run. The state may be another one afterwards."""
+
+    def rows(self, table: Table[RowT], *parts: bytes) -> AsyncIterator[tuple[bytes, RowT]]:
+        """As ``table.scan``, giving way meanwhile; a hash must follow ``parts`` in each key."""
 
     def paced(self, items: Iterable[T], at_once: int = 500) -> AsyncIterator[T]:
         """The items, giving way after every ``at_once`` of them."""

@@ -21,6 +21,7 @@ from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.sealing import BoxSecret
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Kind
+from p2pmed.kinds.tables import RowT, Table
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.gaps import Gaps
 from p2pmed.ledger.logs import Logs
@@ -414,6 +415,18 @@ class NodeDesk:
     async def give_way(self) -> None:
         """Let other tasks run. The state may be another one afterwards."""
         await asyncio.sleep(0)
+
+    async def rows(self, table: Table[RowT], *parts: bytes) -> AsyncIterator[tuple[bytes, RowT]]:
+        """As ``table.scan``, giving way meanwhile; a hash must follow ``parts`` in each key."""
+        prefix = table.key(*parts)
+        slices = [prefix + bytes([first]) for first in range(256)]
+        # A scan fetches all its rows at once; a sample tells if the table is too long for that.
+        is_long = sum(1 for each in slices[:4] for _ in self.state().scan(each)) > 16
+        for each in slices if is_long else [prefix]:
+            async for key, raw in self.paced(list(self.state().scan(each)), 200):
+                yield key[len(prefix) :], table.read(raw)
+            if is_long:
+                await self.give_way()
 
     async def paced(self, items: Iterable[T], at_once: int = 500) -> AsyncIterator[T]:
         """The items, giving way after every ``at_once`` of them."""

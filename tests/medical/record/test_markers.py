@@ -289,7 +289,7 @@ async def paid(planter: Planter, nodes: Any, meet: Any) -> None:
     await drive(county, "rebates.claim", contract=contract.hex(), table=f"gtin,serial\n{gtin},R\n")
     await county.rebates.claim(contract, table=f"gtin,serial\n{gtin},R\n")
     await meet()
-    while pharmacy.rebates.show(contract).contracts[0].waiting:
+    while (await pharmacy.rebates.show(contract)).contracts[0].waiting:
         await pharmacy.rebates.answer(contract)
     await drive(pharmacy, "rebates.paid", contract=contract.hex(), amount="0.01")
 

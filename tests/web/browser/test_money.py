@@ -115,7 +115,7 @@ async def test_money_moves_and_nobody_copies_a_code(browser, tmp_path, meet, lan
         await at(maker, "/rebates")
         await me.press("[value=answer]", "it is answered")
         await me.send("[value=paid]", amount="11.25")
-        assert maker.rebates.show().contracts[0].paid == 1125
+        assert (await maker.rebates.show()).contracts[0].paid == 1125
 
         later = first_day(quarter_of(today) + 1)
         monkeypatch.setattr(type(insurer.desk.days), "this_day", lambda _: later)  # no clock waits

@@ -116,7 +116,7 @@ async def _page(
     node, person = site.node, await site.person(request)
     patient = site.handles.patient(request.match_info["handle"])
     opened = await node.charts.open(patient, person.items)
-    history = node.monitoring.history_of(opened)
+    history = await node.monitoring.history_of(opened)
     return site.show(
         request,
         "readings.html",

@@ -60,7 +60,10 @@ OLDEST_DAYS: Final = 3_653
 PATIENCE_S: Final = 2.0
 TREND_DAYS: Final = 14
 AT_ONCE: Final = 16
-"""Lines or patients before other tasks get their turn."""
+"""Patients before other tasks get their turn."""
+LINES_AT_ONCE: Final = 4
+READING_BYTES: Final = 40
+"""Judging one reading is about as much work as reading so many bytes."""
 ASK_WHEN: Final = say("Its time cannot be right: ask when it was taken")
 _MISDATED: Final = re.compile(r" ?\([\dT:+-]+\?\)$")
 _LISTED: Final = """SELECT min(patient) FROM home_listed JOIN registration USING (patient)
@@ -134,7 +137,7 @@ class Monitoring:
     ) -> ReadingsSaved:
         """Record the readings in a meter's file; those that are there already count once."""
         found, lines = await self._node.desk.by_size(len(table), read_device_file, table), []
-        for where, row in found.rows:
+        async for where, row in self._node.desk.paced(found.rows, 100):
             lines.append(Line({name: row[name] for name in NAMES}, self._when(row, where)))
         written = Together(self._node, patient)
         saved = await self.save(written, patient, lines, device)
@@ -182,7 +185,7 @@ class Monitoring:
                     there[taken.identity] = b""
                     new.append(taken)
                     written.add(raw)
-                if number % AT_ONCE == 0:
+                if number % LINES_AT_ONCE == 0:
                     await asyncio.sleep(0)
             if not (new or known):
                 raise ConfigError("there is no reading in it", hint="give at least one number")
@@ -366,16 +369,17 @@ class Monitoring:
     async def show(self, patient: Patient) -> Monitored:
         """Show a patient's readings in the order they were taken, with trends, alarms and plans."""
         opened = await self._node.charts.open(patient)
-        return await self.monitored(patient, opened, self.history_of(opened))
+        return await self.monitored(patient, opened, await self.history_of(opened))
 
     async def monitored(self, patient: bytes, opened: Opened, history: History) -> Monitored:
         """As ``show``, of a record that is open already."""
         person = await self._person(patient)
         await self._node.visits.agenda.of(patient)
+        desk, size = self._node.desk, len(history.readings) * READING_BYTES
         return Monitored(
-            readings=tuple(map(_reading, reversed(history.readings))),
-            trends=tuple(_trends(history)),
-            alarms=_alarms(person, history),
+            readings=await desk.by_size(size, tuple, map(_reading, reversed(history.readings))),
+            trends=await desk.by_size(size, tuple, _trends(history)),
+            alarms=await desk.by_size(size, _alarms, person, history),
             plans=tuple(self._plans(person, history)),
             advice=self.advice_of(opened, history),
         )
@@ -384,7 +388,7 @@ class Monitoring:
     async def advice(self, patient: Patient) -> Advice:
         """Advice on food, movement and sleep that fits the patient's chart, with its sources."""
         opened = await self._node.charts.open(patient)
-        return self.advice_of(opened, self.history_of(opened))
+        return self.advice_of(opened, await self.history_of(opened))
 
     def advice_of(self, opened: Opened, history: History) -> Advice:
         """The advice for a record that is open already."""
@@ -393,11 +397,11 @@ class Monitoring:
         lines = tuple(advice_for(chart, alarmed=alarmed))
         return Advice(lines=lines, closed=opened.closed, unchecked=unchecked(chart))
 
-    def history_of(self, opened: Opened) -> History:
+    async def history_of(self, opened: Opened) -> History:
         """The readings of a record that is open already, and what they are judged by."""
         items, is_ours = {e.id: e for e in opened.items}, self._node.visits.agenda.is_ours
         facts = list(facts_of(b"", parse(opened.registration, "Patient"), written_ms=0, mine=True))
-        for record, members in opened.records:
+        async for record, members in self._node.desk.paced(opened.records, 100):
             if members.get("resourceType") != "Patient":
                 item = items[record]
                 mine = is_ours(item.author)
@@ -411,7 +415,7 @@ class Monitoring:
         ours = "SELECT 1 FROM registration WHERE patient = ? AND ours"
         if self._node.views.query(HOME, ours, [patient]):
             return self._viewed(patient)
-        return self.history_of(await self._node.charts.open(patient))
+        return await self.history_of(await self._node.charts.open(patient))
 
     def _viewed(self, patient: bytes) -> History:
         sql, query = "SELECT fact FROM home_fact WHERE patient = ?", self._node.views.query

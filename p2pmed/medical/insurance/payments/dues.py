@@ -106,7 +106,7 @@ class Dues:
     async def _flat(self) -> AsyncIterator[tuple[bytes, Due]]:
         """Claims of ``node.claims``, untagged. They count when final, as their ceiling does."""
         desk, place = self._desk, own_place(self._desk)
-        async for claim, row in self._desk.paced(list(CLAIMS.scan(desk.state())), 50):
+        async for claim, row in desk.paced([each async for each in desk.rows(CLAIMS)], 50):
             state = desk.state()
             policy = policy_row(state, row.body.policy) if row.adjudicated else None
             product = product_row(state, policy.product) if policy else None
@@ -133,7 +133,7 @@ class Dues:
 
     async def premiums(self, key: bytes) -> AsyncIterator[Received]:
         """The premiums that were received for this device, an insurer, tagged under ``key``."""
-        async for each in self._desk.paced(self._book.premiums()):
+        async for each in self._desk.paced(await self._book.premiums()):
             if each.insurer == self._desk.key:
                 yield Received(
                     source=_tag(key, each.id),

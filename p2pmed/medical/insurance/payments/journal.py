@@ -101,15 +101,13 @@ def open_seal(
     return decrypt(key, row.seal.sealed, insurer, SealContents) if row and key else None
 
 
-def sealed_contents(
+def sealed_keys(
     state: Readable, insurer: bytes, root: bytes, quarter: int, books: Iterable[Books]
-) -> SealContents:
-    """The keys and balances of everything up to a quarter's end."""
-    every = list(books)
+) -> tuple[tuple[int, bytes], ...]:
+    """The keys of everything up to a quarter's end."""
     quarters = {int.from_bytes(key, "big") for key, _ in HASHES.scan(state, insurer)}
-    quarters.update(each for one in every for each in one.quarters)
-    keys = tuple((each, quarter_key(root, each)) for each in sorted(quarters) if each <= quarter)
-    return SealContents(keys=keys, balances=balances_of(every, quarter))
+    quarters.update(each for one in books for each in one.quarters)
+    return tuple((each, quarter_key(root, each)) for each in sorted(quarters) if each <= quarter)
 
 
 def balances_of(books: Iterable[Books], quarter: int | None) -> tuple[SealedBalance, ...]:

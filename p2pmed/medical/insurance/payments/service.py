@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
+from copy import copy
 from functools import cache, partial
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
@@ -38,6 +39,7 @@ from p2pmed.medical.insurance.payments.camt import read_camt
 from p2pmed.medical.insurance.payments.dues import Dues
 from p2pmed.medical.insurance.payments.journal import (
     Journal,
+    SealContents,
     SealedBalance,
     balances_of,
     entries_of,
@@ -47,7 +49,7 @@ from p2pmed.medical.insurance.payments.journal import (
     quarter_key,
     root_key,
     seal_key,
-    sealed_contents,
+    sealed_keys,
     tag_key,
 )
 from p2pmed.medical.insurance.payments.rules import (
@@ -153,13 +155,18 @@ class _Funds:
         self.root, self.after, self.claims = root, journal.last, dict[bytes, bytes]()
         self.closed, self._sealed, self._today = journal.closed, sealed, today
         self.keepers: dict[str, Bookkeeper] = {}
-        self.size = len(journal.postings) * POSTING_BYTES
+        self._written = len(journal.postings)
 
     def post(self, postings: Iterable[tuple[int, Posting]]) -> set[bytes]:
         """Begin with the journal's postings; returns their sources."""
         for quarter, each in postings:
             self.of(each.currency).books.post(each, quarter)
         return {source for books in self.books for source in books.sources}
+
+    @property
+    def size(self) -> int:
+        """The work of adding up all postings, written or new, for ``by_size``."""
+        return (self._written + sum(len(e.new) for e in self.keepers.values())) * POSTING_BYTES
 
     @property
     def books(self) -> list[Books]:
@@ -451,10 +458,13 @@ class Payments:
                 raise ConfigError(say("the books are sealed up to {0}", quarter_text(sealed)))
             name = funds.of(funds.currency(currency)).books.currency if unreported else ""
             for each, keeper in funds.keepers.items():
-                keeper.close(last, minor_units(unreported.strip(), name) if each == name else 0)
+                estimate = minor_units(unreported.strip(), name) if each == name else 0
+                await desk.by_size(funds.size, keeper.close, last, estimate)
+            balances = await desk.by_size(funds.size, balances_of, funds.books, last)
 
             def closing(root: bytes, after: bytes) -> list[Wire]:
-                contents = sealed_contents(desk.state(), desk.key, root, last, funds.books)
+                keys = sealed_keys(desk.state(), desk.key, root, last, funds.books)
+                contents = SealContents(keys=keys, balances=balances)
                 sealed = encrypt(seal_key(root, last), contents, desk.key, desk.entropy)
                 return [
                     QuarterSeal(last, after, sealed),
@@ -465,7 +475,7 @@ class Payments:
             return answers.QuarterSealed(
                 receipt=await self._write(funds, closing),
                 quarter=quarter_text(last),
-                balances=showing.balances_shown(balances_of(funds.books, last)),
+                balances=showing.balances_shown(balances),
                 open_lines=sum(quarter_of(line.day) <= last for line in left),
             )
 
@@ -511,18 +521,23 @@ class Payments:
             return None if part.quarter > last else key and part_key(key, part)
 
         journal = await self._caught_up(Journal(insurer, key_of))
-        every = journal.books()
-        findings = list(auditing.journal_findings(journal.postings, contents.balances, last))
+        aside = partial(desk.by_size, len(journal.postings) * POSTING_BYTES + len(statement))
+        every: dict[str, Books] = await aside(journal.books)
+        findings: list[str] = await aside(
+            list, auditing.journal_findings(journal.postings, contents.balances, last)
+        )
         usual = currency.strip().upper() or (min(every) if len(every) == 1 else "")
         for file in await self._read(statement, usual, columns, dates) if statement else ():
             books = every.get(file.currency) or Books(file.currency)
-            findings += auditing.statement_findings(books, _bank(bank, file, books), file, last)
+            name = _bank(bank, file, books)
+            findings += await aside(list, auditing.statement_findings(books, name, file, last))
         findings += [
             say("{0} does not agree", each.by.place or each.by.name)
             for each in seal.attested
             if not each.agrees and not each.auditor
         ]
-        return showing.checked(seal, journal, last, findings, whole=True, bank=bool(statement))
+        shown = partial(showing.checked, whole=True, bank=bool(statement))
+        return await aside(shown, seal, journal, last, findings)
 
     @act(example='"Good Insurance" 2026-Q3', words=words.attested, does="Sign")
     async def attest(
@@ -549,10 +564,12 @@ class Payments:
     async def _check_own(
         self, insurer: bytes, last: int, seal: answers.Seal, *, has_file: bool
     ) -> answers.CheckedSeal:
-        journal, place = await self._journal(insurer), own_place(self._desk)
-        every = journal.books()
+        journal, place = copy(await self._journal(insurer)), own_place(self._desk)
+        journal.postings = list(journal.postings)  # another request may read on meanwhile
         found = await self._dues.of(insurer, lambda party: journal.tag_key, ())
         dues = found.dues
+        aside = partial(self._desk.by_size, (len(journal.postings) + len(dues)) * POSTING_BYTES)
+        every: dict[str, Books] = await aside(journal.books)
         if has_file or not (every or dues):
             raise Denied(
                 "this quarter is closed to this device",
@@ -564,8 +581,9 @@ class Payments:
         for currency in sorted({*every, *(due.currency for due in dues)}):
             books = every.get(currency) or Books(currency)
             own = (due for due in dues if due.currency == currency)
-            findings += auditing.provider_findings(books, own, place, last)
-        return showing.checked(seal, journal, last, findings, whole=False, bank=False)
+            findings += await aside(list, auditing.provider_findings(books, own, place, last))
+        shown = partial(showing.checked, whole=False, bank=False)
+        return await aside(shown, seal, journal, last, findings)
 
     async def _journal(self, insurer: bytes) -> Journal:
         """All postings for the insurer; for anybody else those of the own facility."""

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_at
+from p2pmed.ledger.state import Readable
 from p2pmed.medical.insurance.rebates.contracts import Contract, Pack, Why
 from p2pmed.medical.insurance.rebates.rules import acts_for
 from p2pmed.medical.supply.drugs import pedigree
@@ -29,13 +30,18 @@ class Movements:
     """Judges packs for one contract, by what this node's ledger knows now."""
 
     def __init__(self, desk: Desk, contract: Contract, payer: bytes, payee: bytes) -> None:
-        self._desk, self._state, self._contract = desk, desk.state(), contract
+        self._desk, self._contract = desk, contract
         self._payer, self._payee = payer, payee
         self._rates: dict[str, dict[bytes, int]] = {}
         for number, rate in enumerate(contract.terms.rates):
             self._rates.setdefault(rate.gtin, {}).setdefault(rate.customer, number)
         self._moves: dict[tuple[bytes, bytes], Move | None] = {}
         self._alike: dict[tuple[bytes, bytes], bool] = {}
+
+    @property
+    def _state(self) -> Readable:
+        """Asked for each time, since the caller gives way between packs."""
+        return self._desk.state()
 
     def judge(self, pack: Pack) -> int | Why:
         """The number of a rate that the pack earns, or why it earns none."""

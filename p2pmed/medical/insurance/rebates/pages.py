@@ -24,7 +24,7 @@ def add_rebates(site: Site) -> None:
         await node.desk.catch_up()
         others = members_with(node, *TRADERS).items()
         return {
-            "found": node.rebates.show(),
+            "found": await node.rebates.show(),
             "buyers": {k: name for k, name in others if not acts_for(node.state(), k, node.key)},
             "handle": site.handles.handle,
             "money": money,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 from decimal import Decimal
 from typing import Annotated, Any, Final, TypeAlias
 
@@ -39,7 +39,7 @@ from p2pmed.medical.insurance.rebates.rules import (
     RebateOffer,
     acts_for,
 )
-from p2pmed.medical.supply.drugs.views import packs_passing
+from p2pmed.medical.supply.drugs.views import passing
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
@@ -48,6 +48,8 @@ from p2pmed.values import Discreet
 __all__ = ["Rebates"]
 
 SEE: Final = "see `p2pmed rebates show`"
+AT_ONCE: Final = 50
+"""Packs that are judged before other tasks get their turn."""
 
 
 def _contract(desk: Desk, text: str) -> bytes:
@@ -105,7 +107,7 @@ class Rebates:
     async def accept(self, contract: ContractId) -> Written:
         """Accept terms that were offered."""
         async with self._writing:
-            opened = self._own(contract, pays=False, accepted=False)
+            opened = await self._own(contract, pays=False, accepted=False)
             if opened.contract.accepted or opened.contract.withdrawn:
                 raise ConfigError("this offer is no longer open", hint=SEE)
             return Written(receipt=await self._write(opened, self._note(opened, Step.ACCEPT)))
@@ -124,8 +126,8 @@ class Rebates:
             listed = (
                 await self._desk.by_size(len(table), table_file.read_packs, table) if table else []
             )
-            opened = self._own(contract, pays=False)
-            packs = listed or sorted(self._unclaimed(opened))
+            opened = await self._own(contract, pays=False)
+            packs = listed or sorted([each async for each in self._unclaimed(opened)])
             if not packs:
                 raise ConfigError("no pack has moved that is not claimed yet", hint=SEE)
             note = self._note(opened, Step.CLAIM, packs=tuple(packs[:PACKS_MAX]))
@@ -134,7 +136,7 @@ class Rebates:
             return answers.Reconciled(
                 receipt=receipt,
                 currency=opened.contract.terms.currency,
-                result=self._foreseen(opened)[-1],
+                result=(await self._foreseen(opened))[-1],
                 left=len(packs) - len(note.packs),
             )
 
@@ -142,8 +144,8 @@ class Rebates:
     async def answer(self, contract: ContractId) -> answers.Reconciled:
         """Answer the oldest claim by the packs that really moved, and take off what went back."""
         async with self._writing:
-            opened = self._own(contract, pays=True)
-            note = self._answer(opened, next(iter(opened.contract.open), b""))
+            opened = await self._own(contract, pays=True)
+            note = await self._answer(opened, next(iter(opened.contract.open), b""))
             if not note.claim and not note.packs:
                 raise ConfigError("no claim waits, and no pack has gone back", hint=SEE)
             receipt = await self._write(opened, note)
@@ -165,7 +167,7 @@ class Rebates:
     ) -> Written:
         """Note a payment or a credit note."""
         async with self._writing:
-            opened, text = self._own(contract, pays=True), amount.strip()
+            opened, text = await self._own(contract, pays=True), amount.strip()
             known, currency = opened.contract, opened.contract.terms.currency
             is_back, minor = text.startswith("-"), minor_units(text.removeprefix("-"), currency)
             most = known.paid if is_back else max(0, known.earned - known.paid)
@@ -188,18 +190,19 @@ class Rebates:
         Packs that were received until then can still be claimed.
         """
         async with self._writing:
-            opened = self._own(contract, pays=None, accepted=False)
+            opened = await self._own(contract, pays=None, accepted=False)
             self._desk.days.must_be_sure()
             return Written(receipt=await self._write(opened, self._note(opened, Step.END)))
 
     @act(example="3f2a", words=words.contracts)
-    def show(self, contract: ContractId | None = None) -> answers.Contracts:
+    async def show(self, contract: ContractId | None = None) -> answers.Contracts:
         """Show this facility's contracts: terms, claims, and what is owed since when."""
         rows = [(key, row) for key, row in self._rows() if contract in (None, key)]
         if contract and not rows:
             raise Denied("this contract is closed to this device")
-        opened = [each for key, row in rows if (each := self._open(key, row))]
-        shown = sorted(map(self._contract, opened), key=lambda each: each.last_day, reverse=True)
+        opened = [each for key, row in rows if (each := await self._open(key, row))]
+        shown = [await self._contract(each) for each in opened]
+        shown.sort(key=lambda each: each.last_day, reverse=True)
         return answers.Contracts(contracts=tuple(shown), closed=len(rows) - len(opened))
 
     # --- reading and writing ---------------------------------------------------------------
@@ -216,28 +219,32 @@ class Rebates:
             if any(acts_for(state, self._desk.key, e) for e in (row.payer, row.offer.payee)):
                 yield key, row
 
-    def _open(self, contract: bytes, row: ContractRow) -> _Opened | None:
+    async def _open(self, contract: bytes, row: ContractRow) -> _Opened | None:
         state, key = self._desk.state(), unwrap_key(row.offer.readers, self._desk.secrets())
         terms = decrypt(key, row.offer.sealed, row.payer, Terms) if key else None
         if terms is None:
             return None
-        notes = [
+        pays = self._desk.key != row.offer.payee and acts_for(state, self._desk.key, row.payer)
+        notes, known = list(NOTES.scan(state, contract)), Contract(terms)
+        opened = [
             (note.number, each.hlc, note_id, each.by_payer, note)
-            for note_id, each in NOTES.scan(state, contract)
+            async for note_id, each in self._desk.paced(notes, 1)
             if (note := decrypt(key, each.sealed, each.author, Note))
         ]
+        async for *_, note_id, by_payer, note in self._desk.paced(sorted(opened), 1):
+            known.add(note_id, note, by_payer=by_payer)
         return _Opened(
             id=contract,
             key=key,
             payer=row.payer,
             payee=row.offer.payee,
-            pays=self._desk.key != row.offer.payee and acts_for(state, self._desk.key, row.payer),
-            contract=Contract(terms, (each[2:] for each in sorted(notes))),
+            pays=pays,
+            contract=known,
         )
 
-    def _own(self, contract: bytes, *, pays: bool | None, accepted: bool = True) -> _Opened:
+    async def _own(self, contract: bytes, *, pays: bool | None, accepted: bool = True) -> _Opened:
         row = CONTRACTS.get(self._desk.state(), contract)
-        opened = self._open(contract, row) if row else None
+        opened = await self._open(contract, row) if row else None
         if opened is None:
             raise Denied("this contract is closed to this device")
         if pays not in (None, opened.pays):
@@ -259,48 +266,51 @@ class Rebates:
     def _movements(self, opened: _Opened) -> Movements:
         return Movements(self._desk, opened.contract, opened.payer, opened.payee)
 
-    def _siblings(self, opened: _Opened) -> list[Contract]:
+    async def _siblings(self, opened: _Opened) -> list[Contract]:
         """The parties' other contracts of the same sort: a pack earns under one of them."""
         state, sort = self._desk.state(), opened.contract.terms.is_chargeback
-        others = (
-            self._open(key, row)
+        rows = [
+            (key, row)
             for key, row in self._rows()
             if key != opened.id and acts_for(state, row.payer, opened.payer)
             if acts_for(state, row.offer.payee, opened.payee)
-        )
+        ]
+        others = [await self._open(*each) for each in rows]
         return [e.contract for e in others if e and e.contract.terms.is_chargeback == sort]
 
-    def _unclaimed(self, opened: _Opened) -> Iterator[Pack]:
+    async def _unclaimed(self, opened: _Opened) -> AsyncIterator[Pack]:
         movements, terms = self._movements(opened), opened.contract.terms
-        taken = {pack for pack in opened.contract.granted if not movements.went_back(pack)}
+        granted = self._desk.paced(opened.contract.granted, AT_ONCE)
+        taken = {pack async for pack in granted if not movements.went_back(pack)}
         taken.update(*(claim.packs for claim in opened.contract.open.values()))
-        for each in self._siblings(opened):
+        for each in await self._siblings(opened):
             taken.update(each.granted, *(claim.packs for claim in each.open.values()))
         since = self._desk.days.begins_ms(max(1, terms.first_day))
-        for found, _ in packs_passing(self._desk, [opened.payee], since):
+        async for found in self._desk.paced(passing(self._desk, [opened.payee], since), AT_ONCE):
             pack = found.gtin, found.serial
             if pack not in taken and not isinstance(movements.judge(pack), Why):
                 yield pack
 
-    def _answer(self, opened: _Opened, claim: bytes) -> Note:
+    async def _answer(self, opened: _Opened, claim: bytes) -> Note:
         movements, known = self._movements(opened), opened.contract
-        elsewhere = {pack for each in self._siblings(opened) for pack in each.granted}
+        elsewhere = {pack for each in await self._siblings(opened) for pack in each.granted}
         packs = known.open[claim].packs if claim else ()
-        results = tuple(Why.TWICE if pack in elsewhere else movements.judge(pack) for pack in packs)
-        back = tuple(filter(movements.went_back, known.granted))
+        claimed, granted = (self._desk.paced(each, AT_ONCE) for each in (packs, known.granted))
+        results = [Why.TWICE if e in elsewhere else movements.judge(e) async for e in claimed]
+        back = [pack async for pack in granted if movements.went_back(pack)][:RETURNS_MAX]
         return self._note(
-            opened, Step.ANSWER, claim=claim, results=results, packs=back[:RETURNS_MAX]
+            opened, Step.ANSWER, claim=claim, results=tuple(results), packs=tuple(back)
         )
 
-    def _foreseen(self, opened: _Opened) -> list[answers.Reconciliation]:
+    async def _foreseen(self, opened: _Opened) -> list[answers.Reconciliation]:
         """The answers that the open claims would get here. It changes the contract."""
         found = []
         for claim, note in list(opened.contract.open.items()):
-            opened.contract.add(b"", self._answer(opened, claim), by_payer=True)
+            opened.contract.add(b"", await self._answer(opened, claim), by_payer=True)
             found.append(_shown(opened.contract.answers[-1], note.day))
         return found
 
-    def _contract(self, opened: _Opened) -> answers.RebateContract:
+    async def _contract(self, opened: _Opened) -> answers.RebateContract:
         desk, known, terms = self._desk, opened.contract, opened.contract.terms
         state = "running" if desk.days.this_day() <= known.last_day else "ended"
         earned, packs, since = known.earned, len(known.granted), known.owed_since
@@ -322,7 +332,7 @@ class Rebates:
             owed=earned - known.paid,
             since=None if since is None else day_text(since),
             answered=answered,
-            waiting=tuple(self._foreseen(opened)),
+            waiting=tuple(await self._foreseen(opened)),
         )
 
     def _rates(self, terms: Terms) -> Iterator[answers.ContractRate]:

@@ -86,12 +86,14 @@ class Book:
         ]
         return found[-1] if found else None
 
-    def premiums(self) -> list[Premium]:
+    async def premiums(self) -> list[Premium]:
         """All premiums of all insurers, by day. Every member can read them."""
-        state = self._desk.state()
-        families = dict.fromkeys(key[:16] for key, _ in rules.PREMIUMS.scan(state))
-        found = [each for family in families for each in premiums(state, self.product, family)]
-        return sorted(found, key=lambda each: (each.day, each.id))
+        desk, found = self._desk, list[Premium]()
+        families = {key[:16]: None async for key, _ in desk.rows(rules.PREMIUMS)}
+        async for family in desk.paced(families, 20):
+            found += premiums(desk.state(), self.product, family)
+        await desk.by_size(len(found), lambda: found.sort(key=lambda each: (each.day, each.id)))
+        return found
 
     # --- keys ------------------------------------------------------------------------------
 

@@ -99,7 +99,8 @@ async def describe_items(
 async def read_together(node: Records, items: Sequence[TimelineItem]) -> References[Filed]:
     """All of ``items`` that is open here, each with what it refers to."""
     documents = came_with(items)
-    read = {item.id: members_of(item.resource or b"") for item in items if _is_read(item)}
+    paced = node.desk.paced(filter(_is_read, items), 200)
+    read = {item.id: members_of(item.resource or b"") async for item in paced}
     read = await with_shared_drugs(node, read)
     standing: list[Filed] = []
     others: list[Filed] = []

@@ -59,7 +59,7 @@ def add_trials(site: Site) -> None:
 
 async def _listed(site: Site, request: web.Request, told: Told, typed: Any) -> web.StreamResponse:
     node, trials = site.node, []
-    for each in node.trials.all().trials:
+    for each in (await node.trials.all()).trials:
         is_site = "participants" in each.may and has_role(node.sessions, CARE)
         people = (await node.trials.participants(each.trial)).participants if is_site else ()
         texts = node.trials.protocol(each.trial) if "protocol" in each.may else None
@@ -133,7 +133,7 @@ async def _pressed(site: Site, form: Sent) -> Told:
 
 async def _of_patient(site: Site, request: web.Request) -> dict[str, Any]:
     node, person, found = site.node, await site.person(request, strip=True), []
-    for board in node.trials.boards():
+    for board in await node.trials.boards():
         here = TrialSite(node, board)
         seat, version = here.seat(person.patient), board.in_force
         is_open = board.state(node.desk.days.this_day()) == "enrolling"
@@ -183,7 +183,7 @@ async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:
     trials, person = site.node.trials, await site.person(request, strip=True)
     trial = site.handles.patient(request.match_info["trial"])
     visit, fields = _number(request.match_info["visit"]), await request.post()
-    _, one = trials.site(trial).may_fill(person.patient, visit)
+    _, one = (await trials.site(trial)).may_fill(person.patient, visit)
     seen, reason = frozenset(map(str, fields.getall("seen", []))), str(fields.get("reason", ""))
     answers = answers_of(fields)
     if another := str(fields.get("another", "")):

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, DeviceKey, NamedFacility, Patient
@@ -17,7 +17,7 @@ from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.care.forms.filling import Filled
 from p2pmed.medical.care.forms.questionnaire import Questionnaire
 from p2pmed.medical.care.forms.service import checked_form
-from p2pmed.medical.public_health.trials import packets, rules, showing, words
+from p2pmed.medical.public_health.trials import packets, rules, showing, views, words
 from p2pmed.medical.public_health.trials.answers import (
     SafetyReports,
     Trial,
@@ -29,9 +29,10 @@ from p2pmed.medical.public_health.trials.answers import (
     TrialRevealed,
 )
 from p2pmed.medical.public_health.trials.packets import HOLDERS, THRESHOLD, Item, Packet
-from p2pmed.medical.public_health.trials.rules import TRIALS
+from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialRow
 from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, TrialSite
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
+from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import error_text, joined, say
 from p2pmed.storage.files import write_new
@@ -40,6 +41,9 @@ from p2pmed.wire.hashing import hash_bytes
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+STEP_BYTES: Final = 20
+"""Sorting one step into its board is about as much work as reading so many bytes."""
 
 
 def _trial(desk: Desk, text: str) -> bytes:
@@ -76,14 +80,14 @@ class Trials:
     # --- for everybody ------------------------------------------------------------------------
 
     @act(name="list", words=words.listed)
-    def all(self) -> TrialList:
+    async def all(self) -> TrialList:
         """List all trials that were ever registered."""
-        return TrialList(trials=tuple(map(self._shown, self.boards())))
+        return TrialList(trials=tuple([await self._shown(e) for e in await self.boards()]))
 
     @act(example="3f2a", words=words.shown)
-    def show(self, trial: TrialId) -> Trial:
+    async def show(self, trial: TrialId) -> Trial:
         """Show how many forms of a trial are due, committed, silent and withheld."""
-        return self._shown(self._board(trial))
+        return await self._shown(await self.board(trial))
 
     @act(example="results.json", words=words.checked, good="good")
     async def check(
@@ -95,10 +99,10 @@ class Trials:
     async def checked(self, raw: bytes) -> TrialChecked:
         """As ``check``, for the file's bytes."""
         file = await asyncio.to_thread(packets.read_file, raw)
-        board = self._board(bytes.fromhex(file.trial))
+        board = await self.board(bytes.fromhex(file.trial))
         shown, changed, added = await asyncio.to_thread(board.compared, file)
-        counts, gaps = board.counts(self._desk.days.this_day(), shown)
-        made = hash_bytes(raw)
+        counts, gaps = await asyncio.to_thread(board.counts, self._desk.days.this_day(), shown)
+        made = await self._desk.by_size(len(raw), hash_bytes, raw)
         announced = [each.hlc for each in board.reveals if each.about == made]
         later = (e for e in board.committed if announced and e.hlc > announced[0])
         return TrialChecked(
@@ -115,7 +119,7 @@ class Trials:
     @act(example="3f2a")
     def protocol(self, trial: TrialId, *, version: int = 0) -> TrialProtocol:
         """Read the newest version's text of consent; the sponsor and the board get the protocol."""
-        board = self._board(trial)
+        board = self._outline(trial)
         step = self._numbered(board, version or len(board.versions))
         found, secrets = self._version(step.id), list(self._desk.secrets().values())
         item = _opened(step.id, found.protocol, secrets)
@@ -182,7 +186,7 @@ class Trials:
         sites: tuple[NamedFacility, ...] = (),
     ) -> Receipt:
         """Write a new version, or add sites; what is left out stays as it is."""
-        board = self._mine(trial, "amend")
+        board = await self._mine(trial, "amend")
         last, texts = self._version(board.versions[-1].id), self.protocol(trial)
         version = self._made(
             *(board.terms, reason.strip(), protocol or texts.protocol),
@@ -194,7 +198,7 @@ class Trials:
     def reports(self) -> SafetyReports:
         """Read the safety reports of the trials whose sponsor or board this device is."""
         rows = (row for _, row in TRIALS.scan(self._desk.state()))
-        ours = [self._board(e.id) for e in rows if self._desk.key in (e.sponsor, e.terms.board)]
+        ours = [self._outline(e.id) for e in rows if self._desk.key in (e.sponsor, e.terms.board)]
         found = [report for each in ours for report in showing.safety(self._node, each)]
         found.sort(key=lambda each: (each.forwarded, not each.until, each.until, each.day))
         return SafetyReports(reports=tuple(found))
@@ -218,19 +222,20 @@ class Trials:
 
     async def file(self, trial: bytes) -> bytes:
         """The file with all that opens here."""
-        board, desk = self._mine(trial, "reveal"), self._desk
+        board, desk = await self._mine(trial, "reveal"), self._desk
         secrets = (
             list(desk.secrets().values()) if desk.key == board.sponsor else self._escrow(board)
         )
-        sealed = list(self._packets(board))
+        sealed = [each async for each in self._packets(board)]
         items = await asyncio.to_thread(lambda: [_opened(*each, secrets) for each in sealed])
-        return packets.file_of(trial, filter(None, items))
+        return await asyncio.to_thread(packets.file_of, trial, filter(None, items))
 
     async def announce(self, raw: bytes) -> TrialRevealed:
         """Write a file's hash into the ledger, with the entries that it lists."""
         file = await asyncio.to_thread(packets.read_file, raw)
-        board = self._mine(bytes.fromhex(file.trial), "reveal")
-        ids, made = tuple(bytes.fromhex(each.id) for each in file.items), hash_bytes(raw)
+        board = await self._mine(bytes.fromhex(file.trial), "reveal")
+        ids = tuple(bytes.fromhex(each.id) for each in file.items)
+        made = await self._desk.by_size(len(raw), hash_bytes, raw)
         parts = (
             ids[at : at + rules.LISTED_MAX] for at in range(0, len(ids) or 1, rules.LISTED_MAX)
         )
@@ -244,7 +249,7 @@ class Trials:
     @act(example="3f2a 1")
     async def approve(self, trial: TrialId, version: int) -> Receipt:
         """Approve a version as the ethics board; participants must then consent to it."""
-        step = self._numbered(self._mine(trial, "approve"), version)
+        step = self._numbered(await self._mine(trial, "approve"), version)
         if not self.protocol(trial, version=version).protocol:
             raise ConfigError("this protocol does not open, or is not what was committed")
         return await self._desk.submit(rules.TrialApprove(trial, step.id))
@@ -252,13 +257,13 @@ class Trials:
     @act(example="3f2a")
     async def hold(self, trial: TrialId) -> Receipt:
         """Check this device's share of the escrow key, and say that it is true."""
-        self._share(self._board(trial))
+        self._share(self._outline(trial))
         return await self._desk.submit(rules.TrialHold(trial))
 
     @act(example="3f2a")
     async def release(self, trial: TrialId, *, to: DeviceKey | None = None) -> Receipt:
         """Give this device's share to the board, from 30 days after the promised day."""
-        board, days = self._board(trial), self._desk.days
+        board, days = self._outline(trial), self._desk.days
         share, reader = self._share(board), to or board.terms.board
         days.must_be_sure()
         if days.this_day() < (first := board.terms.promised + ESCROW_DAYS):
@@ -271,11 +276,12 @@ class Trials:
     @act(example="3f2a", words=words.participants)
     async def participants(self, trial: TrialId) -> TrialParticipants:
         """List this site's participants and their visits."""
-        return TrialParticipants(participants=tuple(await self.site(trial).participants()))
+        return TrialParticipants(participants=tuple(await (await self.site(trial)).participants()))
 
     async def owed(self) -> list[TrialParticipant]:
         """This site's participants who need a safety report, the oldest event first."""
-        ours = [each for each in self.boards() if "participants" in showing.may(self._desk, each)]
+        ids = [e.id for e in self._rows() if own_place(self._desk) in self._outline(e.id).sites]
+        ours = [await self.board(each) for each in ids]
         every = [one for each in ours for one in await TrialSite(self._node, each).participants()]
         return sorted((e for e in every if e.must_report), key=lambda each: each.report_since)
 
@@ -291,7 +297,7 @@ class Trials:
     ) -> Receipt:
         """Record a patient's consent to a version of a trial; the first one enrols."""
         async with self._writing:
-            return await self.site(trial).consent(patient, version, ConsentBy(by), day)
+            return await (await self.site(trial)).consent(patient, version, ConsentBy(by), day)
 
     @act(example="9c1e 3f2a 1 answers.json")
     async def fill(
@@ -320,7 +326,7 @@ class Trials:
         visit: int = 0,
     ) -> Filled:
         """Validate answers to the case form of a ``visit``, or the one in force; save nothing."""
-        site = self.site(trial)
+        site = await self.site(trial)
         version = site.version_for(site.may_fill(patient, visit)[1], visit) if visit else None
         form = _form(self._version((version or site.in_force()).id).form)
         with self._node.reads.unnamed():
@@ -333,7 +339,7 @@ class Trials:
         if not (response := filled.response())["item"]:
             raise ConfigError("nothing was answered")
         async with self._writing:
-            return await self.site(trial).form(patient, visit, response, reason)
+            return await (await self.site(trial)).form(patient, visit, response, reason)
 
     @act(example="9c1e 3f2a 2 'did not come'")
     async def missing(
@@ -341,13 +347,13 @@ class Trials:
     ) -> Receipt:
         """Declare that a visit has no form, and why."""
         async with self._writing:
-            return await self.site(trial).missing(patient, visit, reason)
+            return await (await self.site(trial)).missing(patient, visit, reason)
 
     @act(example="9c1e 3f2a")
     async def withdraw(self, patient: Patient, trial: TrialId, reason: Reason = "") -> Receipt:
         """Record that a participant leaves a trial; what was committed stays counted."""
         async with self._writing:
-            return await self.site(trial).withdraw(patient, reason)
+            return await (await self.site(trial)).withdraw(patient, reason)
 
     @act(example="9c1e 3f2a 77c0 'wrong participant'", does="Take back")
     async def retract(
@@ -372,30 +378,51 @@ class Trials:
         expected: Annotated[bool, Says(help="the protocol names it as a known effect")] = False,
     ) -> Receipt:
         """Report an adverse event to the sponsor and the board, ahead of all other traffic."""
-        return await self.site(trial).safety(patient, text, SafetyGrade(grade), expected=expected)
+        return await (await self.site(trial)).safety(
+            patient, text, SafetyGrade(grade), expected=expected
+        )
 
     # --- how ----------------------------------------------------------------------------------
 
-    def boards(self) -> list[Board]:
+    async def boards(self) -> list[Board]:
         """All trials with their steps, the newest first."""
-        state = self._desk.state()
-        rows = sorted((row for _, row in TRIALS.scan(state)), key=lambda each: -each.hlc)
-        return [Board(state, row) for row in rows]
+        return [await self.board(row.id) for row in self._rows()]
 
-    def site(self, trial: bytes) -> TrialSite:
+    async def board(self, trial: bytes) -> Board:
+        """One trial with its steps; other tasks run while a large one is read."""
+        desk, row = self._desk, self._row(trial)
+        steps = [each async for _, each in desk.rows(STEPS, trial)]
+        names = desk.paced(dict.fromkeys(each.name for each in steps if each.name))
+        erased = {name async for name in names if is_erased(desk.state(), name)}
+        return await desk.by_size(len(steps) * STEP_BYTES, Board, row, steps, erased)
+
+    async def site(self, trial: bytes) -> TrialSite:
         """A trial as this facility's devices work with it."""
-        return TrialSite(self._node, self._board(trial))
+        return TrialSite(self._node, await self.board(trial))
 
-    def _shown(self, board: Board) -> Trial:
-        return showing.trial(self._desk, board, is_whole=not self._desk.settings.mesh.hold)
+    async def _shown(self, board: Board) -> Trial:
+        desk, listed = self._desk, board.listed if board.reveals else None
+        size = len(board.entries) * STEP_BYTES
+        counted = await desk.by_size(size, board.counts, desk.days.this_day(), listed)
+        return showing.trial(desk, board, *counted, is_whole=not desk.settings.mesh.hold)
 
-    def _board(self, trial: bytes) -> Board:
+    def _rows(self) -> list[TrialRow]:
+        return sorted((row for _, row in TRIALS.scan(self._desk.state())), key=lambda e: -e.hlc)
+
+    def _row(self, trial: bytes) -> TrialRow:
         if (row := TRIALS.get(self._desk.state(), trial)) is None:
             raise ConfigError("this trial is not known here")
-        return Board(self._desk.state(), row)
+        return row
 
-    def _mine(self, trial: bytes, act: str) -> Board:
-        if act not in showing.may(self._desk, board := self._board(trial)):
+    def _outline(self, trial: bytes) -> Board:
+        """A trial without its forms, and with only the participants who have a safety report."""
+        state, row = self._desk.state(), self._row(trial)
+        steps = list(views.outline(self._desk, trial))
+        names = dict.fromkeys(each.name for each in steps if each.name)
+        return Board(row, steps, {name for name in names if is_erased(state, name)})
+
+    async def _mine(self, trial: bytes, act: str) -> Board:
+        if act not in showing.may(self._desk, board := await self.board(trial)):
             raise Denied("in this trial, this device cannot do that now")
         return board
 
@@ -462,8 +489,9 @@ class Trials:
             )
         return [packets.escrow_secret(parts)]
 
-    def _packets(self, board: Board) -> Iterator[tuple[bytes, Packet]]:
-        for entry in filter(None, (self._desk.find(each.id) for each in board.committed)):
+    async def _packets(self, board: Board) -> AsyncIterator[tuple[bytes, Packet]]:
+        entries = filter(None, (self._desk.find(each.id) for each in board.committed))
+        async for entry in self._desk.paced(entries, 50):
             match None if entry.is_blank else self._desk.body(entry):
                 case rules.TrialEntry(packet=packet):
                     yield entry.id, packet

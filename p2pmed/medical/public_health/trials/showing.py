@@ -12,7 +12,13 @@ from p2pmed.functions.finding import day_text, own_place
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.public_health.trials import packets
-from p2pmed.medical.public_health.trials.answers import SafetyReport, Trial, TrialVersion
+from p2pmed.medical.public_health.trials.answers import (
+    SafetyReport,
+    Trial,
+    TrialCounts,
+    TrialGap,
+    TrialVersion,
+)
 from p2pmed.medical.public_health.trials.rules import TrialEntry, TrialSafety, What
 from p2pmed.medical.public_health.trials.site import SafetyGrade
 from p2pmed.medical.public_health.trials.tally import ESCROW_DAYS, Board
@@ -43,10 +49,11 @@ def may(desk: Desk, board: Board) -> Iterator[str]:
         yield "participants"
 
 
-def trial(desk: Desk, board: Board, *, is_whole: bool) -> Trial:
+def trial(
+    desk: Desk, board: Board, counts: TrialCounts, gaps: list[TrialGap], *, is_whole: bool
+) -> Trial:
     """All that is public."""
     terms, today = board.terms, desk.days.this_day()
-    counts, gaps = board.counts(today, board.listed if board.reveals else None)
     safety = {each.id for each in board.entries if each.what == What.SAFETY}
 
     def name(device: bytes) -> str:

@@ -7,15 +7,13 @@ Rule: no secret key is used here. Each due form is in exactly one count. Impleme
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.ledger.state import Readable
 from p2pmed.medical.public_health.trials.answers import TrialCounts, TrialGap
 from p2pmed.medical.public_health.trials.packets import THRESHOLD, Revealed
-from p2pmed.medical.public_health.trials.rules import OF_SITES, STEPS, Step, TrialRow, What
-from p2pmed.medical.record.shredding import is_erased
+from p2pmed.medical.public_health.trials.rules import OF_SITES, Step, TrialRow, What
 from p2pmed.values import Value
 
 FORM_DAYS: Final = 7
@@ -70,9 +68,10 @@ def _retractions(entries: Sequence[Step]) -> Iterator[tuple[bytes, Step]]:
 class Board:
     """A trial with the steps that count."""
 
-    def __init__(self, state: Readable, row: TrialRow) -> None:
+    def __init__(self, row: TrialRow, steps: Iterable[Step], erased: Container[bytes]) -> None:
+        """``erased`` are the names of participants who were erased."""
         self.id, self.sponsor, self.terms = row.id, row.sponsor, row.terms
-        self._steps = sorted((e for _, e in STEPS.scan(state, row.id)), key=lambda e: (e.hlc, e.id))
+        self._steps = sorted(steps, key=lambda e: (e.hlc, e.id))
         self.versions = self.steps(What.VERSION, (row.sponsor,))
         self.approved = {each.about for each in self.steps(What.APPROVAL, (row.terms.board,))}
         self.holding = {each.device for each in self.steps(What.HOLDING, row.terms.holders)}
@@ -89,7 +88,7 @@ class Board:
             if each.id not in self.retracted:
                 by_name[each.name].append(each)
         self.participants = {
-            name: Participant(tuple(steps), is_erased(state, name))
+            name: Participant(tuple(steps), name in erased)
             for name, steps in by_name.items()
             if any(each.what == What.CONSENT for each in steps)
         }

@@ -101,13 +101,21 @@ def packs_numbered(desk: Desk, shelf: Collection[bytes], serial: str) -> list[tu
     return _packs(desk, "SELECT key FROM pack WHERE +holder = ? AND serial = ?", shelf, serial)
 
 
+_PASSING: Final = """SELECT key FROM pack WHERE holder = ?1 AND until_ms >= ?2
+    UNION ALL SELECT key FROM pack_moved WHERE moved_ms >= ?2 OR left_at = ?1"""
+
+
 def packs_passing(
     desk: Desk, shelf: Collection[bytes], since_ms: int
 ) -> list[tuple[Pack, UnitRow]]:
     """The packs that may have been on a shelf, or on their way to it, since a moment."""
-    sql = """SELECT key FROM pack WHERE holder = ?1 AND until_ms >= ?2
-        UNION ALL SELECT key FROM pack_moved WHERE moved_ms >= ?2 OR left_at = ?1"""
-    return _packs(desk, sql, shelf, since_ms)
+    return _packs(desk, _PASSING, shelf, since_ms)
+
+
+def passing(desk: Desk, shelf: Collection[bytes], since_ms: int) -> Iterator[Pack]:
+    """As ``packs_passing``, in no order, and without reading the packs' rows."""
+    rows = (row for each in shelf for row in desk.views.query(PACKS, _PASSING, (each, since_ms)))
+    return (_pack(key) for (key,) in dict.fromkeys(rows))
 
 
 def under_way(desk: Desk) -> list[tuple[bytes, ShipmentRow]]:

@@ -109,7 +109,7 @@ async def test_from_a_settled_claim_to_a_checked_quarter(
     assert (check.findings, check.unattested, check.rules) == ((), ("shan/county",), ("basic 1/1",))
     sealed = {each.account: each.amount for each in check.balances}
     assert (sealed["fees"], sealed["unreported"], sealed["claims"]) == (30, -500, 2900)
-    policy = insurer.scheme.book.premiums()[0]
+    policy = (await insurer.scheme.book.premiums())[0]
     days = policy.last_day + 1 - policy.first_day
     assert sealed["premiums"] == -(10_000 * (later - policy.first_day) // days)
     assert ((await balances(insurer))["fees"], (await balances(insurer))["claims"]) == (730, 2400)

@@ -94,7 +94,7 @@ async def test_a_chargeback_is_paid_for_what_the_hospital_signed_for(
         assert "earned: 112.50 CNY; paid: 50.00 CNY; owed: 62.50 CNY" in words.contracts(
             await ask(node, "rebates.show")
         )
-    assert hospital.rebates.show().contracts == ()
+    assert (await hospital.rebates.show()).contracts == ()
     with pytest.raises(Denied):
         await hospital.rebates.claim(contract)
     assert (await hospital.submit(RebateNote(contract, b""))).verdict.code == "not_the_party"
@@ -172,7 +172,7 @@ async def test_a_button_that_is_pressed_twice_counts_once(opened: Any, meet: Any
         both = await asyncio.gather(press(), press(), return_exceptions=True)
         assert [isinstance(each, ConfigError) for each in both] == [False, True]
         await chain.meet()
-    assert chain.dealer.rebates.show().contracts[0].owed == 1000
+    assert (await chain.dealer.rebates.show()).contracts[0].owed == 1000
 
 
 async def test_a_returned_pack_earns_by_its_second_sale(opened: Any, meet: Any) -> None:
@@ -194,6 +194,6 @@ async def test_a_returned_pack_earns_by_its_second_sale(opened: Any, meet: Any) 
     result = (await maker.rebates.answer(contract)).result
     assert result == claimed.result
     assert (result.packs, [each.serial for each in result.returned]) == (2, ["B", "C"])
-    assert maker.rebates.show().contracts[0].earned == 8000
+    assert (await maker.rebates.show()).contracts[0].earned == 8000
     with pytest.raises(ConfigError, match="no pack has gone back"):
         await maker.rebates.answer(contract)

@@ -184,7 +184,7 @@ async def test_a_family_pays_grows_and_renews(opened: Any, meet: Any) -> None:
     assert renewed.premium == 12000
     with pytest.raises(ConfigError, match="comes first"):
         await scheme.renew(mother)
-    assert [each.amount for each in scheme.book.premiums()].count(4000) == 1
+    assert [each.amount for each in await scheme.book.premiums()].count(4000) == 1
 
     with pytest.raises(ConfigError, match="version 1 of basic is published"):
         await insurer.publish(TERMS)

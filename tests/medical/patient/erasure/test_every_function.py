@@ -86,7 +86,7 @@ async def story(
         await node.outcomes.answer(patient, pain=4)
         yield "public_health.outcomes"
     if "public_health.trials" in FOLDERS:
-        trial = node.trials.all().trials[0].trial.hex()
+        trial = (await node.trials.all()).trials[0].trial.hex()
         await ask(
             node, "trials.consent", patient=patient.hex(), trial=trial, version=1, by="patient"
         )

@@ -132,7 +132,7 @@ async def test_a_sponsor_who_drops_five_bad_results_is_found_out(
         *((str(number), 4, "withheld") for number in range(36, 41)),
     ]
     assert found.is_announced
-    assert auditor.trials.show(trial).counts == found.counts
+    assert (await auditor.trials.show(trial)).counts == found.counts
     honest = await auditor.trials.checked(whole)
     assert (honest.good, honest.counts.revealed, honest.is_announced) == (True, 150, False)
     changed = await auditor.trials.checked(whole.replace(b":false", b":true"))
@@ -151,7 +151,7 @@ async def test_three_holders_open_a_silent_sponsor_s_trial(net, meet, later, tmp
     await net.mu.trials.fill(patient, trial, 1, {"healed": "no"})
     board, first, second, third, liar = holders = net.nodes[1:]
     later(229)
-    assert board.trials.show(trial).state == "overdue"
+    assert (await board.trials.show(trial)).state == "overdue"
     with pytest.raises(ConfigError, match="not released before"):
         await first.trials.release(trial)
     later(1)
@@ -172,7 +172,7 @@ async def test_three_holders_open_a_silent_sponsor_s_trial(net, meet, later, tmp
     await meet(*holders)
     found = await liar.trials.check(str(tmp_path / "all.json"))
     assert (found.good, found.is_announced, found.counts.revealed) == (True, True, 1)
-    assert liar.trials.show(trial).state == "opened"
+    assert (await liar.trials.show(trial)).state == "opened"
     *_, form = packets.read_file((tmp_path / "all.json").read_bytes()).items
     assert '"version":1,"visit":1' in form.content
     assert "Quetzal" in (tmp_path / "all.json").read_text()
@@ -226,12 +226,12 @@ async def test_consent_is_by_version_and_safety_never_waits(net, meet, later):
     assert (first.text, first.overdue, second.overdue) == ("liver failure", True, False)
     assert "Overdue" in words.reports(plain(net.board.trials.reports()))[0]
     assert "Wang Mei" in words.participants(plain(await site.participants(trial)))[0]
-    assert "Zinc" in words.listed(plain(site.all()))[0]
+    assert "Zinc" in words.listed(plain(await site.all()))[0]
     assert net.north.trials.reports().reports == ()
     await net.sponsor.trials.forward(first.report)
     await meet(*net.nodes)
     later(100)
-    shown = net.north.trials.show(trial)
+    shown = await net.north.trials.show(trial)
     n = shown.counts
     assert (n.committed, n.corrected, n.withdrawn, n.silent, n.unconsented) == (2, 1, 2, 0, 0)
     assert "Forms that were corrected: 1" in words.shown(plain(shown))
@@ -319,7 +319,7 @@ async def test_a_secret_trial_is_closed_and_an_erasure_reaches_it(net, meet):
     assert all(each in here for each in (b"HIV", b"Quetzal", b"syphilis"))
     assert b"Zinc for wounds" in there
     assert not any(each in there for each in (b"HIV", b"Quetzal", b"syphilis"))
-    assert net.north.trials.site(trials[0]).seat(patient) is None
+    assert (await net.north.trials.site(trials[0])).seat(patient) is None
     [one] = (await net.mu.trials.participants(trials[0])).participants
     assert one.name == "Wang Mei"
 
