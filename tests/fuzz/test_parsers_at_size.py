@@ -11,7 +11,7 @@ import json
 import re
 import sys
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Coroutine, Iterator
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -26,9 +26,11 @@ from parsers import MIB, PARSERS, Parser
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.arguments import Arguments
+from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Act
 from p2pmed.functions.sheet_tables import Sheet
-from p2pmed.medical import Demographics, Observation, PatientName
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical import ClaimLine, Demographics, Observation, PatientName, ProductPublish
 from p2pmed.medical.patient.roster import lines as roster
 from p2pmed.node.couriers.labels import FILES_MAX
 from p2pmed.node.functions import all_functions
@@ -37,7 +39,7 @@ from p2pmed.node.province import at_county
 from p2pmed.node.province.letters import FULL_BYTES
 from p2pmed.node.stick import parcel
 from p2pmed.node.stick.parcel import LABEL_BYTES_MAX
-from p2pmed.testing import local_network
+from p2pmed.testing import local_network, until
 from p2pmed.web.server import serve_http
 from p2pmed.wire import cbor, codec
 from tests.node.test_province import Land
@@ -66,9 +68,11 @@ FILES: Final = {
     "scheme.publish": "insurance product",
     "fraud.load": "facts about a place",
     "monitoring.upload": "meter's file",
-    "trials.check": "revealed trial",
 }
 """Acts that take a file of which no example can be repeated, and its parser."""
+WITH_HISTORY: Final = ("rebates.claim",)
+"""Acts that refuse a table unless much was written before; each has its own test."""
+GTIN: Final = "09506000134352"
 SLACK: Final = 4
 """A tenfold input may take so many times ten as long; a square would take ten times ten."""
 RUNS: Final = ("1", " ", "a", "(", "1,", "a ", "1.", "'", "(10)1", "1+", "-", "\u0301", "艾")
@@ -171,6 +175,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
         **{
             act.operation: (act.operation, sized(partial(parsers.lines_of, sheet.example), limit))
             for act, sheet, limit in _tables()
+            if act.operation not in WITH_HISTORY
         },
         "added": ("patient.add", sized(lambda n: parsers.letter(n, patient), 16 * MIB)),
         **{
@@ -329,6 +334,243 @@ async def test_a_parcel_with_a_long_label_does_not_hold_the_loop(tmp_path: Path)
             assert (await neighbour.service("couriers").take(tmp_path)).parcels
         async with not_held("answering"):
             await neighbour.service("couriers").pack(here, tmp_path)
+
+
+class Beside:
+    """Measures acts while a clinic's entries become final."""
+
+    def __init__(self, clinic: Any) -> None:
+        self._clinic, self.held = clinic, dict[str, float]()
+
+    async def begin(self) -> Beside:
+        patients = self._clinic.patients
+        who = Demographics(patient=patients.new_pseudonym(), names=(PatientName(text="W"),))
+        self.patient = (await patients.register(who))[0]
+        return self
+
+    async def final(self) -> None:
+        pulse = Observation(patient=self.patient, code="8867-4", value="72", effective="2026-03-12")
+        await (await self._clinic.patients.add(pulse)).final(timeout=300)
+
+    async def __call__(self, what: str, act: Coroutine[Any, Any, Any]) -> Any:
+        await self.final()
+        gc.collect()
+        gc.freeze()
+        watch, final, began = Watch(), 0, time.process_time()
+        watching = asyncio.create_task(watch.run())
+        await asyncio.sleep(0)
+        work = asyncio.create_task(act)
+        while not final or not work.done():
+            await self.final()
+            final += 1
+            await asyncio.wait([work], timeout=0.5)
+        await asyncio.sleep(0.01)
+        watching.cancel()
+        gc.unfreeze()
+        self.held[what], took = watch.longest, time.process_time() - began
+        print(f"{what}: {took:.1f} s; held {watch.longest:.3f} s; {final} final")
+        return await work
+
+    @property
+    def too_long(self) -> list[str]:
+        return [what for what, held in self.held.items() if held >= HELD_S]
+
+
+async def _everywhere(receipt: Any, *nodes: Any) -> None:
+    assert (await receipt.final(timeout=300)).verdict.applied
+    await until(lambda: all(node.find(receipt.id) for node in nodes), "all", seconds=300)
+    for node in nodes:
+        await node.receipt(receipt.id).final(timeout=300)
+        await node.catch_up()
+
+
+async def test_a_year_of_readings_does_not_hold_the_loop() -> None:
+    """A full file with pressure and pulse in each line, and what is shown of it."""
+    async with local_network("clinic") as network:
+        await network.found_mesh(engine="raft")
+        [node] = network.nodes
+        beside, today = await Beside(node).begin(), node.desk.days.this_day()
+        patient = (await Beside(node).begin()).patient
+        await node.monitoring.record(patient, pressure="210/120")
+        await node.monitoring.show(patient)  # loads the code
+        times = (f"{day_text(today - 1 - at // 3)},{10 + at % 3}:00" for at in range(999))
+        file = "date,time,upper,lower,pulse\n" + "".join(f"{e},120,80,70\n" for e in times)
+        assert (await beside("upload", node.monitoring.upload(patient, file))).saved == 1_998
+        assert len((await beside("show", node.monitoring.show(patient))).readings) == 1_999
+        assert len((await beside("alarms", node.monitoring.alarms())).alarms) == 1
+        assert not beside.too_long
+
+
+async def test_rebates_for_many_packs_do_not_hold_the_loop() -> None:
+    """Ten full claims, for packs that really moved: by a list, and by the ledger alone."""
+    from p2pmed.medical.insurance.rebates.contracts import PACKS_MAX
+
+    async with local_network() as network:
+        maker = await network.open(network.home("manufacturer", place="city/maker"))
+        buyer = await network.open(network.home("hospital", place="shan/county"))
+        await network.in_sight()
+        await network.found_mesh(engine="raft")
+        beside, today = await Beside(buyer).begin(), maker.desk.days.this_day()
+        serials = [f"A{at}" for at in range(10 * PACKS_MAX)]
+        for at in range(0, len(serials), 500):
+            await maker.drugs.commission(GTIN, "L1", "2099-01", tuple(serials[at : at + 500]))
+            sent = await maker.drugs.ship(buyer.key, GTIN, tuple(serials[at : at + 500]))
+            await _everywhere(sent.receipt, buyer)
+            await buyer.drugs.receive(sent.receipt.id)
+        terms = f"gtin,currency,per_pack\n{GTIN},CNY,1.00\n"
+        offer = await maker.rebates.offer(buyer.key, terms, start=today - 1, end=today + 90)
+        await _everywhere(offer.receipt, buyer)
+        contract = offer.receipt.id
+        await buyer.rebates.accept(contract)
+        for number in range(10):
+            listed = serials[number * PACKS_MAX :][:PACKS_MAX] if number < 9 else []
+            table = "gtin,serial\n" * bool(listed) + "".join(f"{GTIN},{e}\n" for e in listed)
+            claimed = await beside(f"claim {number}", buyer.rebates.claim(contract, table=table))
+            await _everywhere(claimed.receipt, maker)
+            answered = await beside(f"answer {number}", maker.rebates.answer(contract))
+            await _everywhere(answered.receipt, buyer)
+            assert claimed.result.packs == answered.result.packs == PACKS_MAX
+        [shown] = (await beside("show", buyer.rebates.show())).contracts
+        assert shown.earned == 100 * len(serials)
+        assert not beside.too_long
+
+
+async def test_a_large_trial_is_revealed_and_checked_without_holding_the_loop(
+    tmp_path: Path,
+) -> None:
+    """2,000 participants with a consent and nine forms each fill the file nearly to its limit."""
+    from p2pmed.medical.public_health.trials import packets, rules
+    from p2pmed.mesh.membership import member
+
+    async with local_network("county", "clinic") as network:
+        board, site = network.nodes
+        await network.found_mesh(engine="raft")
+        beside, dice, today = (
+            await Beside(site).begin(),
+            site.desk.entropy,
+            site.desk.days.this_day(),
+        )
+        readers, place = (
+            [member(site.state(), site.key).box_key],
+            site.desk.describe(site.key).place,
+        )
+
+        def packet() -> Any:
+            return packets.packed(packets.salted("x" * 3_100, dice), dice.token(32), readers)
+
+        terms = rules.Terms(
+            title="Zinc",
+            day=today,
+            visits=tuple(range(9)),
+            promised=today + 90,
+            board=board.key,
+            holders=tuple(dice.token(32) for _ in range(5)),
+            points=packets.new_escrow(dice)[0],
+            shares=(b"",) * 5,
+        )
+        first = rules.Version(reason="-", sites=(place,), form=b"", consent=b"-", protocol=packet())
+        trial = (await site.submit(rules.TrialRegister(terms, first))).id
+        await board.submit(rules.TrialApprove(trial, trial))
+        entry = partial(rules.TrialEntry, trial=trial, version=trial, day=today, who=())
+        for number in range(2_000):
+            name, forms = dice.token(16), ((rules.What.FORM, each) for each in range(1, 10))
+            steps = [(rules.What.CONSENT, number), *forms]
+            bodies = (entry(what=what, number=at, packet=packet()) for what, at in steps)
+            *_, last = await site.submit_drafts([Draft(body=e, subject=name) for e in bodies])
+        await _everywhere(last, board, site)
+        file = tmp_path / "revealed.json"
+        await _everywhere((await beside("reveal", site.trials.reveal(trial, file))).receipt, board)
+        assert 0.95 < file.stat().st_size / packets.FILE_BYTES_MAX < 1
+        found = await beside("check", board.trials.check(str(file)))
+        assert (found.good, found.is_announced, found.counts.revealed) == (True, True, 18_000)
+        assert (await beside("show", board.trials.show(trial))).counts == found.counts
+        async with not_held("safety reports"):
+            assert not board.trials.reports().reports
+        await beside("a site's day", site.trials.owed())
+        assert not beside.too_long
+
+
+async def _premiums(insurer: Any, clinic: Any, day: int, count: int) -> Any:
+    """Copies of one policy, with four instalments each."""
+    from p2pmed.medical.insurance.scheme.bodies import SchemePremium
+    from p2pmed.medical.insurance.scheme.rules import POLICIES
+
+    place = clinic.desk.describe(clinic.key).place
+    lines = f"product,,,basic\ncurrency,,,CNY\nlump_sum,,,4.00\nplace,{place}\nitem,a,A,1.00\n"
+    await _everywhere(
+        (await insurer.scheme.publish(f"what,code,name,value\n{lines}")).receipt, clinic
+    )
+    await clinic.scheme.sign("basic")
+    await clinic.scheme.enrol("basic", members=((await Beside(clinic).begin()).patient,), date=day)
+    policy = next(POLICIES.scan(clinic.state()))[1].body
+    families = [clinic.desk.entropy.token(16) for _ in range(count // 4)]
+    made = await clinic.desk.submit_all([replace(policy, family=each) for each in families])
+    pairs = list(zip(families, made, strict=True))
+    paid = [SchemePremium(f, e.id, day, 100, f"R{at}") for f, e in pairs for at in range(4)]
+    return (await clinic.desk.submit_all(paid))[-1]
+
+
+async def _old_claims(insurer: Any, clinic: Any, patient: bytes, count: int) -> Any:
+    """Settled claims under a contract of ``node.claims``."""
+    from p2pmed.medical.insurance.claims.adjudication import ClaimAdjudicate, adjudicate
+    from p2pmed.medical.insurance.claims.nameless import insured_as, nameless_claim
+
+    terms = ProductPublish(
+        product="old",
+        version=1,
+        insurer=insurer.key,
+        hospital=clinic.key,
+        conditions=(),
+        allowed=["var", "amount"],
+        ceiling=10**9,
+        currency="CNY",
+        waiting_days=0,
+    )
+    desk, today = clinic.desk, clinic.desk.days.this_day()
+    await _everywhere(product := (await insurer.claims.product(terms)).receipt, clinic)
+    await _everywhere((await clinic.claims.approve(product.id)).receipt, insurer)
+    members = (clinic.claims.name(patient, insurer.key).name,)
+    policy = await insurer.claims.policy(product.id, members=members, start=today, end=today + 9)
+    await _everywhere(policy.receipt, clinic)
+    name, readers = insured_as(desk, patient, policy.receipt.id)
+    visit = (await clinic.visits.record(patient, reasons=("Cough",))).receipt.id
+    given = {"encounters": (visit,), "lines": (ClaimLine(item="a", quantity=1, amount=100),)}
+    one = nameless_claim(desk, patient, name, readers, today, policy=policy.receipt.id, **given)
+    for _ in range(count // 200):
+        bodies = (replace(one, visits=(desk.entropy.token(32),)) for _ in range(200))
+        sent = await clinic.submit_drafts([Draft(body=each, subject=name) for each in bodies])
+        lines = adjudicate(clinic.state(), sent[0].id).lines
+        done = await desk.submit_all([ClaimAdjudicate(claim=e.id, lines=lines) for e in sent])
+    return done[-1]
+
+
+async def test_a_large_quarter_is_sealed_and_checked_without_holding_the_loop(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """20,000 premiums, 10,000 claims of the earlier kind, and a statement of 10,000 lines."""
+    from p2pmed.medical.clinic_time import ClinicDays
+    from p2pmed.medical.insurance.payments.books import Account, quarter_of, quarter_text
+
+    async with local_network() as network:
+        insurer = await network.open(network.home("insurer", place="shan"))
+        clinic = await network.open(network.home("hospital", place="shan/county"))
+        await network.in_sight()
+        await network.found_mesh(engine="raft")
+        beside, today = await Beside(clinic).begin(), clinic.desk.days.this_day()
+        await _everywhere(await _old_claims(insurer, clinic, beside.patient, 10_000), insurer)
+        await _everywhere(await _premiums(insurer, clinic, today, 20_000), insurer, clinic)
+        books, quarter = insurer.payments, quarter_text(quarter_of(today))
+        await beside("owed", books.owed())
+        assert (await beside("book", books.book())).postings == 30_000
+        file = "date,amount,id\n" + "".join(f"{day_text(today)},1.00,N{e}\n" for e in range(10_000))
+        await beside("reconcile", books.reconcile(file, income=Account.COLLECTED))
+        await beside("books", books.books())
+        monkeypatch.setattr(ClinicDays, "this_day", lambda self: today + 100)
+        await _everywhere((await beside("seal", books.seal(quarter))).receipt, clinic)
+        whole = await beside("check", books.check(insurer.key, quarter, statement=file))
+        own = await beside("a provider's check", clinic.payments.check(insurer.key, quarter))
+        assert (whole.good, whole.postings, own.good, own.postings) == (True, 50_001, True, 10_000)
+        assert not beside.too_long
 
 
 async def _in_pieces(raw: bytes) -> Any:

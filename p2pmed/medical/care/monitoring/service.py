@@ -62,6 +62,8 @@ TREND_DAYS: Final = 14
 AT_ONCE: Final = 16
 """Patients before other tasks get their turn."""
 LINES_AT_ONCE: Final = 4
+WRITTEN_MAX: Final = 250
+"""Readings in one commit, which the loop makes in one step."""
 READING_BYTES: Final = 40
 """Judging one reading is about as much work as reading so many bytes."""
 ASK_WHEN: Final = say("Its time cannot be right: ask when it was taken")
@@ -166,14 +168,17 @@ class Monitoring:
         *,
         again: bool = False,
     ) -> ReadingsSaved:
-        """Write readings together with what ``written`` has already: all or nothing."""
+        """Write readings together with what ``written`` has already: all or nothing.
+
+        Beyond ``WRITTEN_MAX`` they are written in parts, once every line has passed.
+        """
         async with self._writing:  # the same file twice at once
             person, history = await self._living(patient), await self._history(patient)
             is_timed = any(each.at_ms is not None for each in lines)
             gone = await self._gone(patient) if is_timed and not again else []
             there = {each.identity: each.record for each in (*gone, *history.readings)}
             dropped = {e.record for e in gone} - {e.record for e in history.readings}
-            new, known = list[Taken](), list[bytes]()
+            new, known, parts = list[Taken](), list[bytes](), [written]
             for number, line in enumerate(lines, 1):
                 for raw, taken in self._observations(patient, line, history, device):
                     # Its time may have been still to come when it was first sent.
@@ -183,13 +188,19 @@ class Monitoring:
                         known.append(copies[0])
                         continue
                     there[taken.identity] = b""
+                    if new and len(new) % WRITTEN_MAX == 0:
+                        parts.append(Together(self._node, patient))
                     new.append(taken)
-                    written.add(raw)
+                    parts[-1].add(raw)
                 if number % LINES_AT_ONCE == 0:
                     await asyncio.sleep(0)
             if not (new or known):
                 raise ConfigError("there is no reading in it", hint="give at least one number")
-            receipt = (await written.write())[-1] if written else self._node.receipt(known[0])
+            receipts = []
+            for each in filter(None, parts):
+                receipts += await each.write()
+                await self._node.views.refresh(HOME, patients=[patient])  # a part at a time, too
+            receipt = receipts[-1] if receipts else self._node.receipt(known[0])
         return ReadingsSaved(
             receipt=receipt,
             saved=len(new),

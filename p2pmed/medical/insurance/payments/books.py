@@ -92,8 +92,11 @@ STATES: Final = {
 """A payment's state, by the account that its last posting credited."""
 
 
-class Posting(Wire):
-    """One debit and one credit. It names no patient, policy or item."""
+class Posting(Wire, gc=False):
+    """One debit and one credit. It names no patient, policy or item.
+
+    It is part of no cycle, and a collector that walked a whole journal would hold the loop.
+    """
 
     day: Day
     event: Event

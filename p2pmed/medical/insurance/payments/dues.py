@@ -106,7 +106,10 @@ class Dues:
     async def _flat(self) -> AsyncIterator[tuple[bytes, Due]]:
         """Claims of ``node.claims``, untagged. They count when final, as their ceiling does."""
         desk, place = self._desk, own_place(self._desk)
-        async for claim, row in desk.paced([each async for each in desk.rows(CLAIMS)], 50):
+        number = 0
+        async for claim, row in desk.rows(CLAIMS):
+            if not (number := number + 1) % 50:
+                await desk.give_way()
             state = desk.state()
             policy = policy_row(state, row.body.policy) if row.adjudicated else None
             product = product_row(state, policy.product) if policy else None

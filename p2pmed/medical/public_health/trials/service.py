@@ -280,7 +280,9 @@ class Trials:
 
     async def owed(self) -> list[TrialParticipant]:
         """This site's participants who need a safety report, the oldest event first."""
-        ids = [e.id for e in self._rows() if own_place(self._desk) in self._outline(e.id).sites]
+        if rows := self._rows():
+            await self._desk.views.refresh(views.OUTLINE)
+        ids = [e.id for e in rows if own_place(self._desk) in self._outline(e.id).sites]
         ours = [await self.board(each) for each in ids]
         every = [one for each in ours for one in await TrialSite(self._node, each).participants()]
         return sorted((e for e in every if e.must_report), key=lambda each: each.report_since)
@@ -365,7 +367,7 @@ class Trials:
     ) -> Receipt:
         """Take back an entry, such as one under the wrong participant; it is still revealed."""
         async with self._writing:
-            return await self.site(trial).retract(patient, entry, reason)
+            return await (await self.site(trial)).retract(patient, entry, reason)
 
     @act(example="9c1e 3f2a serious 'in hospital with jaundice'")
     async def safety(

@@ -210,12 +210,13 @@ class TrialSite:
     async def participants(self) -> list[TrialParticipant]:
         """Those enrolled here; with names, as far as this device has the keys of their records."""
         ours = [e for e in self._board.participants.values() if e.first.place == self._place]
-        patients = [self._patient(each) for each in ours]
+        paced = self._node.desk.paced
+        patients = [self._patient(each) async for each in paced(ours, 20)]
         linked = {who: person_of(self._node.state(), who) for who in patients if who}
         people = await self._node.visits.people([e for some in linked.values() for e in some])
         serious = await self._node.reactions.serious(people) if people else {}
         found = []
-        for one, who in zip(ours, patients, strict=True):
+        async for one, who in paced(zip(ours, patients, strict=True), 20):
             person = people.get(who) if who else None
             shown = self.shown(one, who, person.name if person else "")
             first = self.seat(who) if who and len(linked[who]) > 1 else None
