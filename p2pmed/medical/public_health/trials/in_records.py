@@ -18,8 +18,8 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.public_health.trials import packets
-from p2pmed.medical.public_health.trials.rules import TRIALS, TrialEntry, What
+from p2pmed.medical.public_health.trials import packets, views
+from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialEntry, TrialRow, What
 from p2pmed.medical.public_health.trials.tally import Board
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, named, open_keys
@@ -70,6 +70,13 @@ async def grades(node: Records, patient: bytes, reports: Iterable[bytes]) -> lis
     ]
 
 
+def _board_of(node: Records, row: TrialRow, name: bytes) -> Board:
+    """A trial with one participant's steps, so that opening a record reads nobody else's."""
+    own = (STEPS.get(node.state(), row.id, each.id) for each in node.desk.logs.about(name))
+    general = (each for each in views.outline(node.desk, row.id) if not each.name)
+    return Board(row, [*general, *filter(None, own)], ())
+
+
 async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> list[Result]:
     await Islands(node, "trial").announce(patient, entries, under=node.opener.leave(patient)[0])
     keys, notes, boards = _keys(node, patient), [], dict[bytes, Board]()
@@ -77,7 +84,8 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
         body = node.body(entry)
         if not isinstance(body, TrialEntry) or not (row := TRIALS.get(node.state(), body.trial)):
             continue
-        board = boards[row.id] = boards.get(row.id) or Board(node.state(), row)
+        name = entry.envelope.subject
+        board = boards[row.id + name] = boards.get(row.id + name) or _board_of(node, row, name)
         step = board.retracted.get(entry.id)
         ended = Withdrawal(id=step.id, reason="entered-in-error") if step else None
         for under in keys:
