@@ -242,6 +242,8 @@ class GossipEngine:
     def _grew(self, event: Grew, now: Instant) -> Effects:
         self._members.wake(now)
         effects = self._repair.grew(event.lanes, event.source, now)
+        if not self._repair.mirrors:
+            return effects  # nobody is connected; who comes later learns of it by a ping
         holds, behind = self._repair.reach, self._broadcast.behind
         neighbours = self.overlay.views.active
         effects += self._broadcast.pushes(event.entries, holds, neighbours)

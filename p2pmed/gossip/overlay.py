@@ -146,7 +146,7 @@ class Overlay:
     @property
     def deadline(self) -> Instant | None:
         """When ``turn`` has something to do."""
-        guests = min(self._guests.values(), default=None)
+        guests = min(self._guests.values()) if self._guests else None
         return earliest(self.views.deadline, guests, self._look_at)
 
     def turn(self, now: Instant) -> list[GossipEffect]:

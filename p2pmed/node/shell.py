@@ -275,8 +275,8 @@ class Shell:
 
     def _on_link(self, event: wire.LinkEvent) -> None:
         if type(event) is wire.Frame:
-            peer, message = event.peer, event.message
-            self._driver.put(events.Frame(peer, message), peer, len(message))
+            frame = events.Frame(event.peer, event.message)
+            self._driver.put(frame, frame.peer, len(frame.message))
             return
         if not self.online and isinstance(event, wire.LinkUp):
             self.links.drop(event.peer, "this node is off the network")

@@ -165,7 +165,7 @@ class Spreading:
     def _is_others(self, grew: gossip.Grew) -> bool:
         """Whether entries without a source came from a file, and were not written here."""
         own = self._admission.own_log
-        return any(lane not in (own, anchor_log_of(own)) for lane, _ in grew.lanes)
+        return any(lane != own and lane != anchor_log_of(own) for lane, _ in grew.lanes)
 
     def spread(self, turn: Turn, event: gossip.GossipEvent) -> None:
         """Step the gossip engine, and carry out what it asks, in order."""
