@@ -44,7 +44,8 @@ from types import MappingProxyType
 from typing import Final, Literal, TypeAlias
 
 from p2pmed.testing.network import LinkFaults
-from p2pmed.testing.simulation import FLUSH_MS, SimNode, Simulation
+from p2pmed.testing.sim_node import FLUSH_MS
+from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.swarm import draw_flushes, draw_kinds, draw_weather
 
 WEATHER: Final = frozenset({"loss", "duplicate", "reorder", "stray", "delay", "queue full"})

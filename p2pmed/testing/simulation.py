@@ -23,8 +23,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from hashlib import blake2b
-from random import Random
-from typing import Any, Final, Literal
+from typing import Any, Final
 
 from p2pmed.consensus.interface import header_digest
 from p2pmed.engine import DeadlineReached, Instant, Persist, Persisted
@@ -64,9 +63,10 @@ from p2pmed.testing.liars import Liar
 from p2pmed.testing.network import CONSENSUS_HEAD, LinkFaults, SimNetwork
 from p2pmed.testing.planted import plant
 from p2pmed.testing.planting import Plant
+from p2pmed.testing.sim_node import SimNode
 from p2pmed.testing.truths import Truths, certificate_fault, sum_of_rows
 from p2pmed.testing.votes import VoteWatch
-from p2pmed.values import Mutable, field, replace
+from p2pmed.values import replace
 from p2pmed.wire import cose
 from p2pmed.world import Space, World
 
@@ -75,8 +75,6 @@ __all__ = ["LinkFaults", "SimNode", "Simulation"]
 YEAR_MS: Final = 365 * 86_400_000
 REDIAL_MS: Final = 1_000
 """Between dropping a peer for its fault and taking it back."""
-FLUSH_MS: Final = (1, 5)
-"""How long a healthy flush takes."""
 BOUNDS_EVERY_STEPS: Final = 512
 SETTLED_EVERY_MS: Final = 100
 NO_FAULT: Final = (
@@ -93,68 +91,6 @@ STEPS_PER_SECOND_MAX: Final = 10_000
 """More within a second, thirty times what a busy village takes, are a storm."""
 STEPS_PER_PAIR_MAX: Final = 40
 """Unless many devices are switched on at once: each pair of a hundred then takes 16 to meet."""
-
-
-class SimNode(Mutable, eq=False):
-    """One simulated device; ``replica`` is ``None`` while it has no power."""
-
-    name: str
-    number: int
-    identity: Identity
-    policy: MeshPolicy
-    clock: SimClock
-    disk: SimDisk
-    rng: Random
-    entropy: SimEntropy
-    files: SimFiles | None = None
-    """Attachments, if the simulation has any."""
-    site: int = 0
-    """Which LAN it is on."""
-    replica: Replica | None = None
-    life: int = 0
-    """How often it was started; what was scheduled for an earlier life is void."""
-    wake_at: Instant | None = None
-    waiting: list[int] = field(default_factory=list)
-    flushing: bool = False
-    flush_ms: tuple[int, int] = FLUSH_MS
-    flushes: int = 0
-    dies: Literal["", "in flush", "in vote", "after vote"] = ""
-    """When the power goes: just before the next flush is done, or the next that holds a row of
-    the consensus engine; or once that one was answered."""
-    paused_until: int = 0
-    """Until then the device stands still (``Simulation.pause``)."""
-    held: list[NodeEvent] = field(default_factory=list)
-    """Its inbox: what happened to it meanwhile, or in the same millisecond."""
-    stepping: bool = False
-    flushes_lie: bool = False
-    """Whether the disk says *durable* before it is."""
-    registry: Registry | None = None
-    """The kinds of its own program, from its next start on; else those of the simulation."""
-    notices: list[events.Notice] = field(default_factory=list)
-    """All that the node told the application, in order, over all its lives."""
-
-    @property
-    def key(self) -> bytes:
-        """The device key."""
-        return self.identity.keys.node_id
-
-    @property
-    def up(self) -> bool:
-        """Whether it has power."""
-        return self.replica is not None
-
-    @property
-    def home(self) -> HomeLedger | None:
-        """The ledger that the node belongs to, if it is up and has one."""
-        return self.replica.home if self.replica else None
-
-    @property
-    def height(self) -> int:
-        """The height of the node's ledger; 0 without one."""
-        return self.home.chain.height if self.home else 0
-
-    def __repr__(self) -> str:
-        return f"<SimNode {self.name}>"
 
 
 class Simulation:

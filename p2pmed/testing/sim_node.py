@@ -1,0 +1,83 @@
+"""One device of a simulation: its parts, its inbox, and the faults that it has now."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Final, Literal
+
+from p2pmed.engine import Instant
+from p2pmed.kinds.registry import Registry
+from p2pmed.node.core import events
+from p2pmed.node.core.events import NodeEvent
+from p2pmed.node.core.home_ledger import HomeLedger
+from p2pmed.node.core.replica import Identity, Replica
+from p2pmed.sync.founding import MeshPolicy
+from p2pmed.testing.clock import SimClock, SimEntropy
+from p2pmed.testing.disk import SimDisk
+from p2pmed.testing.files import SimFiles
+from p2pmed.values import Mutable, field
+
+FLUSH_MS: Final = (1, 5)
+"""How long a healthy flush takes."""
+
+
+class SimNode(Mutable, eq=False):
+    """One simulated device; ``replica`` is ``None`` while it has no power."""
+
+    name: str
+    number: int
+    identity: Identity
+    policy: MeshPolicy
+    clock: SimClock
+    disk: SimDisk
+    rng: Random
+    entropy: SimEntropy
+    files: SimFiles | None = None
+    """Attachments, if the simulation has any."""
+    site: int = 0
+    """Which LAN it is on."""
+    replica: Replica | None = None
+    life: int = 0
+    """How often it was started; what was scheduled for an earlier life is void."""
+    wake_at: Instant | None = None
+    waiting: list[int] = field(default_factory=list)
+    flushing: bool = False
+    flush_ms: tuple[int, int] = FLUSH_MS
+    flushes: int = 0
+    dies: Literal["", "in flush", "in vote", "after vote"] = ""
+    """When the power goes: just before the next flush is done, or the next that holds a row of
+    the consensus engine; or once that one was answered."""
+    paused_until: int = 0
+    """Until then the device stands still (``Simulation.pause``)."""
+    held: list[NodeEvent] = field(default_factory=list)
+    """Its inbox: what happened to it meanwhile, or in the same millisecond."""
+    stepping: bool = False
+    flushes_lie: bool = False
+    """Whether the disk says *durable* before it is."""
+    registry: Registry | None = None
+    """The kinds of its own program, from its next start on; else those of the simulation."""
+    notices: list[events.Notice] = field(default_factory=list)
+    """All that the node told the application, in order, over all its lives."""
+
+    @property
+    def key(self) -> bytes:
+        """The device key."""
+        return self.identity.keys.node_id
+
+    @property
+    def up(self) -> bool:
+        """Whether it has power."""
+        return self.replica is not None
+
+    @property
+    def home(self) -> HomeLedger | None:
+        """The ledger that the node belongs to, if it is up and has one."""
+        return self.replica.home if self.replica else None
+
+    @property
+    def height(self) -> int:
+        """The height of the node's ledger; 0 without one."""
+        return self.home.chain.height if self.home else 0
+
+    def __repr__(self) -> str:
+        return f"<SimNode {self.name}>"
