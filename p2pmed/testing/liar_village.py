@@ -29,7 +29,7 @@ from p2pmed.testing.faults import Fault, Mischief
 from p2pmed.testing.misdeeds import BFT_KINDS, stolen
 from p2pmed.testing.network import LinkFaults
 from p2pmed.testing.scenario import SeedOptions, SeedReport, Step
-from p2pmed.testing.simulation import FLUSH_MS, SimNode
+from p2pmed.testing.sim_node import FLUSH_MS, SimNode
 from p2pmed.testing.village import Village, run_village
 from p2pmed.testing.workload import GTIN
 

@@ -12,7 +12,7 @@ from random import Random
 from typing import Final
 
 from p2pmed.testing.network import LinkFaults
-from p2pmed.testing.simulation import FLUSH_MS
+from p2pmed.testing.sim_node import FLUSH_MS
 
 DELAYS_MS: Final = ((1, 5), (1, 5), (5, 80), (5, 200), (1, 400))
 """Classes of links: good routers, and bad radios."""
