@@ -95,6 +95,8 @@ class Storage:
         Whatever the settings say, certificates go that a later one makes superfluous.
         """
         count, size = await self._node.prune(dry=dry)
+        if not dry and isinstance(disk := self._node.inner.world.disk, SqliteDisk):
+            await disk.settle()
         return Pruned(entries=count, size=size, dry=dry)
 
 

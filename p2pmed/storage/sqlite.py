@@ -216,6 +216,17 @@ class SqliteDisk:
                 raise storage_error(error, "checking the database") from error
         refuse_damage(rows)
 
+    async def settle(self) -> None:
+        """Empty the journal, so that replaced rows free their room. Raises as ``commit``."""
+        await asyncio.shield(self._begin(self._settle()))
+
+    async def _settle(self) -> None:
+        async with self._turn:
+            self._refuse_if_broken()
+            if self._journal.has_rows:
+                with self._breaking("sorting rows"):
+                    await self._write(self._journal.settle())
+
     async def _commit_staged(self) -> int:
         async with self._turn:
             self._refuse_if_broken()

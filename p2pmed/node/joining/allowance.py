@@ -79,3 +79,5 @@ class Allowance:
                 with suppress(LocalProtocolError):  # no ledger, or a halted one
                     await self._node.prune()
                     self._pruned_at = now()
+            if isinstance(disk := inner.world.disk, SqliteDisk):
+                await disk.settle()
