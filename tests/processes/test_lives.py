@@ -265,7 +265,11 @@ def released(request, tmp_path_factory):
     python.write_text(f'#!/bin/sh\nPYTHONPATH="{folder}" exec "{sys.executable}" -P "$@"\n')
     python.chmod(0o755)
     roles = dict.fromkeys(("v1", "v2", "v3"), ("clinic", "manufacturer"))
-    make(folder / "homes", str(python), {**roles, "county": ("county", "hospital")})
+    make(
+        folder / "homes",
+        str(python),
+        {**roles, "county": ("county", "hospital"), "v4": ("clinic",)},
+    )
     return str(python), folder / "homes"
 
 
@@ -363,8 +367,8 @@ async def test_a_mesh_of_two_programs_decides_under_either_as_leader(released, t
     """Two seats are updated under a released leader; then that one is away, and follows."""
     python, homes = released
     shutil.copytree(homes, tmp_path / "homes")
-    names = ("v1", "v2", "v3", "county")[: 4 if engine == "bft" else 3]
-    places = [Place(tmp_path / "homes", host, name, python) for host, name in enumerate(names)]
+    hosts = {"v1": 0, "v2": 1, "v3": 2} | ({"v4": 4} if engine == "bft" else {})
+    places = [Place(tmp_path / "homes", host, name, python) for name, host in hosts.items()]
     led = set()
 
     async def leader():
