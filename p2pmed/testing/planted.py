@@ -267,7 +267,7 @@ FOR_DICE: Final[Mapping[str, Plant]] = MappingProxyType(
         "shared before durable": Plant(
             rule="an own entry is flushed before it is handed on, or counted as a block's body",
             source="storage.md 2",
-            promise="honest logs do not fork",
+            promise="nobody writes in another's name",
             found_within=30,
             replica=_node(admission=_SharedTooSoon),
         ),
