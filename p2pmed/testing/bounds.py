@@ -103,6 +103,8 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.antientropy.AntiEntropy _asks _talks mirrors
         gossip.broadcast.Broadcast _behind _pushed
         gossip.duty.Duty _merits
+        node.core.ledgers.Ledgers versions
+        node.core.proposing.Proposing _links
         gossip.membership.Membership _peers _resting
         gossip.overlay.Overlay _from _guests _near _told
         gossip.probes.Probes _suspicions
@@ -176,6 +178,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         consensus.raft.election.Election _votes
         consensus.raft.finality._Tally votes
         consensus.raft.handover.HandOver _progress
+        consensus.raft.leadership.Leadership _attested
         consensus.raft.reading.Reading _guests
         gossip.overlay.Overlay _pinned
         node.core.seating.Seating _lived_at seats
@@ -258,6 +261,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (RECENT_BLOCKS_MAX, "consensus.bft.news.News _recent"),
     (BFT_READS_MAX, "consensus.bft.reads.Reads _next _tokens"),
     (LOG_ENTRIES_MAX, "consensus.raft.finality.Finality _tallies"),
+    (LOG_ENTRIES_MAX, "consensus.raft.sending.Sending _spread"),
     (LOG_ENTRIES_MAX, "consensus.raft.log.Log _index_of_height _slots"),
     (INFLIGHT_MESSAGES_MAX, "consensus.raft.progress.Progress inflight"),
     (READS_MAX, "consensus.raft.reading.Reading _fresh _until"),

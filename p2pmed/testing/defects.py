@@ -253,7 +253,7 @@ PATCHED: Final[Mapping[str, Plant]] = MappingProxyType(
             (_HOME, "run", _deaf_engine),
         ),
         "newer rows dropped": defect(
-            "a flush drops only what it wrote", "storage.md 2", "nothing final is lost",
+            "a flush drops only what it wrote", "storage.md 2", "a block has its bodies",
             ("p2pmed.storage.memory:StagedMap", "done", _newer_rows_too),
         ),
         "engine goes on after a seal": defect(

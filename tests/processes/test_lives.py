@@ -157,10 +157,12 @@ async def found(places, name, engine):
         first.ask("mesh.found", name=name, members=members, engine=engine, patience_s=ASK_S - 5)
     )
 
+    async def accept(place):
+        with suppress(P2pmedError):
+            await place.ask("mesh.accept", proposer=first.node.device)
+
     async def all_in():
-        for place in others:
-            with suppress(P2pmedError):
-                await place.ask("mesh.accept", proposer=first.node.device)
+        await asyncio.gather(*map(accept, others))  # each waits for the founding
         return founding.done() and all([(await place.status())["ledger"] for place in places])
 
     await until(all_in, f"mesh {name}", ASK_S)

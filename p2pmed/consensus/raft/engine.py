@@ -145,7 +145,10 @@ class RaftEngine:
         self._replica.arm_election()
         if not self._replica.peers:
             self._replica.election_at = now  # nobody to wait for
-        self._on: dict[type[Any], Handler] = {
+        self._on = self._handlers()
+
+    def _handlers(self) -> dict[type[Any], Handler]:
+        return {
             **self._election.handlers,
             **self._reading.handlers,
             Append: self._on_append,
