@@ -52,6 +52,10 @@ _NUMBER_OF: Final = (
     r"(?:\b(?:mrn|passport|ssn|nrc|id|(?:record|hospital|file|policy) (?:no|number))\b"
     "|(?:住院|病历|病案|门诊|护照)号)"
 )
+_DOSED: Final = r" ?(?:units\b|iu\b|ui\b|mg\b|单位)"
+"""After 10-10-12, this makes it a day's doses and no date."""
+_ROUND: Final = rf"[1-9]\d{{0,3}}0{{5,9}}(?:{_DOSED}| ?(?:cfu|copies)\b)"
+"""A large count with its unit, which is no telephone."""
 _SHAPES: Final = re.compile(
     "|".join(
         (
@@ -62,13 +66,13 @@ _SHAPES: Final = re.compile(
             r"\(0?\d{2,4}\) ?\d(?:[ .-]?\d){6,9}(?!\d)|(?<![\d.])\d{3}\.\d{3}\.\d{4}(?!\d)",
             rf"{_NUMBER_OF}[ :#.]{{0,3}}(?:no[ :.]{{1,3}}|number )?[a-z]{{0,4}}\d[a-z\d/-]{{3,24}}",
             r"(?<![\d.])\d{4}([-/.])\d\d?\1\d\d?(?:t[\d:.+z-]{1,24})?(?!\d)",
-            r"(?<![\d./])\d\d?([-/.])\d\d?\2(?:\d{4}|\d\d)(?!\d)",
+            rf"(?<![\d./])\d\d?([-/.])\d\d?\2(?:\d{{4}}|\d\d(?!{_DOSED}))(?!\d)",
             r"(?:\d{4} ?年 ?)?\d\d? ?月 ?\d\d? ?[日号]",
             rf"(?:{_HAN_DIGIT}{{4}}年)?{_HAN_DIGIT}{{1,2}}月{_HAN_DIGIT}{{1,3}}[日号]",
             rf"(?<!\d)\d\d?([-/.]?){_MONTH}\3(?:\d{{4}}|\d\d)(?!\d)",
             rf"\b\d\d?(?:st|nd|rd|th|er)? ?(?:of |de )?{_MONTH}\b(?:,? (?:de )?\d{{4}})?",
             rf"\b{_MONTH}\.? \d\d?(?:st|nd|rd|th)?\b(?:,? \d{{4}})?",
-            r"(?<![\d.])\+?\d(?:[ -]?\d){7,24}x?(?![\d/])",
+            rf"(?<![\d.])(?!{_ROUND})\+?\d(?:[ -]?\d){{7,24}}x?(?![\d/])",
             r"(?<![\d.])(?:9\d|1[01]\d)(?=[ -]?(?:years?\b|y[/.]?o\b|ans\b|anos\b|岁|سنه))",
             r"(?<![\d.])(?:9\d|1[01]\d)(?=[ -]?(?:yrs?\b|лет|год|周岁|عام))",
             r"(?:(?<=\bage )|(?<=\baged )|(?<=\bage: ))(?:9\d|1[01]\d)(?!\d)",

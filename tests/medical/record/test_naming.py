@@ -35,6 +35,8 @@ NAMES = Names(of_person(PATIENT))
         ("У Ивановой Анны сыпь, анализ 12 марта 2026", "У […] сыпь, анализ […]"),
         ("12-Mar-1930, 12MAR30, 二〇二六年三月五日入院", "[…], […], […]入院"),
         ("aged 96, ninety-six years, 九十六岁, 96 лет", "aged […], […] years, […]岁, […] лет"),
+        ("on 10-10-12, insulin 10-10-12 units", "on […], insulin 10-10-12 units"),
+        ("100000000 CFU/ml, call 91234567 units", "100000000 CFU/ml, call […] units"),
         ("a man of 93 years", "a man of […] years"),
     ],
 )

@@ -32,9 +32,12 @@ def opened_photo(raw: bytes) -> Any:
             picture.draft("RGB", (SIDE, SIDE))
             shown = _in_8_bits(picture)
             shown.thumbnail((SIDE, SIDE))
-            upright = ImageOps.exif_transpose(shown).convert("RGB")
-            bare = Image.new("RGB", upright.size)
-            bare.paste(upright)
+            upright = ImageOps.exif_transpose(shown)
+            bare = Image.new("RGB", upright.size, "white")
+            if upright.has_transparency_data:  # an eraser leaves the colours under what it hides
+                bare.paste(seen := upright.convert("RGBA"), mask=seen)
+            else:
+                bare.paste(upright.convert("RGB"))
             return bare
     except (OSError, ValueError, SyntaxError, Image.DecompressionBombError):
         raise ConfigError("this file is no photograph", hint="take a JPEG or PNG") from None

@@ -74,3 +74,13 @@ def test_all_samples_of_pydicom_are_cleaned_or_refused() -> None:
             counts["compared"] += 1
     print(counts)
     assert counts["compared"] >= 25
+
+
+@pytest.mark.parametrize("form", ["PNG", "WEBP"])
+def test_what_an_eraser_hid_stays_hidden(form: str) -> None:
+    """Transparent pixels keep their colours in the file."""
+    picture = Image.new("RGBA", (64, 64), (0, 0, 0, 255))
+    picture.paste((255, 0, 0, 0), (0, 0, 32, 64))
+    picture.save(file := io.BytesIO(), format=form, lossless=True, exact=True)
+    left = Image.open(io.BytesIO(pictures.cleaned(file.getvalue(), (), NAMES, UIDS).jpeg))
+    assert (left.getpixel((8, 8)), left.getpixel((56, 8))) == ((255, 255, 255), (0, 0, 0))
