@@ -138,6 +138,8 @@ class TrialVisit(Value, kw_only=True):
     number: int
     day: str
     state: str
+    before_withdrawal: bool = False
+    """The participant has withdrawn since, and its form may still be typed in."""
 
 
 class TrialWritten(Value, kw_only=True):

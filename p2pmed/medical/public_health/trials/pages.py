@@ -203,5 +203,6 @@ async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:
         more=more,
         shown=answer_shown,
         corrects=bool(one.visit(visit, What.FORM)),
+        has_withdrawn=one.standing.what == What.WITHDRAWAL,
         reason=reason,
     )

@@ -125,6 +125,11 @@ class TrialSite:
         seat, one = self.may_fill(patient, visit)
         if one.visit(visit, What.FORM) and not reason.strip():
             raise ConfigError("this visit has a form: say why it is corrected")
+        if one.standing.what == What.WITHDRAWAL and not reason.strip():
+            raise ConfigError(
+                "this participant has withdrawn",
+                hint="if the visit took place before that, say so as the reason",
+            )
         if not one.visit(visit, What.FORM):
             await self._must_have_lived(patient, self._planned(one, visit) - FORM_DAYS)
         names = await self._names(seat)
@@ -146,12 +151,18 @@ class TrialSite:
         """The version whose form a visit takes. Raises ``ConfigError`` if it takes none.
 
         A form is corrected in its own version, also after a withdrawal: it stays counted, so a
-        value that is known to be false must not have to stay with it.
+        value that is known to be false must not have to stay with it. A visit up to the day of a
+        withdrawal takes the version that was consented to last.
         """
         first = [each.about for each in one.visit(visit, What.FORM)[:1]]
         if own := next((each for each in self._board.versions if each.id in first), None):
             return own
         if one.standing.what == What.WITHDRAWAL:
+            agreed = one.consent_for(self._planned(one, visit))
+            if own := next(
+                (e for e in self._board.versions if agreed and e.id == agreed.about), None
+            ):
+                return own
             raise ConfigError("this participant has withdrawn")
         if one.standing.about != (version := self.in_force()).id:
             number = self._board.number_of(version.id)
@@ -279,7 +290,15 @@ class TrialSite:
             name=name,
             version=board.number_of(one.standing.about) if is_in else 0,
             must_consent=is_in and bool(board.in_force and board.in_force.id != one.standing.about),
-            visits=tuple(TrialVisit(number=n, day=day_text(at), state=of) for n, at, of in visits),
+            visits=tuple(
+                TrialVisit(
+                    number=number,
+                    day=day_text(at),
+                    state=state,
+                    before_withdrawal=not (is_in or one.is_erased) and bool(one.consent_for(at)),
+                )
+                for number, at, state in visits
+            ),
             entries=tuple(
                 TrialWritten(
                     entry=each.id,

@@ -42,6 +42,19 @@ class Participant(Value):
         """The newest consent or withdrawal."""
         return [e for e in self.steps if e.what in (What.CONSENT, What.WITHDRAWAL)][-1]
 
+    def consent_for(self, day: int, before: Step | None = None) -> Step | None:
+        """The consent under which a visit of ``day`` is committed, now or ``before`` an entry.
+
+        A withdrawal ends it, but for the visits up to its day: their paper may be typed later.
+        """
+        steps = self.steps[: self.steps.index(before)] if before else self.steps
+        for each in reversed(steps):
+            if each.what == What.CONSENT:
+                return each
+            if each.what == What.WITHDRAWAL and each.day < day:
+                break
+        return None
+
     def visit(self, number: int, what: What) -> list[Step]:
         """All forms of a visit, or all declarations that it is missing."""
         return [each for each in self.steps if (each.what, each.number) == (what, number)]
@@ -177,10 +190,8 @@ class Board:
         first = one.visit(form.number, What.FORM)[0]
         if form.about == first.about:  # a correction of what was collected under that consent
             form = first
-        before = one.steps[: one.steps.index(form)]
-        last = [each for each in before if each.what in (What.CONSENT, What.WITHDRAWAL)][-1:]
-        agreed = [(each.what, each.about) for each in last]
-        return agreed == [(What.CONSENT, form.about)] and form.about in self.approved
+        agreed = one.consent_for(one.first.day + self.terms.visits[form.number - 1], form)
+        return agreed is not None and agreed.about == form.about and form.about in self.approved
 
     def compared(self, file: Revealed) -> tuple[set[bytes], int, int]:
         """Which entries a file truly reveals; how many it changed; how many it added or repeats."""

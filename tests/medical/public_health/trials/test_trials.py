@@ -481,3 +481,20 @@ async def test_a_serious_event_asks_for_a_report_wherever_it_was_recorded(net, m
     assert [each.medicine for each in (await mu.reactions.show()).counts] == ["Td"]
     await mu.trials.safety(li, trial, SafetyGrade.SERIOUS, "seizure")
     assert len(await mu.trials.owed()) == 2
+
+
+async def test_the_paper_of_a_visit_before_the_withdrawal_is_still_taken(net, later):
+    """Else a bad last visit could only be called missing. A later visit takes no form."""
+    trial, site, patient = await net.begin(), net.mu.trials, await person(net.mu)
+    await site.consent(patient, trial, 1, ConsentBy.PATIENT)
+    later(30)
+    await site.withdraw(patient, trial)
+    later(30)
+    [one] = (await site.participants(trial)).participants
+    assert [each.before_withdrawal for each in one.visits] == [True, True, False, False]
+    for visit, reason in ((2, ""), (3, "typed late")):
+        with pytest.raises(ConfigError, match="withdrawn"):
+            await site.fill(patient, trial, visit, {"healed": "no"}, reason=reason)
+    await site.fill(patient, trial, 2, {"healed": "no"}, reason="before she withdrew")
+    counts = site.show(trial).counts
+    assert (counts.committed, counts.unconsented, counts.late) == (1, 0, 0)
