@@ -7,7 +7,7 @@ the number of answers that it is made of. The times are start values that no cli
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from p2pmed.medical.public_health.outcomes.answers import OutcomeRow
@@ -112,10 +112,14 @@ class Course(Discreet, kw_only=True):
         return "due" if today <= last else "missed"
 
 
-def joined(courses: Iterable[Course]) -> list[Course]:
-    """One person's courses, with each rehabilitation once; the last of its entries says its end."""
+def joined(courses: Sequence[Course]) -> list[Course]:
+    """One person's courses, with each rehabilitation once; the last of its entries says its end.
+
+    A death that one of them knows holds for all.
+    """
     found: list[Course] = []
-    for each in courses:
+    died = min((each.died for each in courses if each.died is not None), default=None)
+    for each in (replace(one, died=died) for one in courses):
         if each.day is not None and each.ends is not None:
             for at, one in enumerate(found):
                 if one.goes_on_in(each.day, each.ends, each.purpose):

@@ -5,6 +5,7 @@ Rule: who is to be asked follows from the operations in the ledger, and not from
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from datetime import datetime
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
 
 SHOWN_DAYS: Final = 730
 _CANCELLED: Final = ("cancel", "not-done", "postponed")
+_DIED: Final = re.compile(r"(?:patient-)?(?:died(?:-.*)?|dead|death|deceased|fatal)")
+"""Outcomes of an operation that say the patient's own death; `fetal-death` does not."""
 
 
 class YesNo(StrEnum):
@@ -130,7 +133,9 @@ class Outcomes:
         chart, on = await self._node.charts.show(patient), day_text(day)
         if on < chart.birth_date:
             raise ConfigError("day: that is before the patient's birth")
-        if (died := chart.died[:10]) and (not died[:4].isdecimal() or died < on[: len(died)]):
+        is_over = any(e.died is not None and e.died < day for e in await self._courses(patient))
+        died = chart.died[:10]
+        if (not died[:4].isdecimal() or died < on[: len(died)]) if died else is_over:
             raise ConfigError("the record says that this patient had died by then")
 
     def _past(self, day: int | None) -> int:
@@ -182,7 +187,8 @@ class Outcomes:
                 continue
             [(known, died, is_ours)] = views.query(OUTCOMES, sql, (each.patient,))
             if names or is_ours or each.place == own:
-                one = replace(each, died=died, is_readable=bool(known), said=tuple(said[each.id]))
+                one = replace(each, is_readable=bool(known), said=tuple(said[each.id]))
+                one = one if died is None else replace(one, died=died)
                 found[min(person_of(node.state(), each.patient))].append(one)
         return [each for some in found.values() for each in counting.joined(some)]
 
@@ -195,13 +201,15 @@ class Outcomes:
             )
         for each in node.surgery.closed():
             if not each.outcome.startswith(_CANCELLED):
+                day = (datetime.fromtimestamp(each.occurred_ms / 1_000).date() - EPOCH).days
                 yield Course(
                     id=each.surgery,
                     record=each.surgery,
                     patient=each.patient,
                     title=title,
                     place=node.desk.describe(each.author).place or "",
-                    day=(datetime.fromtimestamp(each.occurred_ms / 1_000).date() - EPOCH).days,
+                    day=day,
+                    died=day if _DIED.fullmatch(each.outcome) else None,
                     at_ms=each.occurred_ms,
                 )
 

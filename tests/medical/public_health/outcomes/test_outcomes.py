@@ -50,7 +50,7 @@ def test_a_later_answer_to_one_question_leaves_the_others():
     assert (month.pain, month.works, month.regrets) == (3.0, (0, 1), (0, 1))
 
 
-async def operate(node, patient, ago):
+async def operate(node, patient, ago, outcome="done"):
     """An operation that a qualified surgeon closed so many days ago."""
     at, surgeon = node.desk.now_ms() - ago * 86_400_000, PersonKeys.generate(node.desk.entropy)
     await node.qualifications.issue(
@@ -58,7 +58,7 @@ async def operate(node, patient, ago):
     )
     plan = {"resourceType": "Procedure", "status": "preparation", "subject": {"display": "she"}}
     planned = await node.surgery.plan(patient, json.dumps(plan).encode())
-    closing = await node.surgery.closing(planned.id, "done", occurred_ms=at)
+    closing = await node.surgery.closing(planned.id, outcome, occurred_ms=at)
     signed = node.surgery.sign_close(surgeon, TeamRole.SURGEON, closing)
     assert (await node.surgery.close(closing, [signed])).verdict.applied
 
@@ -139,3 +139,17 @@ async def test_a_rehabilitation_that_is_begun_again_is_one(opened_at):
     await mu.linking.link(mei, again, reason="same")
     with pytest.raises(ConfigError, match="had died"):
         await asks.begin(mei, today + 90, of="hip")
+
+
+async def test_nobody_is_asked_who_died_in_the_operation(opened_at):
+    """Also if the registration does not say so; a child's death is not the mother's."""
+    hospital = await opened_at("H", ("hospital", "county"), "shan")
+    mei, li = await person(hospital), await person(hospital, "Li Na")
+    await operate(hospital, mei, 35)
+    await operate(hospital, mei, 30, "died")
+    await operate(hospital, li, 30, "fetal-death")
+    assert [each.name for each in (await hospital.outcomes.due()).courses] == ["Li Na"]
+    month = (await hospital.outcomes.show()).rows[1]
+    assert (month.expected, month.died) == (1, 2)
+    with pytest.raises(ConfigError, match="had died"):
+        await hospital.outcomes.begin(mei, hospital.desk.days.this_day() + 9)
