@@ -122,6 +122,14 @@ class HeldBack:
         entry = self._unsigned(body, subject, refs)
         return PREFIX + entry.id, entry.raw
 
+    async def hold(self, body: Wire, subject: bytes, *, instead_of: Iterable[Entry] = ()) -> None:
+        """Hold a transaction back that is stored with no other."""
+        check_types(body)
+        for row in (*map(self.dropped, instead_of), self.row(body, subject)):
+            self._node.desk.disk.stage(Space.LOCAL, *row)
+        await self._node.desk.flush()
+        self._applied = None
+
     def evidence(self, body: Wire, subject: bytes) -> tuple[bytes, bytes]:
         """As ``row``, for a transaction that the ledger refuses; it lapses if that changes."""
         return self.row(body, subject, _EVIDENCE)

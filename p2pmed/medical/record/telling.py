@@ -72,7 +72,7 @@ def names_for(use: Use, key: CategoryKey, patient: bytes, first: int) -> list[by
 
 
 def key_of_one(key: bytes, key_id: bytes, category: Category) -> CategoryKey:
-    """The ``key`` (32 bytes) of one thing, to seal or open a body; ``key_id`` is random."""
+    """The ``key`` (32 bytes) of one thing, to seal or open a body; ``key_id`` looks random."""
     return CategoryKey(category=category, epoch=0, key_id=key_id, key=key)
 
 

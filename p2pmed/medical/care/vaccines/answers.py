@@ -308,6 +308,10 @@ class AdverseEvent(Discreet, kw_only=True):
     classified: str
     details: tuple[str, ...]
     """For the place and its county only."""
+    first: bytes = b""
+    """The first report about the same dose; it may be this one."""
+    number: int = 1
+    """Among the reports about that dose."""
 
 
 class AdverseEvents(Discreet, kw_only=True):

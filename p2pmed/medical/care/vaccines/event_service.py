@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
-from typing import Annotated, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.asked import ReasonCode
@@ -12,6 +13,7 @@ from p2pmed.functions.finding import built, day_text, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.roles import SUPERVISORS
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines import words
 from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
 from p2pmed.medical.care.vaccines.events import (
@@ -29,7 +31,11 @@ from p2pmed.medical.record.telling import READERS_MAX, key_of_one, tell_key, tol
 from p2pmed.medical.supply.coldchain import ColdHold
 from p2pmed.medical.supply.stockbook import kept_cold, own_place
 from p2pmed.mesh.membership import MEMBERS
+from p2pmed.values import replace
 from p2pmed.wire import codec
+
+if TYPE_CHECKING:
+    from p2pmed.node.desk import NodeDesk
 
 DOMAIN: Final = "vaccine-event"
 SEALED: Final = "p2pmed/vaccine-event"
@@ -50,7 +56,7 @@ Usable: TypeAlias = Annotated[bool, Says(help="the lot may be given again at tha
 class EventDesk:
     """The part of ``node.vaccines`` that is about adverse events."""
 
-    def __init__(self, desk: Desk, store: VaccineStore) -> None:
+    def __init__(self, desk: NodeDesk, store: VaccineStore) -> None:
         self._desk = desk
         self._store = store
 
@@ -63,7 +69,23 @@ class EventDesk:
         place = own_place(self._desk)
         found = [pair for pair in events_in(self._desk.state()) if covers(place, pair[1].place)]
         found.sort(key=lambda pair: (pair[1].day, pair[0]), reverse=True)
-        return AdverseEvents(events=tuple(self._event_shown(event, row) for event, row in found))
+        first, shown = dict[bytes, bytes](), dict[bytes, AdverseEvent]()
+        seen = Counter[bytes]()
+        for (_, dose), event, row in sorted((self._order(e), e, row) for e, row in found):
+            seen[dose] += 1
+            one = self._event_shown(event, row)
+            shown[event] = replace(one, first=first.setdefault(dose, event), number=seen[dose])
+        return AdverseEvents(events=tuple(shown[event] for event, _ in found))
+
+    def _entry(self, event: bytes) -> Entry | None:
+        return self._desk.find(event) or self._desk.held_back.find(event)
+
+    def _order(self, event: bytes) -> tuple[int, bytes]:
+        """When a report was written, and what it shares with the others about its dose."""
+        entry = self._entry(event)
+        body = self._desk.body(entry) if entry else None
+        dose = body.sealed.key_id if isinstance(body, VaccineEvent) else event
+        return entry.envelope.hlc if entry else 0, dose
 
     @act(example="3f2a91c7 cold-chain-good --usable")
     async def investigate(
@@ -90,14 +112,34 @@ class EventDesk:
         under: bytes = b"",
         *,
         secret: tuple[bytes, bytes] | None = None,
+        dose: bytes = b"",
     ) -> Receipt:
         """Send an encrypted report of an adverse event to this facility and its county.
 
         A serious event also puts the vaccine's lot on hold. The report does not name the patient:
         ``under`` is an opaque id, derived from the patient's keys, by which an erasure finds it.
         ``secret`` is the report's encryption key and the opaque id by which the patient's timeline
-        finds it; both are random if it is left out.
+        finds it; both are random if it is left out. ``dose`` is the opaque id that all reports
+        about one dose share.
         """
+        body, under = self.written(reaction, vaccine, day, serious, under, secret=secret, dose=dose)
+        receipt = await self._desk.submit(built(lambda: body), patient=under)
+        if serious:
+            await self._hold(reaction.lot)
+        return receipt
+
+    def written(
+        self,
+        reaction: Reaction,
+        vaccine: str,
+        day: int,
+        serious: str,
+        under: bytes,
+        *,
+        secret: tuple[bytes, bytes] | None,
+        dose: bytes,
+    ) -> tuple[VaccineEvent, bytes]:
+        """What ``report`` sends, and its subject."""
         desk = self._desk
         under = under if desk.knows("vaccine.event", 2) else b""
         place, county = own_place(desk), self._county()
@@ -117,15 +159,12 @@ class EventDesk:
             sealed=seal_body(
                 codec.encode(built(lambda: reaction)),
                 kind=SEALED,
-                key=key_of_one(key, desk.entropy.token(16), Category.IMMUNIZATION),
+                key=key_of_one(key, dose or desk.entropy.token(16), Category.IMMUNIZATION),
                 place=Place(network=desk.network, patient=name, author=desk.key),
                 entropy=desk.entropy,
             ).named(),
         )
-        receipt = await desk.submit(built(lambda: body), patient=under)
-        if serious:
-            await self._hold(reaction.lot)
-        return receipt
+        return body, under
 
     async def _hold(self, lot: str) -> None:
         """Let the cold chain set the lot aside too, where its boxes have a number."""
@@ -168,7 +207,7 @@ class EventDesk:
 
     def _opened(self, event: bytes) -> Reaction | None:
         """What happened, for whoever was told."""
-        desk, entry = self._desk, self._desk.find(event)
+        desk, entry = self._desk, self._entry(event)
         body = desk.body(entry) if entry is not None else None
         if entry is None or not isinstance(body, VaccineEvent):
             return None

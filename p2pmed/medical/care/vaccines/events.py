@@ -26,7 +26,10 @@ from p2pmed.values import replace
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 
 NAME_BYTES: Final = 16
-Line = Annotated[str, msgspec.Meta(max_length=400)]
+SYMPTOMS_MAX: Final = 400
+VOID: Final = ("entered-in-error", "duplicate")
+"""Results by which a county takes a report out of the counts."""
+Line = Annotated[str, msgspec.Meta(max_length=SYMPTOMS_MAX)]
 Short = Annotated[str, msgspec.Meta(max_length=80)]
 
 

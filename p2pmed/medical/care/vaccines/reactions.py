@@ -15,12 +15,13 @@ from p2pmed.errors import DecodeError
 from p2pmed.functions.hooks import Result, TimelineSource
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.event_service import open_reaction
-from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in
+from p2pmed.medical.care.vaccines.events import VOID, Reaction, VaccineEvent, events_in
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands
 from p2pmed.medical.record.access.medicine_names import closed_keys, open_keys, sealing_key
 from p2pmed.medical.record.keyring import Category, CategoryKey
+from p2pmed.medical.record.records import first_version
 from p2pmed.medical.record.typed_fields import fhir_json, reference
 
 if TYPE_CHECKING:
@@ -36,6 +37,28 @@ def next_secret(node: Records, patient: bytes, symptoms: str) -> tuple[bytes, by
     under = closing or node.opener.ring(patient).current(Category.IMMUNIZATION)
     taken = _reports(node)
     return next(pair for pair in _secrets(under, patient) if pair[1] not in taken)
+
+
+def dose_id(node: Records, patient: bytes, dose: bytes) -> bytes:
+    """What the reports about a dose share, also after it is corrected; empty without a key."""
+    salt = first_version(node.state(), dose)
+    keys = open_keys(node, patient, Category.IMMUNIZATION)
+    ids = [key.derive(salt=salt, info=b"p2pmed/1 reaction dose")[:16] for key in keys]
+    used = {body.sealed.key_id for *_, body in reported(node, [patient])}
+    return next((each for each in (*(e for e in ids if e in used), *ids)), b"")
+
+
+def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Reaction, str] | None:
+    """The newest report about a dose that the county has not voided, and why any is serious."""
+    about, rows, found = dose_id(node, patient, dose), dict(events_in(node.state())), None
+    for key, entry in sorted(_of(node, patient, _reports(node)), key=lambda e: e[1].envelope.hlc):
+        body, row = node.body(entry), rows[entry.id]
+        stands = (row.classified or row.found) not in VOID
+        if stands and isinstance(body, VaccineEvent) and body.sealed.key_id == about:
+            with suppress(DecodeError):
+                told = open_reaction(body, key, network=node.network, author=entry.author)
+                found = told, body.serious or (found[1] if found else "")
+    return found
 
 
 def _secrets(key: CategoryKey, patient: bytes) -> Iterator[tuple[bytes, bytes]]:

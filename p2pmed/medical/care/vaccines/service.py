@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import date, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, P2pmedError
@@ -43,11 +43,11 @@ from p2pmed.medical.care.vaccines.doses import (
 from p2pmed.medical.care.vaccines.doubts import CheckFirst, against, judged
 from p2pmed.medical.care.vaccines.engine import Verdict, accepts, standings
 from p2pmed.medical.care.vaccines.event_service import EventDesk
-from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction
+from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction, VaccineEvent
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
 from p2pmed.medical.care.vaccines.products import Product, line_for, named, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore, shipped_schedule
-from p2pmed.medical.care.vaccines.reactions import next_secret, reported
+from p2pmed.medical.care.vaccines.reactions import dose_id, last_told, next_secret, reported
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
@@ -352,6 +352,33 @@ class Vaccines:
         The event is added to the patient's record. If it is serious, the county is notified at
         once, and the lot is put on hold here until it has been investigated.
         """
+        told, said = await self._to_report(dose, symptoms, began, diluent)
+        receipt = await self.report(told, serious=serious.value if serious else "", **said)
+        return Reported(receipt=receipt, held=told.lot if serious else "", county=self.overseer())
+
+    async def follow_up(
+        self,
+        patient: bytes,
+        vaccine: str,
+        on: str,
+        lot: str,
+        symptoms: str,
+        serious: SeriousReaction,
+        began: str,
+    ) -> Reported | None:
+        """Report again about the dose of that name, day and lot, if any; ``None`` without one."""
+        with self._node.reads.unnamed():
+            doses = given_in((await self._child(patient)).doses)
+        for each in doses:
+            is_it = (self._name_of(each), str(each.day)) == (vaccine, on)
+            if is_it and lot.casefold() in ("", each.lot.casefold()):
+                return await self.reaction(each.record, symptoms, serious=serious, began=began)
+        return None
+
+    async def _to_report(
+        self, dose: bytes, symptoms: str, began: str, diluent: str
+    ) -> tuple[Reaction, dict[str, Any]]:
+        """What is sealed, and the other arguments of ``report``."""
         with self._node.reads.unnamed():
             child, given = await self._dose(dose)
             number = await self.number_of(child.patient, dose, given.series) or given.number
@@ -373,15 +400,16 @@ class Vaccines:
             ),
             contact=self._place(),
         )
-        secret = next_secret(self._node, child.patient, symptoms)
-        day_number = (day - EPOCH).days
         key = next(open_keys(self._node, child.patient, Use.REACTION.category), None)
         names = partial(names_for, Use.REACTION)
         under = free_name(self._node, key, child.patient, names) if key else b""
-        receipt = await self.report(
-            told, vaccine.code, day_number, serious.value if serious else "", under, secret=secret
-        )
-        return Reported(receipt=receipt, held=given.lot if serious else "", county=self.overseer())
+        return told, {
+            "vaccine": vaccine.code,
+            "day": (day - EPOCH).days,
+            "under": under,
+            "secret": next_secret(self._node, child.patient, symptoms),
+            "dose": dose_id(self._node, child.patient, dose),
+        }
 
     @act(example="3f2a", words=issued)
     async def paper(self, patient: Patient) -> Issued:
@@ -587,9 +615,32 @@ class Vaccines:
             await self._rebook(before, -1)
             await self._rebook(after, 1)
         told = self._told(receipt, made, found, others)
-        if vaccine or not_given or made.lot != before.lot:
+        is_other = vaccine or made.lot != before.lot
+        moves = not not_so and (is_other or day != before.day)
+        if moves and (doubts := await self._report_again(child.patient, receipt.id)) is not None:
+            return replace(told, doubts=(*told.doubts, *doubts))
+        if is_other or not_given:
             return replace(told, doubts=(*told.doubts, *self._outdated(child.patient, before)))
         return told
+
+    async def _report_again(self, patient: bytes, dose: bytes) -> list[str] | None:
+        """Let a reported reaction follow its corrected dose; ``None`` if none is known.
+
+        The new report waits: beside the correction, it would tell every member whose it is.
+        """
+        if (found := last_told(self._node, patient, dose)) is None:
+            return None
+        (was, serious), waiting = found, self._desk.held_back
+        told, said = await self._to_report(dose, was.symptoms, was.began, was.diluent)
+        older = [
+            each
+            for each in waiting.entries()
+            if isinstance(body := self._node.body(each), VaccineEvent)
+            and body.sealed.key_id == said["dose"]
+        ]
+        await waiting.hold(*self._events.written(told, serious=serious, **said), instead_of=older)
+        text = say("The serious reaction goes to the county again tonight. Report it again now.")
+        return [text] if serious else []
 
     def _outdated(self, patient: bytes, dose: Dose) -> list[str]:
         """A report keeps the vaccine and the lot that it was sent with, and holds that lot."""

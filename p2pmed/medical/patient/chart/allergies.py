@@ -16,6 +16,10 @@ from p2pmed.values import replace
 
 ALLERGY: Final = "AllergyIntolerance"
 REACTION: Final = "AdverseEvent"
+NOT_SERIOUS: Final = re.compile(
+    r"no[nt]?.?(?:serious|grave)|[非不]严重|^(?:no|false|mild)$", re.IGNORECASE
+)
+"""In the words and codes of an event's seriousness."""
 _AFTER: Final = re.compile(r" \(after (.+?)(?:, lot .*)?\)$")
 """How a reaction that was reported here names its vaccine."""
 
@@ -73,7 +77,7 @@ def _part(value: Any) -> Mapping[str, Any]:
 
 def _is_serious(event: Mapping[str, Any]) -> bool:
     said = " ".join((concept_text(event.get("seriousness")), *codes_in(event.get("seriousness"))))
-    is_serious = bool(said) and not re.search(r"no[nt].?serious", said, re.IGNORECASE)
+    is_serious = bool(said) and not NOT_SERIOUS.search(said)
     is_severe = "severe" in codes_in(event.get("severity"))
     is_fatal = "fatal" in codes_in(event.get("outcome"))
     return event.get("actuality") == "actual" and (is_serious or is_severe or is_fatal)

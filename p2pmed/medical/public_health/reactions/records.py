@@ -20,7 +20,8 @@ from p2pmed.medical.fhir.display.standing import stands_in_summary
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.patient.chart.allergies import suspected
+from p2pmed.medical.patient.chart.allergies import NOT_SERIOUS, suspected
+from p2pmed.medical.record.naming import surely_of
 from p2pmed.medical.record.typed_fields import fhir_json, filled, reference
 from p2pmed.medical.supply.medicines.fhir import LIST, LOT, given_in
 
@@ -30,6 +31,12 @@ _NUMBER: Final = re.compile(r"(?:(?<![A-Z\d])|(?<=TEL))\d(?:[ ()./-]{0,2}\d){7,}
 _DATED: Final = re.compile(
     r"20\d\d[./-]?(?:0[1-9]|1[0-2])[\d./-]{2,8}|2\d(?:0[1-9]|1[0-2])[\d-]{4,5}"
 )
+_UNKNOWN: Final = re.compile(
+    r"unknown|not.(?:known|asked|assessed|reported)|inconnu|desconocid|未知|不详"
+    r"|\b(?:unk|asku|nask|nav|ni|261665006)\b",
+    re.IGNORECASE,
+)
+_APART: Final = re.compile(r" (?:and|or|et|ou|y|o|&) |[;、，和或]|,(?!\d)", re.IGNORECASE)
 _WORDS: Final = re.compile(r"@|[^\W\d]{3}[ .,]{1,3}[^\W\d]{3}|[\u4e00-\u9fff]{2}")
 
 
@@ -101,13 +108,27 @@ def given(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     yield from ((name, lot) for lot in lots or [""])
 
 
+def is_after(members: Mapping[str, Any], day: int) -> bool:
+    """Whether a record says that its medicine was handed out after ``day``."""
+    return _day_of(members, "whenHandedOver", "effectiveDateTime") > day_text(day)
+
+
+def pieces(medicine: str) -> list[str]:
+    """The parts of what may be a list of medicines."""
+    return [each.strip() for each in _APART.split(medicine) if each.strip()]
+
+
+def _day_of(members: Mapping[str, Any], *names: str) -> str:
+    return next(filter(None, (plain(members.get(each))[:10] for each in names)), "")
+
+
 def _is_lot(identifier: Mapping[str, Any]) -> bool:
     return bool(identifier.get("system") == LOT)
 
 
 def gravity(said: str) -> int:
     """3 for a death, 2 for a danger to life, 1 for what else is serious, and 0."""
-    if re.search(r"no[nt].?serious", said, re.IGNORECASE):
+    if NOT_SERIOUS.search(said):
         return 0
     if re.search(r"to.life|life.?threat", said, re.IGNORECASE):
         return 2
@@ -120,16 +141,20 @@ def _serious(members: Mapping[str, Any]) -> int | None:
         return gravity("death")
     concept = members.get("seriousness")
     said = " ".join((concept_text(concept), *codes_in(concept))).strip()
-    return gravity(said) if said else None
+    return gravity(said) if said and not _UNKNOWN.search(said) else None
 
 
 def _rows(record: OpenedRecord) -> Iterator[Row]:
+    if record.type == "Patient":
+        yield "reaction_names", "\n".join(surely_of(parse(record.raw, "record")))
     if record.type != "AdverseEvent":
         return
     members = parse(record.raw, "record")
     if members.get("actuality") == "potential" or not stands_in_summary(members):
         return
-    day = plain(members.get("date"))[:10] or day_text(record.written_ms // 86_400_000)
+    day = _day_of(members, "date", "detected", "recordedDate") or day_text(
+        record.written_ms // 86_400_000
+    )
     for each, name, batch in list(suspected(members)) or [({}, "", "")]:
         lots = (plain(e.get("value")) for e in objects([each.get("identifier")]) if _is_lot(e))
         medicine, lot = " ".join(name.split()), "".join(lots) or batch
@@ -140,8 +165,14 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
 
 REACTIONS: Final = View(
     name="reactions",
-    version=3,
-    tables={"reaction": "day TEXT, medicine TEXT, lot TEXT, serious INT, is_own INT, is_given INT"},
+    version=4,
+    tables={
+        "reaction": "day TEXT, medicine TEXT, lot TEXT, serious INT, is_own INT, is_given INT",
+        "reaction_names": "terms TEXT",
+    },
     record=_rows,
 )
-"""Only what ``is_own`` is counted, so that a county gets each report once."""
+"""Only what ``is_own`` is counted, so that a county gets each report once.
+
+``reaction_names`` are what must not go there with it: an imported event was not searched before.
+"""

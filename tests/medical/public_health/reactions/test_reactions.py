@@ -8,6 +8,8 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
+from p2pmed.functions.finding import day_text
+from p2pmed.medical import SeriousReaction
 from p2pmed.medical.public_health.reactions import words
 from p2pmed.medical.public_health.reactions.records import Seriousness, may_name_somebody
 from tests.medical.public_health.trials.test_trials import person
@@ -164,7 +166,6 @@ async def test_the_county_counts_a_dose_once_and_gets_no_telephone(opened_at, me
     dose = await mu.vaccines.give(mei, "td", lot="T1", because="needed")
     wrong = await mu.vaccines.reaction(dose.receipt.id, "fever")
     dose = await mu.vaccines.correct(dose.receipt.id, lot="T2")
-    assert "Report it again" in dose.doubts[-1]
     await mu.vaccines.reaction(dose.receipt.id, "fever")
     with pytest.raises(ConfigError, match="reported already"):
         await mu.reactions.report(mei, "fever", medicine="td")
@@ -173,4 +174,80 @@ async def test_the_county_counts_a_dose_once_and_gets_no_telephone(opened_at, me
     await county.vaccines.classify(wrong.receipt.id, "entered-in-error")
     found = {(e.medicine.lower(), e.lot, e.reports) for e in (await county.reactions.show()).counts}
     assert found == {("td", "T2", 1), ("tea", "[…]", 1), ("zinc 20 mg", "987654321", 1)}
-    await mu.reactions.report(mei, "shock", medicine="td", serious="hospital")
+    graver = await mu.reactions.report(mei, "shock", medicine="td", serious="hospital")
+    assert graver.lot == "T2"
+    assert any(each.held for each in mu.vaccines.events().events)
+    await mu.reactions.send()
+    await meet(county, mu)
+    assert ("T2", 1, 1) in await lines(county)
+
+
+async def lines(node, by="lot"):
+    return {(getattr(e, by), e.reports, e.serious) for e in (await node.reactions.show()).counts}
+
+
+async def test_a_reaction_to_a_dose_counts_once_and_follows_its_correction(opened_at, meet):
+    """Typed first as a side effect, sent twice, graver; nothing stands beside the correction."""
+    county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    await county.vaccines.publish(since=0)
+    await meet(county, mu)
+    mei, li = await person(mu), await person(mu, "Li Na")
+    dose, other = [await mu.vaccines.give(e, "td", lot="T1", because="needed") for e in (mei, li)]
+    await mu.reactions.report(mei, "fever", medicine="td")
+    for serious in (None, None, SeriousReaction.HOSPITAL, None):
+        await mu.vaccines.reaction(dose.receipt.id, "fever", serious=serious)
+    await mu.vaccines.reaction(other.receipt.id, "fever")
+    assert await lines(mu) == {("T1", 2, 1)}
+    for lot in ("T2", "T3"):
+        dose = await mu.vaccines.correct(dose.receipt.id, lot=lot)
+    assert "Report it again" in dose.doubts[-1]
+    assert await lines(mu) == {("T1", 1, 0), ("T3", 1, 1)}
+    assert {e.lot for e in mu.vaccines.events().events if e.held} == {"T1", "T3"}
+    await meet(county, mu)
+    assert await lines(county) == {("T1", 2, 1)}
+    assert await mu.desk.held_back.release() == 1
+    await mu.reactions.send()
+    await meet(county, mu)
+    assert await lines(county) == {("T1", 1, 0), ("T3", 1, 1)}
+    assert len((await mu.reactions.serious([mei]))[mei]) == 1
+
+
+async def imported(node, patient, medicine, **more):
+    event = {"resourceType": "AdverseEvent", "actuality": "actual", "subject": {"display": "she"}}
+    event |= {"suspectEntity": [{"instance": {"display": medicine}}], **more}
+    await node.patients.add(json.dumps(event).encode(), patient=patient)
+
+
+async def test_an_imported_event_says_no_more_than_it_knows(opened_at, meet):
+    """Unknown is not serious, an old event is not this year's, and no name goes to the county."""
+    county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    await meet(county, mu)
+    mei = await person(mu, "Li Na")
+    await imported(mu, mei, "tea of LI NA", seriousness={"text": "unknown"})
+    await imported(mu, mei, "zinc", seriousness={"text": "非严重"})
+    await imported(mu, mei, "aspirin", recordedDate="2001-01-01")
+    await mu.reactions.send()
+    await meet(county, mu)
+    found = {(e.medicine, e.serious, e.unjudged) for e in (await county.reactions.show()).counts}
+    assert found == {("tea of […]", 0, 1), ("zinc", 0, 0)}
+
+
+async def test_each_of_two_suspects_is_counted_on_a_possible_day(opened_at):
+    """A line of both would hide the report from each. No later lot is blamed."""
+    mu = await opened_at("Mu")
+    mei, li, today = await person(mu), await person(mu, "Li Na"), mu.desk.days.this_day()
+    both = "amoxicillin and ibuprofen"
+    kept = await mu.reactions.report(mei, "swelling", medicine=both, serious="hospital")
+    assert "several" in kept.lacks[-1]
+    await mu.reactions.report(mei, "swelling", medicine="ibuprofen", lot="I1")
+    await mu.reactions.report(li, "rash", medicine="amoxicillin")
+    assert await lines(mu, "medicine") == {("amoxicillin", 2, 1), ("ibuprofen", 1, 1)}
+    await mu.drugs.commission(GTIN, "L1", "2090-03", count=1, prefix="A")
+    await mu.drugs.dispense(GTIN, "A0001", li, because="needed")
+    [(name, _)] = (await mu.reactions.suspects(li)).given
+    assert not (await mu.reactions.report(li, "rash", medicine=name, day=today - 9)).lot
+    await mu.patients.put_right(mei, died=day_text(today - 40))
+    with pytest.raises(ConfigError, match="had died"):
+        await mu.reactions.report(mei, "shock", day=today)
+    await mu.reactions.report(mei, "shock", serious="death")
+    assert (day_text(today - 40), 3) in (await mu.reactions.serious([mei]))[mei]
