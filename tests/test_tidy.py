@@ -339,6 +339,7 @@ INNER = {
     ("teaching", "consultations"): "a teaching case is made of a consultation, by its consent",
     ("traditional", "visits"): "a treatment is a visit",
     ("reactions", "reports"): "counts are sealed for the county as the reports are",
+    ("reactions", "vaccines"): "a reaction that was reported with its dose counts here, once",
     ("trials", "forms"): "a case form is read, filled in and shown as any form is",
     ("timelines", "summaries"): "an imported document heads the records that came with it",
     ("vaccines", "certificates"): "a vaccination card is a signed paper",
