@@ -89,6 +89,7 @@ def _submitted(
 
 async def _fill(node: Process, total: int) -> None:
     await node.ask("fill", total=total, batch=min(FILL_BATCH, total), clients=2)
+    await node.ask("rest")
 
 
 async def open_bench(machine: Machine, size: Size) -> list[Result]:

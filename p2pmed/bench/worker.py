@@ -157,6 +157,11 @@ class Worker:
         await asyncio.gather(*(client() for _ in range(clients)))
         return {"start": start, "end": time.monotonic()}
 
+    async def rest(self) -> dict[str, Any]:
+        """Finish executing what was written, so that the next measurement does not pay for it."""
+        await self._node.catch_up()
+        return {}
+
     async def finality(self, seconds: float, clients: int, batch: int) -> dict[str, Any]:
         """``clients`` that submit ``batch`` records and wait until all are final, again and again.
 
@@ -375,6 +380,7 @@ _QUESTIONS: Final[dict[str, Callable[..., Awaitable[dict[str, Any]]]]] = {
         "register",
         "submit",
         "fill",
+        "rest",
         "finality",
         "watch",
         "drip",

@@ -130,7 +130,13 @@ def _waits(clicks: Sequence[Click], waits_ms: Sequence[float]) -> list[Result]:
             limit=SD_CARD.flush_s * 1_000,
             limit_name="one flush",
             goal="<= 200 ms",
-            details={"count": len(clicks), "median": round(median_of(waits_ms)), **longest},
+            details={
+                "count": len(clicks),
+                "median": round(median_of(waits_ms)),
+                "p99": round(percentile(waits_ms, 99)),
+                "longest_was_number": waits_ms.index(max(waits_ms)) + 1,
+                **longest,
+            },
         ),
         Result(
             name="SD card: a whole click, p99",

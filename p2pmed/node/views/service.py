@@ -55,8 +55,6 @@ STATE_TURNS: Final = 60
 """Views of the state are refreshed at the fifth look, and then at every sixtieth."""
 REDIRECT_S: Final = 0.02
 """After a form is saved, the browser asks for the next page within this time."""
-WRITTEN_S: Final = 0.2
-"""An SD card takes about half of this to write what a commit has left to it."""
 BUSY_ENTRIES: Final = 256
 """While more come between two looks that waits, for sixty looks at most: in the middle of a
 catch-up it would execute every entry before its block does."""
@@ -250,16 +248,14 @@ class Views:
                 self._saving.add_done_callback(_log_failure)
 
     async def _save(self, store: Store) -> None:
-        """Commit, and fold a little later, so that no long log builds up; both between pages."""
-        for work, rest_s in ((Store.commit_only, REDIRECT_S), (Store.fold, WRITTEN_S)):
-            await self._node.sessions.give_way()
-            await asyncio.sleep(rest_s)
-            await self._node.sessions.give_way()
-            if store not in self._savable() or (self._feeding and not self._feeding.done()):
-                store.make_due()
-                return  # the feeding asks again at its end, and so does the next question
+        """Commit and fold just after a page, when the next click is furthest away."""
+        await self._node.sessions.give_way()
+        await asyncio.sleep(REDIRECT_S)
+        await self._node.sessions.give_way()
+        # Otherwise the feeding asks again at its end, and so does the next question.
+        if store in self._savable() and (self._feeding is None or self._feeding.done()):
             with self._guarded():
-                work(store)
+                store.fold()
 
     # --- erasure ------------------------------------------------------------------------------
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 import sys
+import time
 from collections.abc import Iterable, Sequence
 from functools import cache
 from pathlib import Path
@@ -26,8 +27,11 @@ LAYOUT: Final = 3
 FOLDED_AT: Final = 1_000
 """Pages in the write-ahead log, as is SQLite's default."""
 DUE_AT: Final = 1_000
-"""Changed rows: about ten visits, which change some forty pages together and twenty each. More
-would share more, but an SD card would take longer for them than a click may wait."""
+"""Changed rows: about ten visits, which change some forty pages together, and twenty each."""
+SLOW_S: Final = 0.025
+SLOW_PARTS: Final = 4
+"""After a fold that took ``SLOW_S``, as on an SD card, a store is due so many times as often: that
+writes more, but no click waits long for it."""
 MUCH: Final = 4 * DUE_AT
 """So many are committed at once, whoever waits."""
 SETTINGS: Final = (
@@ -110,6 +114,7 @@ class Store:
         self.path, self._key, self._schema = path, key, schema
         self._columns, self._indexed = columns, indexed
         self._checked: set[View] = set()
+        self._is_slow = True
         self.shapes: dict[str, Shape] = {}
         """The views that have tables here, by name."""
         try:
@@ -138,7 +143,7 @@ class Store:
         rows = self.sql.execute("SELECT name, shape FROM view")
         self.shapes = {name: msgspec.msgpack.decode(raw, type=Shape) for name, raw in rows}
         self.is_closed = False
-        self._due_at = 0
+        self._due_at = self.sql.total_changes + DUE_AT // SLOW_PARTS
 
     def declare(self, view: View) -> bool:
         """Make a view's tables, unless they are there as declared; whether they are new."""
@@ -266,7 +271,7 @@ class Store:
 
     def _begin(self) -> None:
         self.sql.execute("BEGIN")
-        self._due_at = self.sql.total_changes + DUE_AT
+        self._due_at = self.sql.total_changes + DUE_AT // (SLOW_PARTS if self._is_slow else 1)
 
     def commit(self, *, scrub: bool = False) -> None:
         """Keep what was written; with ``scrub`` durably, and leaving no older copy of any page."""
@@ -283,8 +288,10 @@ class Store:
 
     def fold(self) -> None:
         """Commit, and copy the write-ahead log into the file."""
+        start = time.monotonic()
         self.sql.execute("COMMIT")
         self.sql.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
+        self._is_slow = time.monotonic() - start > SLOW_S
         self._begin()
 
     def close(self) -> None:

@@ -597,7 +597,6 @@ async def test_after_any_story_every_view_equals_one_built_from_nothing(pair, se
     ledger.
     """
     monkeypatch.setattr(service, "REDIRECT_S", 0)
-    monkeypatch.setattr(service, "WRITTEN_S", 0)
     monkeypatch.setattr(store, "DUE_AT", 100)
     story, every = Story(pair, seed), [NOTES, LIVES, JOINED, *pair.node.views.declared()]
     if seed % 2:
@@ -633,9 +632,8 @@ async def test_views_that_are_ahead_of_the_logs_are_built_again(pair):
     assert texts(pair.node) == []
 
 
-async def test_a_few_changes_wait_and_deleted_rows_do_not(pair, monkeypatch):
+async def test_a_few_changes_wait_and_deleted_rows_do_not(pair):
     """One more record writes nothing to the views' files; an ended grant is committed."""
-    monkeypatch.setattr(service, "WRITTEN_S", 0)
     views = pair.node.views
 
     async def files():
