@@ -213,7 +213,11 @@ class Worker:
         """Complete the public views, and those ``of_records`` as the first *Today* does."""
         views = self._node.views
         await views.refresh(*(each for each in views.declared() if of_records or each.is_public))
-        await views.saved()
+        return {}
+
+    async def save_views(self) -> dict[str, Any]:
+        """Commit the changes that the views have kept back, so that they are counted."""
+        await self._node.views.saved()
         return {}
 
     async def serve(self) -> dict[str, Any]:
@@ -397,6 +401,7 @@ _QUESTIONS: Final[dict[str, Callable[..., Awaitable[dict[str, Any]]]]] = {
         "waits",
         "import_people",
         "make_views",
+        "save_views",
         "serve",
     )
 }

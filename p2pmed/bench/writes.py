@@ -161,6 +161,7 @@ async def _clinic(machine: Machine, size: Size, name: str) -> AsyncIterator[Vill
 async def _quiet(mesh: Village) -> Counts:
     """Everybody's counters, once all is final and nobody writes any more."""
     await mesh.settle()
+    await mesh.ask_all("save_views")
     before = None
     while True:
         now = await mesh.ask_all("written")
@@ -171,7 +172,7 @@ async def _quiet(mesh: Village) -> Counts:
 
 def _written(name: str, before: Counts, after: Counts, count: int, goal: str) -> Result:
     pairs = list(zip(before, after, strict=True))
-    files = [Counter(new["files"]) - Counter(old["files"]) for old, new in pairs]
+    files = [Counter[str](new["files"]) - Counter[str](old["files"]) for old, new in pairs]
     totals = [each.total() for each in files]
     most = totals.index(max(totals))
     old, new = pairs[most]

@@ -224,7 +224,9 @@ class Views:
     # --- saving -------------------------------------------------------------------------------
 
     async def saved(self) -> None:
-        """Internal: wait for the commits that are due, which otherwise run in the background."""
+        """Internal: commit all changes, as the background does when there are enough."""
+        for store in self._savable():
+            store.make_due()
         for _ in range(3):  # one may be under way, and there are two stores
             with self._guarded():
                 self._save_if_due()

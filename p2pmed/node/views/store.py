@@ -26,14 +26,14 @@ LAYOUT: Final = 3
 """Of the frame's own tables. A file with another one is built again."""
 FOLDED_AT: Final = 1_000
 """Pages in the write-ahead log, as is SQLite's default."""
-DUE_AT: Final = 1_000
-"""Changed rows: about ten visits, which change some forty pages together, and twenty each."""
+DUE_AT: Final = 3_000
+"""Changed rows: about thirty visits, which share most of the pages that they change."""
 SLOW_S: Final = 0.025
-SLOW_PARTS: Final = 4
+SLOW_PARTS: Final = 12
 """After a fold that took ``SLOW_S``, as on an SD card, a store is due so many times as often: that
 writes more, but no click waits long for it."""
-MUCH: Final = 4 * DUE_AT
-"""So many are committed at once, whoever waits."""
+MUCH: Final = 4_000
+"""So many more are committed at once, whoever waits."""
 SETTINGS: Final = (
     "locking_mode = EXCLUSIVE",
     "journal_mode = WAL",

@@ -597,7 +597,7 @@ async def test_after_any_story_every_view_equals_one_built_from_nothing(pair, se
     ledger.
     """
     monkeypatch.setattr(service, "REDIRECT_S", 0)
-    monkeypatch.setattr(store, "DUE_AT", 100)
+    monkeypatch.setattr(store, "DUE_AT", 120)
     story, every = Story(pair, seed), [NOTES, LIVES, JOINED, *pair.node.views.declared()]
     if seed % 2:
         await pair.node.found_mesh()
@@ -638,10 +638,12 @@ async def test_a_few_changes_wait_and_deleted_rows_do_not(pair):
 
     async def files():
         await views.refresh(NOTES)
-        await views.saved()
+        await asyncio.gather(*filter(None, [views._saving]))
         return [file.read_bytes() for file in sorted(pair.home.glob("views.db*"))]
 
     patient, grant = await pair.shared("Wang")
+    await views.refresh(NOTES)
+    await views.saved()
     before = await files()
     await pair.clinic.patients.add(note("second"), patient=patient)
     await pair.carry()
