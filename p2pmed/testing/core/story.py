@@ -69,8 +69,9 @@ PLOTS: Final[Mapping[str, tuple[tuple[str, ...], ...]]] = MappingProxyType(
 """Of ``aimed.py``, those that a seed has alone: it draws one row of its engine's."""
 AIMED_EVERY: Final = 8
 """One seed in so many has nothing but one of these, so that nothing else spoils the aim."""
-OFFERS_EVERY: Final = 4
-"""In one Raft seed in so many, leaders offer blocks whose counters no quorum has yet."""
+OFFERS: Final = range(102, 1 << 62, 4)
+"""Raft seeds in which leaders offer blocks whose counters no quorum has yet. That changes their
+schedules, so it spares the first hundred, in which planted defects are looked for."""
 LYING: Final = 0.9
 LYING_AIMED: Final = 0.2
 """How often there may be liars: beside them few could teach a seat that forgot (R12)."""
@@ -200,7 +201,7 @@ class Run:
         self.world.recovers = "amnesic" in signature(engine).parameters
         # A Raft leader hears of its followers by their answers; pings are there in half the seeds.
         self.world.pings = cast.engine == "bft" or seed % 2 == 0
-        self.world.offers = cast.engine == "raft" and seed % OFFERS_EVERY == 2
+        self.world.offers = cast.engine == "raft" and seed in OFFERS
         self.oracle.world = self.world
         self.oracle.guilty = tuple(cast.lying)
         self._seat_everybody()
