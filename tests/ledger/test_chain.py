@@ -183,7 +183,7 @@ def test_an_empty_block_needs_a_reason() -> None:
 
 
 def test_bodies_that_are_not_here_make_a_block_wait() -> None:
-    """``MISSING`` until they have come and are durable, then ``VALID``; never voted for before."""
+    """``MISSING`` until they are staged, then ``VALID``: the vote's commit will hold them."""
     one, two = pair()
     entries = Writer(SEATS[0]).many(3)
     one.hold(*entries)
@@ -192,9 +192,6 @@ def test_bodies_that_are_not_here_make_a_block_wait() -> None:
     two.hold(*entries[:2])
     assert two.chain.check(block) is Check.MISSING
     two.logs.append(entries[2])
-    assert two.chain.check(block) is Check.MISSING, "stored but not flushed is not here"
-    two.disk.commit()
-    two.logs.settle(entries[2].lane, 3)
     assert two.chain.check(block) is Check.VALID
 
 
