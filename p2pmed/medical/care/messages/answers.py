@@ -45,6 +45,8 @@ class Reminder(Discreet, kw_only=True):
     day: str
     """Of the visit or appointment; else empty."""
     why: WhyCall
+    lot: str = ""
+    """The recalled lot of loose goods; else empty."""
 
 
 class Reminders(Discreet, kw_only=True):
@@ -109,6 +111,8 @@ class UnsortedMessage(Discreet, kw_only=True):
     patients: tuple[Sender, ...]
     urgent: bool = False
     """Whether a word or a number in it may mean danger."""
+    doubted: bool = False
+    """Whether the number was called wrong, or may not have been the patient's when it was sent."""
 
 
 class Unsorted(Discreet):

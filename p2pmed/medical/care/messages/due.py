@@ -9,16 +9,18 @@ from p2pmed.functions.finding import day_text
 from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages.resources import TEXTED
-from p2pmed.medical.care.messages.rows import KEY_BYTES
+from p2pmed.medical.care.messages.rows import KEY_BYTES, OUT, Fate
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_same_number
 from p2pmed.medical.care.visits.facts import What
-from p2pmed.medical.care.visits.lists import DayList, rows_of
+from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.supply.drugs.alerts import REACHED
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.views import recalled_lots
-from p2pmed.values import Discreet
+from p2pmed.medical.supply.stockbook import is_held, own_place
+from p2pmed.values import Discreet, replace
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -28,6 +30,10 @@ AHEAD_DAYS: Final = 3
 LATE_DAYS: Final = 30
 """What was missed or answered longer ago is not reminded of."""
 CHILDREN_MAX: Final = 500
+LOT_DAYS: Final = 365
+"""Who got loose goods longer ago is not called after a recall."""
+CLOCKS_MS: Final = 3_600_000
+"""So far the network's clock may be behind ours."""
 
 
 class Due(Discreet):
@@ -40,6 +46,7 @@ class Due(Discreet):
     same: bytes
     """As ``key``, and shared by all registrations of the person."""
     day: str = ""
+    lot: str = ""
 
 
 class Agreed(Discreet, kw_only=True):
@@ -103,6 +110,18 @@ class Occasions:
             return None
         return agreed if agreed.patient in self.holders(agreed.number) else None
 
+    def is_doubted(self, patient: bytes, sender: str, sent_ms: int) -> bool:
+        """Whether a patient's number may have been somebody else's when a message was sent."""
+        names, agreed = self.names(patient), self.agreed(patient)
+        facts = [e for some in self._node.visits.agenda.facts(names).values() for e in some]
+        checked = agreed.written_ms if agreed and agreed.number else 0
+        calls = (e.code for e in facts if e.what is What.CALLED and e.told > checked)
+        if "wrong" in calls or self.is_wrong(patient):
+            return True
+        sql, number = "SELECT number, since FROM text_phone WHERE patient = ?", dialled(sender)
+        rows = [row for each in names for row in self._node.views.query(TEXTED, sql, [each])]
+        return not any(is_same_number(number, e) and at <= sent_ms + CLOCKS_MS for e, at in rows)
+
     def holders(self, sender: str) -> list[bytes]:
         """The registrations of living patients that have this number."""
         number = dialled(sender)
@@ -115,6 +134,7 @@ class Occasions:
     async def all(self) -> list[Due]:
         """Every reminder of today, whether it was given or not; the most urgent first."""
         found = [each async for each in self._of_others()] + [*self._of_visits(), *self._own()]
+        found += [*self._cancelled(), *self._of_lots()]
         once = {each.key: each for each in found}.values()
         return sorted(once, key=lambda each: (list(Occasion).index(each.occasion), each.day))
 
@@ -156,12 +176,56 @@ class Occasions:
                 if child.patient not in here:
                     yield self._due(child.patient, Occasion.VACCINE, today // LATE_DAYS)
 
+    def _of_lots(self) -> Iterator[Due]:
+        """Who was handed loose goods here, of a lot that is recalled."""
+        desk, query = self._node.desk, self._node.views.query
+        since = desk.now_ms() - LOT_DAYS * DAY_MS
+        lots = "SELECT DISTINCT code, lot FROM text_lot WHERE written > ?"
+        got = "SELECT DISTINCT patient FROM text_lot WHERE code = ? AND lot = ? AND written > ?"
+        for code, lot in query(TEXTED, lots, [since]):
+            if is_held(desk, code, lot, own_place(desk)) == "recalled":
+                for (patient,) in query(TEXTED, got, [code, lot, since]):
+                    yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
+
+    def of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:
+        """A visit's reminder or cancellation; a day that is planned again gets new ones."""
+        which: object = day
+        while self._was_told(self._due(patient, Occasion.CANCELLED, which)):
+            which = (which,)
+        return self._due(patient, occasion, which, day_text(day))
+
+    def _was_told(self, due: Due) -> bool:
+        if row := self._node.desk.disk.get(Space.LOCAL, OUT + due.patient + due.key):
+            return row[0] in (Fate.SENT, Fate.CALLED)
+        sql = "SELECT 1 FROM text_told WHERE name = ?"  # after a restore
+        return bool(self._node.views.query(TEXTED, sql, [due.key.hex()]))
+
+    def _cancelled(self) -> Iterator[Due]:
+        """Who expects a day that no longer holds, and has heard of no other since."""
+        node, today = self._node, self._node.desk.days.this_day()
+        sql = """SELECT patient, max(written) FROM text_told
+            WHERE occasion = 'visit' AND written > ? GROUP BY patient"""
+        since = node.desk.now_ms() - (AHEAD_DAYS + 1) * DAY_MS
+        for patient, written in node.views.query(TEXTED, sql, [since]):
+            facts = node.visits.agenda.facts(self.names(patient)).values()
+            planned = [plan.day for some in facts if (plan := last_plan(some))]
+            if any(
+                e.what is What.VISIT and e.mine and e.told > written for some in facts for e in some
+            ) or any(
+                today < day <= today + AHEAD_DAYS or self._was_told(self.of_visit(patient, day))
+                for day in planned
+            ):
+                continue
+            for day in range(today, today + AHEAD_DAYS + 1):
+                if day not in planned and self._was_told(self.of_visit(patient, day)):
+                    yield self.of_visit(patient, day, Occasion.CANCELLED)
+
     def _of_visits(self) -> Iterator[Due]:
         node = self._node
         today = node.desk.days.this_day()
         for day in range(today + 1, today + AHEAD_DAYS + 1):
             for patient in node.visits.agenda.expected(day):
-                yield self._due(patient, Occasion.VISIT, day, day_text(day))
+                yield self.of_visit(patient, day)
         for visit in node.appointments.booked().visits:
             start = local_time(visit.time.start)[:16].replace("T", " ")
             if visit.patient and visit.tell:

@@ -21,9 +21,9 @@ from p2pmed.medical.care.messages.due import AHEAD_DAYS, Occasions
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import ERASED, HEEDED, IN, NUMBER
 from p2pmed.medical.care.messages.spool import Arrived, Spool
-from p2pmed.medical.care.messages.texts import Occasion
 from p2pmed.medical.care.messages.understanding import dialled, is_same_number, understand
 from p2pmed.medical.care.monitoring.service import Line
+from p2pmed.medical.care.visits.agenda import DAYS
 from p2pmed.medical.care.visits.facts import KEPT, What
 from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.care.visits.resources import About
@@ -122,6 +122,13 @@ class Inbox:
         occasions = self._occasions
         return list({occasions.names(e)[0]: e for e in occasions.holders(message.sender)}.values())
 
+    async def is_doubted(self, message: Arrived) -> bool:
+        """Whether somebody has the sender's number of whom it may not have been."""
+        occasions, senders = self._occasions, self.senders(message)
+        if names := [name for each in senders for name in occasions.names(each)]:
+            await self._node.views.refresh(DAYS, patients=names)
+        return any(occasions.is_doubted(e, message.sender, self.sent_ms(message)) for e in senders)
+
     async def sort(self) -> int:
         """File each new message whose number only one patient has; how many that were."""
         filed, desk = 0, self._node.desk
@@ -134,7 +141,7 @@ class Inbox:
                     await self._stop(key, senders)
                     filed += 1
                     continue
-                if len(senders) == 1:
+                if len(senders) == 1 and (said.wrong_number or not await self.is_doubted(message)):
                     await self.file(key, message, senders[0])
                     filed += 1
                     continue
@@ -236,7 +243,7 @@ class Inbox:
             return False
         _, name, owner = max(told)
         plan = last_plan(await node.visits.agenda.of(owner))
-        key = self._occasions.key(owner, Occasion.VISIT.value, plan.day) if plan else b""
+        key = self._occasions.of_visit(owner, plan.day).key if plan else b""
         return bool(key.hex() == name)
 
     def sent_ms(self, message: Arrived) -> int:

@@ -16,6 +16,7 @@ from p2pmed.medical.fhir.display.sections import MESSAGES
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, Coding, concept, fhir_json, reference
+from p2pmed.medical.supply.medicines.fhir import LIST, LOT
 
 BY_TEXT: Final = Coding("SMSWRIT", TERMINOLOGY + "v3-ParticipationMode", "Text message")
 BY_PHONE: Final = Coding("PHONE", TERMINOLOGY + "v3-ParticipationMode", "Telephone")
@@ -70,7 +71,19 @@ def incoming(about: About, text: str, *, understood: bool, urgent: bool = False)
     )
 
 
+def _lots(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
+    members = parse(record.raw, "record")
+    concepts = objects([members.get("medicationCodeableConcept")])
+    codings = [each for one in concepts for each in objects(one.get("coding"))]
+    for code in (plain(each.get("code")) for each in codings if each.get("system") == LIST):
+        for each in objects(members.get("identifier")):
+            if each.get("system") == LOT and members.get("status") == "completed":
+                yield "text_lot", code, plain(each.get("value")), record.written_ms
+
+
 def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
+    if record.type == "MedicationDispense" and (record.ours or record.taken_over):
+        yield from _lots(record)
     if record.type not in ("Patient", "Consent", "Communication"):
         return
     members = parse(record.raw, "record")
@@ -80,7 +93,8 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
     if record.type == "Patient":
         for each in objects(members.get("telecom")):
             if each.get("system") == "phone" and (number := dialled(plain(each.get("value")))):
-                yield "text_phone", number[-DIGITS_MIN:], number, bool(death_of(members))
+                since = record.corrected_ms or record.written_ms
+                yield "text_phone", number[-DIGITS_MIN:], number, bool(death_of(members)), since
     elif not record.ours:
         return
     elif record.type == "Consent":
@@ -110,15 +124,20 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
 
 TEXTED: Final = View(
     name="texted",
+    version=2,
     tables={
-        "text_phone": "tail TEXT, number TEXT, died INT",
+        "text_phone": "tail TEXT, number TEXT, died INT, since INT",
         "text_consent": "number TEXT, language TEXT, written INT",
         "text_told": "name TEXT, occasion TEXT, written INT",
         "text_answer": "question TEXT, written INT",
         "text_came": "name TEXT",
         "text_wrong": "name TEXT",
+        "text_lot": "code TEXT, lot TEXT, written INT",
     },
-    indexes=("text_phone (tail)", "text_told (name)", "text_answer (written)", "text_came (name)"),
+    indexes=(
+        *("text_phone (tail)", "text_told (name)", "text_told (written)", "text_answer (written)"),
+        *("text_came (name)", "text_lot (code, lot, written)"),
+    ),
     record=_rows,
     ours_only=True,
 )

@@ -61,7 +61,7 @@ GRACE_MS: Final = 15 * 60_000
 SHOWN_MS: Final = 3 * DAY_MS
 KEPT_MS: Final = 400 * DAY_MS
 PATIENCE_S: Final = 2.0
-MUST_SPEAK: Final = (Occasion.RECALL,)
+MUST_SPEAK: Final = (Occasion.RECALL, Occasion.LOT)
 
 Hour: TypeAlias = Annotated[int, Says(help="by the clinic's clock", limit=24)]
 MessageId: TypeAlias = Annotated[str, Says(help="first digits: `messages unsorted`", limit=20)]
@@ -296,21 +296,26 @@ class Messages:
         self, *, stays: tuple[Occasion, ...] = ()
     ) -> tuple[list[Due], dict[bytes, Fate]]:
         """Reminders of which the patient has not been told, and the fates of all."""
-        node, every = self._node, await self._occasions.all()
+        node = self._node
         await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
+        every = await self._occasions.all()
         known = {key: fate for _, key, fate, _ in fates(node.desk.disk)}
         told = "SELECT 1 FROM text_told WHERE name = ?"
         for each in every:  # after a restore the records know more than this device's rows
             if each.key not in known and node.views.query(TEXTED, told, [each.key.hex()]):
                 known[each.key] = Fate.SENT
         done = (Fate.SENT, Fate.CALLED)
-        best = (*done, Fate.QUEUED, Fate.FAILED, Fate.WITHDRAWN, None)
+        best = (Fate.CALLED, Fate.SENT, Fate.QUEUED, Fate.FAILED, Fate.WITHDRAWN, None)
         once: dict[bytes, Due] = {}  # of linked registrations, the one that got furthest
         for each in every:
             other = once.setdefault(each.same, each)
             if best.index(known.get(each.key)) < best.index(known.get(other.key)):
                 once[each.same] = each
-        found = [e for e in once.values() if known.get(e.key) not in done or e.occasion in stays]
+        found = [
+            each
+            for each in once.values()
+            if known.get(each.key) not in ((Fate.CALLED,) if each.occasion in stays else done)
+        ]
         return found, known
 
     @act(words=words.reminders)
@@ -329,6 +334,7 @@ class Messages:
                 occasion=each.occasion,
                 day=each.day,
                 why=self._why(each, known.get(each.key)),
+                lot=each.lot,
             )
             for each in pending
             if each.occasion is not Occasion.WELCOME
@@ -350,11 +356,11 @@ class Messages:
     @act(example="3f2a visit", words=words.reminders, does="Save")
     async def called(self, patient: Patient, occasion: Occasion) -> Reminders:
         """Note that a patient on the list was told by telephone or in person."""
-        if occasion in MUST_SPEAK:
+        if occasion is Occasion.RECALL:
             raise ConfigError("a call after a recall is noted there", hint="`p2pmed drugs called`")
         await self._node.visits.agenda.refresh()
         async with self._working:
-            pending, _ = await self._pending()
+            pending, _ = await self._pending(stays=MUST_SPEAK)
             names = self._occasions.names(patient)
             theirs = [e for e in pending if e.patient in names and e.occasion == occasion]
             if not theirs:
@@ -438,6 +444,7 @@ class Messages:
                     sender=message.sender,
                     came=Moment(self._inbox.sent_ms(message)),
                     urgent=key in self._inbox.urgent,
+                    doubted=await self._inbox.is_doubted(message),
                     text=message.text,
                     patients=tuple(
                         Sender(patient=e.patient, name=e.name, birth_date=e.birth_date)

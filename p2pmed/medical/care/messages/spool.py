@@ -25,6 +25,8 @@ STAGED: Final = "staged"
 SETTLED_MS: Final = 1_000
 """The daemon writes a message in place and part by part: a younger file may be incomplete."""
 PARTS_MAX: Final = 50
+GAP: Final = " [?] "
+"""Stands for a part that is missing, so that the rest is not taken for the whole message."""
 _OURS: Final = re.compile(r"(\.?)OUTC_[+\d]+_p2pmed([0-9a-f]{20})\.txt")
 _CAME: Final = re.compile(r"IN(\d{8}_\d{6})_(\d+)_(.*)_(\d+)\.\w+")
 
@@ -92,7 +94,7 @@ class Spool:
             match = _CAME.fullmatch(path.name)
             series = (match[2], match[3]) if match else ("", path.name)
             parts = begun.get(series, [])
-            if not (match and 0 < int(match[4]) == len(parts) < PARTS_MAX):
+            if not (match and 0 < len(parts) < PARTS_MAX and _part(path) > _part(parts[-1])):
                 messages.append(parts := [])
                 begun[series] = parts
             parts.append(path)
@@ -101,8 +103,22 @@ class Spool:
             if not 0 <= now_ms - written_ms < SETTLED_MS:
                 match = _CAME.fullmatch(parts[0].name)
                 sent, sender = (match[1], _storable(match[3][:40])) if match else ("", "")
-                text = _storable("".join(map(_text, parts))[:CHARS_MAX])
+                text = _storable(_joined(parts)[:CHARS_MAX])
                 yield Arrived(sender=sender, sent=sent, came_ms=written_ms, text=text), parts
+
+
+def _part(path: Path) -> int:
+    match = _CAME.fullmatch(path.name)
+    return int(match[4]) if match else 0
+
+
+def _joined(parts: list[Path]) -> str:
+    """A character may be cut in two between parts."""
+    text, expected = "", 0
+    for path in parts:
+        text += GAP * (_part(path) != expected) + _text(path)
+        expected = _part(path) + 1
+    return text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
 
 
 def _text(path: Path) -> str:
@@ -111,7 +127,10 @@ def _text(path: Path) -> str:
     with path.open("rb") as file:
         raw = file.read(4 * CHARS_MAX)
     is_wide = raw.startswith((codecs.BOM_UTF16_BE, codecs.BOM_UTF16_LE))
-    text = raw.decode("utf-16" if is_wide else "utf-8", "replace")
+    if is_wide:
+        text = raw[: len(raw) // 2 * 2].decode("utf-16", "surrogatepass") + GAP * (len(raw) % 2)
+    else:
+        text = raw.decode("utf-8", "replace")
     return text.replace("\0", "")  # a part may be padded
 
 

@@ -25,8 +25,12 @@ class Occasion(StrEnum):
     """Why a patient is told something."""
 
     RECALL = "recall"
+    LOT = "lot"
+    """As ``RECALL``, of a medicine or herb that was handed out loose."""
     CHANGED = "changed"
     """A hospital withdrew an appointment."""
+    CANCELLED = "cancelled"
+    """A visit of which the patient was reminded is no longer planned for that day."""
     VISIT = "visit"
     HOSPITAL = "hospital"
     ANSWER = "answer"
@@ -36,7 +40,7 @@ class Occasion(StrEnum):
     WELCOME = "welcome"
 
 
-NAMELESS: Final = (Occasion.RECALL, Occasion.CHANGED, Occasion.HOSPITAL)
+NAMELESS: Final = (Occasion.RECALL, Occasion.LOT, Occasion.CHANGED, Occasion.HOSPITAL)
 """These enter no log: a pseudonym beside a recall or a booking would tell whose it is."""
 
 _COME: Final = (
@@ -72,6 +76,14 @@ _TEXTS: Final = {
         "Nous vous attendons le {day}. Répondez 1 si vous venez, sinon 2.",
         "Le esperamos el {day}. Responda 1 si puede venir, 2 si no.",
     ),
+    Occasion.CANCELLED: (
+        "Your visit on {day} is cancelled or moved. Please call us.",
+        "您{day}的预约已取消或改期，请给我们打电话。",
+        "أُلغي موعدك يوم {day} أو تغيّر. يرجى الاتصال بنا.",
+        "{day} ချိန်းဆိုချက်ကို ဖျက်သိမ်း သို့မဟုတ် ရွှေ့ထားပါသည်။ ဖုန်းဆက်ပါ။",
+        "Votre rendez-vous du {day} est annulé ou déplacé. Merci de nous appeler.",
+        "Su cita del {day} se ha cancelado o cambiado. Por favor, llámenos.",
+    ),
     Occasion.HOSPITAL: (
         "Your appointment at the hospital is on {day}. Take your slip.",
         "您在医院的预约是{day}，请带上预约单。",
@@ -88,7 +100,7 @@ _TEXTS: Final = {
         "Merci de nous envoyer vos chiffres.",
         "Por favor, envíenos sus cifras.",
     ),
-    **dict.fromkeys((Occasion.RECALL, Occasion.CHANGED), _URGENT),
+    **dict.fromkeys((Occasion.RECALL, Occasion.LOT, Occasion.CHANGED), _URGENT),
     **dict.fromkeys((Occasion.ANSWER, Occasion.MISSED, Occasion.VACCINE), _COME),
 }
 """In the order of ``Tongue``."""

@@ -9,6 +9,8 @@ from p2pmed.sentences import joined, say
 
 OCCASIONS: Final = {
     "recall": say("Got a medicine that was recalled"),
+    "lot": say("Got a medicine that was recalled"),
+    "cancelled": say("Was reminded of a visit that is cancelled or moved"),
     "changed": say("The appointment at the hospital has changed"),
     "visit": say("Planned visit"),
     "hospital": say("Appointment at a hospital"),
@@ -41,6 +43,7 @@ def reminders(answer: Mapping[str, Any]) -> list[str]:
             e["phone"],
             OCCASIONS[e["occasion"]],
             e["day"],
+            e.get("lot"),
             WHY[e["why"]],
         )
         for e in answer["people"]
@@ -89,5 +92,6 @@ def unsorted(answer: Mapping[str, Any]) -> list[str]:
     for each in answer["messages"]:
         lines.append(_line(each["message"][:8], each["sender"], each["text"] or say("(no text)")))
         lines += [say("  {0}", URGENT)] * bool(each.get("urgent"))
+        lines += [say("  {0}", WHY["wrong-number"])] * bool(each.get("doubted"))
         lines += (say("  {0}", _line(e["patient"][:8], e["name"])) for e in each["patients"])
     return lines or [say("No message waits.")]

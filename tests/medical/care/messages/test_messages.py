@@ -20,6 +20,7 @@ from p2pmed.medical.care.monitoring.resources import Measure
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.supply.medicines.quantities import Unit
 from p2pmed.world import Space, rows_under
 from tests.medical.care.monitoring.test_monitoring import ago, person
 from tests.medical.patient.erasure.test_erasure import answered
@@ -464,8 +465,84 @@ async def test_a_yes_to_a_day_that_was_moved_reaches_a_person(opened_at, tmp_pat
     await texts.receive()
     asked = {each.text: each.level for each in (await node.visits.today()).asked}
     assert asked == {"1": "", "高压一百九": "first", "TA 22/13": "first"}
+    await texts.called(mei, Occasion.CANCELLED)
     late = await person(node, "Li")
     await node.visits.record(late, diagnoses=("Cough",), at=ago(node, 20), next_visit=today - 9)
     assert [each.patient for each in (await texts.due()).people] == [late]
     await node.visits.arrive(late)
     assert not (await texts.due()).people
+
+
+async def test_a_day_that_was_told_is_taken_back_and_told_again(opened_at, tmp_path):
+    """But not to one whose reminder never left."""
+    node = await opened_at("clinic")
+    texts, spool = node.messages, await with_modem(node, tmp_path / "spool")
+    mei, today = await expected(node, "Mei", NUMBER, "en"), node.desk.days.this_day()
+    await texts.exchange()
+    leave(spool)
+    li = await expected(node, "Li", "0005550120", "en")
+    await texts.exchange()
+    await node.visits.plan(li, today + 30)
+    await texts.exchange()
+    assert ["STOP" in each for each in leave(spool)] == [True]
+    for days, said in [(30, "is cancelled or moved"), (2, "We expect you")] * 2:
+        await node.visits.plan(mei, today + days)
+        await texts.exchange()
+        await texts.exchange()
+        [text] = leave(spool)
+        assert said in text
+        assert day_text(today + 2) in text
+        await texts.exchange()
+        assert not (await texts.due()).people
+
+
+async def test_who_got_a_recalled_loose_lot_is_listed_until_called(opened_at, tmp_path):
+    """Neither the message nor the call enters the log."""
+    node = await opened_at("clinic")
+    texts, spool = node.messages, await with_modem(node, tmp_path / "spool")
+    mei = await person(node, phone=NUMBER)
+    await texts.agree(mei, Tongue.EN)
+    await node.medicines.add("Mu Tong", unit=Unit.GRAM)
+    await node.stock.receive("Mu Tong", "100", lot="M1", expiry="2090-01")
+    await node.traditional.record(mei, ingredients=("Mu Tong 3 g",), days=3)
+    await texts.exchange()
+    assert len(leave(spool)) == 1
+    await node.medicines.recall("Mu Tong", "M1", "contamination")
+    before = len(entries(node))
+    await texts.exchange()
+    assert leave(spool) == ["clinic: Important: please call us or come today."]
+    await texts.exchange()
+    assert [(e.lot, e.why) for e in (await texts.due()).people] == [("M1", "must-speak")]
+    assert not (await texts.called(mei, Occasion.LOT)).people
+    assert mei not in {each.envelope.subject for each in entries(node)[before:]}
+
+
+async def test_a_number_that_may_be_anothers_files_nothing(opened_at, tmp_path):
+    """Sent before the patient had it, or after it was called wrong; nor does half a message."""
+    node = await opened_at("clinic")
+    texts, spool = node.messages, await with_modem(node, tmp_path / "spool")
+    mei = await expected(node, "Mei", NUMBER, "en")
+    comes(spool, "BP 190/120")
+    [path] = (spool / "inbox").iterdir()
+    os.utime(path, (earlier := path.stat().st_mtime - 86_400, earlier))
+    await texts.receive()
+    for text in ("wrong number", "BP 130/80"):
+        comes(spool, text)
+        await texts.receive()
+    await texts.agree(mei, Tongue.EN)
+    comes(spool, "my husband has ", "150/95")
+    min((spool / "inbox").iterdir()).unlink()
+    await texts.receive()
+    found = [(e.text, e.urgent, e.doubted) for e in (await texts.unsorted()).messages]
+    assert found == [("BP 190/120", True, True), ("BP 130/80", False, False)]
+    assert "[?] 150/95" in [each.text for each in (await node.visits.today()).asked]
+    assert not (await node.monitoring.show(mei)).readings
+
+
+def test_a_character_that_is_cut_between_two_parts_is_joined(tmp_path):
+    """An emoji is two units of UTF-16."""
+    (tmp_path / "inbox").mkdir()
+    for number, text in enumerate(("help \ud83d", "\ude2d")):
+        path = tmp_path / "inbox" / f"IN20000101_000000_00_1_{number:02}.txt"
+        path.write_bytes(text.encode("utf-16", "surrogatepass"))
+    assert [each.text for each, _ in Spool(str(tmp_path)).arrived(0)] == ["help \U0001f62d"]
