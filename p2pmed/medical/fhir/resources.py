@@ -12,7 +12,9 @@ node, is read by ``reread_resource``, which asks only for what sealing and findi
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from typing import Any, Final
 
 import msgspec
@@ -233,6 +235,16 @@ def occurred_day(members: Mapping[str, Any]) -> str:
     except InvalidTransaction:  # taken in by the rules of another day
         return ""
     return found[1].partition("T")[0] if found else ""
+
+
+def shown_day(members: Mapping[str, Any]) -> str:
+    """As ``occurred_day``; of an Observation timed in UTC, as devices do, the day by our clock."""
+    text = members.get("effectiveDateTime") or members.get("effectiveInstant")
+    is_utc = isinstance(text, str) and text.endswith(("Z", "+00:00"))
+    if is_utc and members.get("resourceType") == "Observation":
+        with contextlib.suppress(ValueError, OverflowError, OSError):
+            return datetime.fromisoformat(str(text)).astimezone().date().isoformat()
+    return occurred_day(members)
 
 
 def _occurred(members: Mapping[str, Any], dot: str) -> int | None:

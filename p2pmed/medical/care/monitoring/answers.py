@@ -35,6 +35,8 @@ class HomeReading(Discreet, kw_only=True):
     at: Moment | None
     doubted: bool
     device: str
+    time_given: str = ""
+    """A time that came with it and cannot be right: ``2026-12-26 23:30``, or a day."""
 
 
 class HomeAlarm(Discreet, kw_only=True):

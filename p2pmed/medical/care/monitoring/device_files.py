@@ -46,10 +46,18 @@ _ABOUT: Final = {
     "(?:units?|unité|unidad|uom|单位|الوحدة)",
     "user": "(?:user|person|patient)(?:[ _]?(?:id|no|name))?|用户|utilisateur|usuario|المستخدم",
     "type": "(?:(?:test|measurement|reading)[ _])?type|类型|项目|tipo|النوع",
+    "pressure": "bp|(?:blood[ _])?pressure|血压|ضغط الدم|tension|presión",
     "half": "am ?[/_]? ?pm|上午/下午",
     "zone": "time[ _]?zone(?:[ _]?offset)?|zone|tz|(?:(?:utc|gmt|time)[ _]?)?offset|时区",
 }
-"""Columns that say what a line's numbers mean, and whose they are."""
+"""Columns that say what a line's numbers mean, and whose they are; and a pressure in one cell."""
+_ANOTHER: Final = re.compile(
+    rf"(?:{'|'.join(_CALLED[each] for each in NAMES)}|bp|血压)[ _#.]*\d|"
+    "(?:before|after|pre|post)[ _-]?(?:meal|food|breakfast|lunch|dinner)|"
+    "fasting|bedtime|morning|evening|空腹|[早午晚]?餐[前后]|睡前",
+    re.IGNORECASE,
+)
+"""Columns in which a number is a further reading of the same line."""
 _OF_UNITS: Final = re.compile(r"(?<![a-z])(?:unit[sé]?|unidad)(?![a-z])|单位|وحدة", re.IGNORECASE)
 _CONTROL: Final = re.compile("control[ _](?:solution|test)|质控", re.IGNORECASE)
 _TYPES: Final = re.compile(
@@ -144,7 +152,27 @@ def read_device_file(text: str) -> Table:
                 row[name] = ""
             elif meanings and not unit:
                 row[name] = f"{row[name]} {_unit(name, row, units.get(name, ''))}".strip()
+        _take_pair(row, units.get("pressure", ""), where)
     return table
+
+
+def _take_pair(row: dict[str, str], of_column: str, where: str) -> None:
+    """A diary has ``150/95`` in one cell; what a spreadsheet made of it is asked about later."""
+    pair = row.get("pressure", "")
+    if pair.strip("-– ").casefold() in _NOTHING:
+        return
+    if not (row["upper"] or row["lower"]):
+        unit = _unit("upper", row | {"upper": pair}, of_column)
+        row["upper"] = pair if unit.casefold() in ("", "mmhg") else f"{pair} {unit}"
+    elif re.findall(r"\d+", pair) not in ([], re.findall(r"\d+", f"{row['upper']} {row['lower']}")):
+        raise _several(where, "pressure")
+
+
+def _several(where: str, column: str) -> ConfigError:
+    return ConfigError(
+        say("{0}: the column {1} has a further reading", where, repr(column)),
+        hint="in a copy, give each reading a line of its own",
+    )
 
 
 def _refuse_strangers(table: Table, lines: Sequence[str], head: int) -> None:
@@ -177,6 +205,8 @@ def _refuse_unknown_words(table: Table) -> None:
             cell = cells[at].casefold()[:CELL_MAX]
             if cell.strip("-– ") in _NOTHING:
                 continue
+            if _ANOTHER.match(name) and cell[0].isdecimal() and cell not in ("0", "1"):
+                raise _several(where, name)
             if is_changing:
                 is_known = cell in ("0", "false", "no") and not re.match("(?i)(is.?)?valid", name)
             else:

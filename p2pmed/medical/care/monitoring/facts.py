@@ -22,7 +22,7 @@ from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summar
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import quantity_text
 from p2pmed.medical.fhir.json import Number, spelled
-from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
+from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
 from p2pmed.values import Discreet
 
@@ -154,7 +154,7 @@ def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iter
         for code in codes_in(part.get("code")):
             if name := by_code.get(_SAME.get(code, code)):
                 found.setdefault(Measure.of(name), {})[name] = _value(name, part)
-    day, written = day_of(occurred_day(members)), written_ms // DAY_MS
+    day, written = day_of(shown_day(members)), written_ms // DAY_MS
     is_dated, device = 0 < day <= written + 1, plain(_inner(members, "device", "display"))
     for measure, parts in found.items():
         values = {name: value for name, (value, _) in parts.items() if value is not None}

@@ -210,6 +210,9 @@ class History:
             last = _last_of_two_days(readings)
             if not last or not _crosses(line, medians(last)):
                 continue
+            is_plain = line.urgency is Urgency.TODAY and all(_crosses(line, e.values) for e in last)
+            if len(last) < table.TREND_READINGS and not is_plain:
+                continue
             recent = (each for each in readings if each.day > last[0].day - table.QUIET_DAYS)
             is_quiet = any(self.is_dealt_with(e) and _crosses(line, e.values) for e in recent)
             if not is_quiet and self._holds(line.who, last[0].day):
@@ -247,7 +250,7 @@ def _raised(line: Threshold, reading: Taken) -> Raised:
 
 
 def _last_of_two_days(readings: Sequence[Taken]) -> list[Taken]:
-    """The readings of a trend, the newest first; none if there are too few."""
+    """The readings of a trend, the newest first; none unless they span two days."""
     found: list[Taken] = []
     for each in reversed(readings):
         if each.day < readings[-1].day - table.TREND_DAYS:
@@ -255,7 +258,7 @@ def _last_of_two_days(readings: Sequence[Taken]) -> list[Taken]:
         found.append(each)
         if len(found) >= table.TREND_READINGS and each.day != found[0].day:
             return found
-    return []
+    return found if found and found[0].day != found[-1].day else []
 
 
 def medians(readings: Sequence[Taken]) -> dict[str, Decimal]:
@@ -293,7 +296,7 @@ def _summary(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 HOME: Final = View(
     name="home",
-    version=3,
+    version=4,
     tables={"home_fact": "fact BLOB", "home_listed": "day INT"},
     record=_facts,
     summary=_summary,

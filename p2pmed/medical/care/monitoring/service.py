@@ -67,7 +67,7 @@ WRITTEN_MAX: Final = 250
 READING_BYTES: Final = 40
 """Judging one reading is about as much work as reading so many bytes."""
 ASK_WHEN: Final = say("Its time cannot be right: ask when it was taken")
-_MISDATED: Final = re.compile(r" ?\([\dT:+-]+\?\)$")
+_MISDATED: Final = re.compile(r" ?\((\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d)[\d:+-]*)?\?\)$")
 _LISTED: Final = """SELECT min(patient) FROM home_listed JOIN registration USING (patient)
     WHERE day < ? OR person IN (SELECT person FROM registration GROUP BY 1 HAVING count(*) > 1)
     GROUP BY person"""
@@ -476,6 +476,7 @@ def _misdated(device: str, at: str) -> str:
 
 
 def _reading(each: Taken) -> HomeReading:
+    given = _MISDATED.search(each.device)
     return HomeReading(
         record=each.record,
         measure=each.measure,
@@ -484,7 +485,8 @@ def _reading(each: Taken) -> HomeReading:
         day=day_text(each.day),
         at=Moment(each.at) if each.at else None,
         doubted=each.doubted,
-        device=each.device,
+        device=_MISDATED.sub("", each.device),
+        time_given=" ".join(filter(None, given.groups())) if given else "",
     )
 
 

@@ -120,6 +120,22 @@ THRESHOLDS: Final = (
         source="Hypertension Canada, Home BP measurement, 2017",
     ),
     Threshold(
+        topic="low pressure",
+        under={"upper": Decimal(90)},
+        who="adult",
+        urgency=Urgency.TODAY,
+        action=SEE_TODAY,
+        source=USUAL,
+    ),
+    Threshold(
+        topic="pulse",
+        at_least={"pulse": Decimal(130)},
+        who="adult",
+        urgency=Urgency.TODAY,
+        action=SEE_TODAY,
+        source=USUAL,
+    ),
+    Threshold(
         topic="low sugar",
         under={"sugar": Decimal(3)},
         urgency=Urgency.NOW,

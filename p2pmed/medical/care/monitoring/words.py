@@ -25,7 +25,8 @@ def _reading(each: Answer) -> str:
     doubt = say("not confirmed") if each["doubted"] else ""
     at = datetime.fromisoformat(each["at"]).astimezone() if each.get("at") else None
     when = f"{at:%Y-%m-%d %H:%M}" if at else each["day"]
-    return _line(each["record"][:8], when, say(each["label"]), each["text"], doubt)
+    given = say("{0}: {1}", say("Time given"), each["time_given"]) if each.get("time_given") else ""
+    return _line(each["record"][:8], when, say(each["label"]), each["text"], doubt, given)
 
 
 def _alarms(answer: Answer) -> Iterator[str]:

@@ -106,6 +106,12 @@ WORDS: Final = (
         r"(?:\? ?|(?:suspected|possible|probable|maybe) )pregnan(?:t|cy)$|pregnan(?:t|cy) ?\?$",
         Says.MAYBE,
     ),
+    (  # its complaints, also by their traditional names
+        r"(?:(?:妊娠)?恶阻|妊娠(?:呕吐|剧吐|腹痛|水肿)|胎动不安|胎漏|子肿|子晕|子痫"
+        r"|morning sickness|hyperemesis gravidarum)(?: \(tm\))?$"
+        r"|(?:妊娠|怀孕|pregnan(?:t|cy)) \(tm\)$",
+        Says.MAYBE,
+    ),
 )
 """The whole text must be these: "wants a pregnancy" is none."""
 _TEST: Final = re.compile(

@@ -26,7 +26,7 @@ from p2pmed.medical.fhir.display.references import References
 from p2pmed.medical.fhir.display.sections import SECTIONS, newest_of_each, section_of
 from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.json import parse
-from p2pmed.medical.fhir.resources import occurred_day, read_skeleton
+from p2pmed.medical.fhir.resources import read_skeleton, shown_day
 from p2pmed.medical.patient.chart import MEDICINES, State, chart_of
 from p2pmed.medical.patient.chart.medicines import Bars, bars_by_name
 from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
@@ -207,7 +207,7 @@ class _Document(Mutable):
         return told if told.what or told.value else Described(what=each.type, marks=told.marks)
 
     def _line(self, each: Kept, length: int | None = None) -> str:
-        told, date = self.told[each.record], occurred_day(each.members)
+        told, date = self.told[each.record], shown_day(each.members)
         if length is None and _is_formula(each):
             length = FORMULA_CHARS_MAX
         if length is None:

@@ -26,7 +26,7 @@ from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.long_texts import long_texts
-from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.fhir.resources import shown_day
 from p2pmed.medical.patient.timelines import words
 from p2pmed.medical.patient.timelines.answers import RecordRow, ShownRecord, Timeline
 from p2pmed.medical.patient.timelines.apart import Apart
@@ -243,7 +243,7 @@ class Timelines:
             RecordRow(
                 id=item.id,
                 date=Moment(item.recorded_ms if item.occurred_ms is None else item.occurred_ms),
-                day=occurred_day(told[item.id][1]) if item.id in told else "",
+                day=shown_day(told[item.id][1]) if item.id in told else "",
                 recorded=Moment(item.recorded_ms),
                 type=item.kind or ("erased" if Mark.ERASED in item.marks else "closed"),
                 text=told[item.id][0].line() if item.id in told else "",
@@ -297,7 +297,7 @@ class Timelines:
             record=item.id,
             patient=item.patient,
             type=item.kind,
-            day=occurred_day(members),
+            day=shown_day(members),
             recorded=Moment(item.recorded_ms),
             by=node.desk.describe(item.author),
             level=node.receipt(item.id).level,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from datetime import date
 
 import pytest
@@ -66,6 +67,12 @@ def condition(text):
         ("upper", ["165/80", "120/80", "160/80"], [("pressure", "today")]),
         ("upper", ["165/95", "165/95", "165/95", "120/80", "122/80"], []),
         ("upper", ["185/95", "120/80", "120/80", "120/80"], [("pressure", "today")]),
+        ("upper", ["172/105", "175/106"], [("pressure", "today")]),
+        ("upper", ["150/90", "175/106"], []),
+        ("upper", ["90/60"], []),
+        ("upper", ["85/50"], [("low pressure", "today")]),
+        ("pulse", ["129"], []),
+        ("pulse", ["130"], [("pulse", "today")]),
         ("upper", ["1300/80"], [("", "today")]),
         ("upper", ["80/130"], [("", "today")]),
         ("sugar", ["126"], [("", "today")]),
@@ -205,6 +212,9 @@ def test_a_meters_file_is_read_by_its_own_names_and_units():
     [
         ("glucose,unit", "25,mg/dL", {"sugar": "25 mg/dL"}),
         ("weight,pulse,Weight unit", "140,70,lb", {"weight": "140 lb", "pulse": "70"}),
+        ("BP (mmHg),pulse", "150/95,70", {"upper": "150/95", "pulse": "70"}),
+        ("血压(kPa)", "20/12", {"upper": "20/12 kPa"}),
+        ("sys,dia,BP", "150,95,150/95", {"upper": "150", "lower": "95"}),
         ("weight,units", "9,st", {"weight": "9 st"}),
         ("glucose (mmol/L),unit", "25,mg/dL", {"sugar": "25 mmol/L mg/dL"}),
         ("Systole,heart_rate,bodyweight,User", "null,70,72.0,1", {"pulse": "70", "weight": "72.0"}),
@@ -234,6 +244,9 @@ def test_a_unit_in_its_own_column_belongs_to_its_number(head, line, read):
         ("date,sugar,QC\n2026-03-31,5.0,0\n2026-03-31,2.4,1\n", "line 3: the column 'QC'"),
         ("date,sys,Valid\n2026-03-31,190,false\n", "the column 'Valid'"),
         ("date,sys,timezone\n2026-03-31 08:00,190,CST\n", "time zone"),
+        ("date,sys,sys 2\n2026-03-31,130,195\n", "'sys 2' has a further"),
+        ("date,sugar,after meal\n2026-03-31,5.5,22.1\n", "a further reading"),
+        ("date,sys,dia,BP\n2026-03-31,130,80,195/125\n", "a further reading"),
         ("date,temp,note\n2026-03-31,39,8\n", "line 2: a comma"),
     ],
 )
@@ -495,3 +508,32 @@ async def test_midnight_is_an_hour_and_a_time_in_doubt_can_be_corrected(opened_a
     times = {"60": midnight, "61": None, "72": midnight, "73": None, "64": ago(node, 2)}
     assert {each.text[:2]: each.at for each in readings} == times
     assert not any(each.device or each.doubted for each in readings)
+
+
+def test_a_reading_in_utc_is_of_the_clinics_day(monkeypatch):
+    """At +06:30, 19:00 in UTC is the next morning."""
+    about = About(patient=bytes(16), visit="", at="2026-12-24T19:00:00Z")
+    [raw] = observations(about, read_typed({"sugar": "5"}, Age()), "")
+    try:
+        with monkeypatch.context() as patch:
+            patch.setenv("TZ", "MMT-6:30")
+            time.tzset()
+            [found] = facts_of(b"", parse(raw, "x"), written_ms=2**42, mine=True)
+    finally:
+        time.tzset()
+    assert isinstance(found, Taken)
+    assert day_text(found.day) == "2026-12-25"
+
+
+async def test_a_healers_word_for_a_pregnancy_counts_and_a_doubted_time_stands_apart(opened_at):
+    """And a diary's pressure that a spreadsheet made a date is asked about."""
+    node = await opened_at("clinic")
+    mei = await person(node, born=day_text(node.desk.days.this_day() - 10_000))
+    await node.traditional.record(mei, diagnoses=("妊娠恶阻",))
+    [alarm] = (await node.monitoring.record(mei, pressure="150/100")).alarms
+    assert alarm.urgency == "today"
+    table = "date,BP\n2000-01-01 07:30,120/80\n2000-01-02,Dec-80\n"
+    await node.monitoring.upload(mei, table, device="Meter")
+    found = {e.text: (e.device, e.time_given) for e in (await node.monitoring.show(mei)).readings}
+    assert found["120/80 mmHg"] == ("Meter", "2000-01-01 07:30")
+    assert found["Dec-80"] == ("Meter", "2000-01-02")
