@@ -374,11 +374,17 @@ async def test_a_mesh_of_two_programs_decides_under_either_as_leader(released, t
     led = set()
 
     async def leader():
-        statuses = [await place.status() for place in places]
-        for place, status in zip(places, statuses, strict=True):
-            if status.get("consensus") and status["consensus"]["leader"] == status["seat"]:
-                return place
-        return None
+        found = []
+
+        async def is_known():
+            for place in places:
+                status = await place.status()
+                if status.get("consensus") and status["consensus"]["leader"] == status["seat"]:
+                    found.append(place)
+            return bool(found)
+
+        await until(is_known, "a leader")
+        return found[0]
 
     async def restart(place, program):
         await place.node.stop()
@@ -388,15 +394,12 @@ async def test_a_mesh_of_two_programs_decides_under_either_as_leader(released, t
 
     async def treat_in_turn():
         for place in places[:3]:
-            await until(leader, "a leader")
-            if (now := await leader()) is not None:
-                led.add(now.node.python)
+            led.add((await leader()).node.python)
             await place.treat()
             await place.await_applied([place])
 
     async with running(places):
         await found(places, "Mixed", engine)
-        await until(leader, "a leader")
         first = await leader()
         for place in [each for each in places if each is not first][:2]:
             await restart(place, sys.executable)
