@@ -217,7 +217,7 @@ FOR_DICE: Final[Mapping[str, Plant]] = MappingProxyType(
         "ballot before sync": Plant(
             rule="a ballot and a log entry are durable before they are answered (Raft, 5.2)",
             source="Raft, 5.2; PySyncObj#84, #201",
-            promise="progress",
+            promise="a block has its bodies",
             engine="raft",
             found_within=60,
             engines={"raft": _hasty_raft},
