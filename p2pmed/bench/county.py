@@ -7,6 +7,7 @@ depend on the machine.
 
 from __future__ import annotations
 
+import secrets
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -21,6 +22,10 @@ from p2pmed.bench.village import Process, Village
 from p2pmed.bench.worker import PASSPHRASE
 from p2pmed.errors import P2pmedError
 from p2pmed.identity.authority import Issuer
+from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.insurance.scheme.bodies import SchemeSettle
+from p2pmed.medical.insurance.scheme.rules import SETTLED
+from p2pmed.node.core.events import Submit
 from p2pmed.node.home.setup import load_issuer, new_network
 from p2pmed.sync.founding import MeshPolicy
 
@@ -131,7 +136,7 @@ def _traffic(many: int) -> list[Result]:
 def village_traffic(others: int, *, own_part: bool = True, insured: bool = False) -> int:
     """Bytes to and from a new village that writes for a minute, while a tenth of the others do.
 
-    ``insured``: an insurer writes one entry for each of those villages, as if it settled a claim.
+    ``insured``: in each round an insurer settles a claim of each of those, and of this one.
     """
     road = Road(new_network("bench"))
     county, busy = Core(road, "county", role="county"), []
@@ -146,20 +151,29 @@ def village_traffic(others: int, *, own_part: bool = True, insured: bool = False
     policy = MeshPolicy(hold="county/ours", own_part=own_part, follow=False)
     village = Core(road, "county/ours", policy=policy)
     road.link(village, county)
-    for round_ in range(TRAFFIC_ROUNDS):
+    for _ in range(TRAFFIC_ROUNDS):
         village.write(5)
         for hamlet in busy:
             hamlet.write(1)
             county.take_in(hamlet.news())
-        if insurer is not None and round_ == 0:
-            insurer.write(len(busy))
+        if insurer is not None:
+            places = (*(f"county/{n}" for n in range(0, others, BUSY_EVERY)), "county/ours")
+            insurer.take(Submit(0, tuple(map(_decision, places))))
             county.take_in(insurer.news())
         road.run_for(ROUND_MS, [county, village])
     node = village.replica
     last = node.logs.entry(node.own.key, node.logs.next_seq(node.own.key) - 1)
+    if insured and len(list(SETTLED.scan(node.overlay.state()))) < TRAFFIC_ROUNDS:
+        raise P2pmedError("the village that was measured lacks its insurer's decisions")
     if last is None or not node.is_anchored(last):
         raise P2pmedError("the village that was measured is not anchored")
     return village.sent + village.received
+
+
+def _decision(place: str) -> Draft:
+    """A decision about a place's claim; its sealed parts are random bytes of the usual sizes."""
+    family, claim, said, taken, sums = map(secrets.token_bytes, (16, 32, 552, 552, 168))
+    return Draft(body=SchemeSettle(family, claim, 0, b"", said, taken, sums, (place,)))
 
 
 # --- a large intake ---------------------------------------------------------------------------

@@ -26,6 +26,7 @@ from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
+from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.ledger.stored import Proof
 from p2pmed.medical import kinds
 from p2pmed.node.core import events
@@ -127,7 +128,7 @@ class Core:
         self.received = self.sent = 0
         """Bytes of messages."""
         self._patient = b""
-        self._told = 0, 0
+        self._told, self._accounts_told = (0, 0), 0
         self.perform(self.replica.start())
         road.settle()
         self.take(events.FoundMesh(0, Propose(members=(), engine="bft", liars=None, name=place)))
@@ -173,8 +174,12 @@ class Core:
         seq, height = self._told
         self._told = node.logs.next_seq(node.own.key), home.chain.height
         blocks = map(home.chain.block_at, range(height + 1, home.chain.height + 1))
+        entries = list(node.logs.read(node.own.key, seq, self._told[0], bytes_max=2**40))
+        if end := node.logs.next_seq(accounts := accounts_log_of(node.own.key)):
+            entries += node.logs.read(accounts, self._accounts_told, end, bytes_max=2**40)
+            self._accounts_told = end
         return News(
-            tuple(node.logs.read(node.own.key, seq, self._told[0], bytes_max=2**40)),
+            tuple(entries),
             home.ledger,
             b"" if seq else codec.encode(home.founding),
             tuple(codec.encode(block) for block in blocks if block),

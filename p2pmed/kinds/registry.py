@@ -118,6 +118,9 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """It ends what was opened, or erases: whoever could read must receive it."""
     calls: Callable[[BodyT], str] | None = None
     """The place that it is addressed to, which then fetches the logs of the author's place."""
+    extract: Callable[[str, bytes, int, bytes, bytes], Wire] | None = None
+    """If set, it goes into its author's accounts log; this is the body in which a village without
+    that log copies it (``mesh/extracts.py``)."""
     alarm: str = ""
     """The alarm that a node raises when one comes in and counts."""
     contradicts: bool = False
@@ -222,6 +225,11 @@ class Registry:
     def alarms(self) -> Mapping[str, str]:
         """The alarm that a node raises when a transaction arrives, by transaction type."""
         return {kind.name: kind.alarm for kind in self if kind.alarm}
+
+    @cached_property
+    def has_extracts(self) -> bool:
+        """Whether any transaction type goes into an accounts log."""
+        return any(kind.extract for kind in self)
 
     @cached_property
     def opening(self) -> frozenset[str]:

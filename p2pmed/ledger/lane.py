@@ -17,7 +17,9 @@ from p2pmed.world import Disk, Space
 READ_AHEAD: Final = 32
 """Rows that are read at once: one by one they cost three times as much."""
 _ANCHORS: Final = b"anchors:"
-"""The first half of an anchor log's incarnation; that of other logs is random."""
+"""The first half of an anchor log's incarnation; that of a device's main log is random."""
+_ACCOUNTS: Final = b"account:"
+"""Likewise of an accounts log."""
 
 
 class LaneRow(Wire):
@@ -50,6 +52,26 @@ def is_anchor_log(lane: LaneKey) -> bool:
 def anchor_log_of(lane: LaneKey) -> LaneKey:
     """The anchor log beside a device's log: a restored home begins both again."""
     return LaneKey(lane.author, _ANCHORS + digest("anchor log", lane.incarnation)[:8])
+
+
+def is_accounts_log(lane: LaneKey) -> bool:
+    """Whether a log is one that an insurer's device keeps for its decisions and its journal."""
+    return lane.incarnation.startswith(_ACCOUNTS)
+
+
+def accounts_log_of(lane: LaneKey) -> LaneKey:
+    """The accounts log beside a device's log: a restored home begins both again."""
+    return LaneKey(lane.author, _ACCOUNTS + digest("accounts log", lane.incarnation)[:8])
+
+
+def is_side_log(lane: LaneKey) -> bool:
+    """Whether a log stands beside its device's main log; not every village holds those."""
+    return lane.incarnation.startswith((_ANCHORS, _ACCOUNTS))
+
+
+def logs_beside(lane: LaneKey) -> tuple[LaneKey, ...]:
+    """A main log, and the side logs that its device may write at the same time."""
+    return lane, anchor_log_of(lane), accounts_log_of(lane)
 
 
 def fork_key(key: LaneKey, seq: int, entry_id: bytes) -> bytes:

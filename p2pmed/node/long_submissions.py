@@ -53,5 +53,5 @@ class Submissions:
                     break
                 if len(entries) == len(drafts):
                     return tuple(entries)
-                entries += admission.sign(drafts[len(entries) : len(entries) + LONG], entries)
+                entries += admission.sign(drafts, entries, LONG)
         return ()

@@ -115,6 +115,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         gossip.wants.Wants _mirrors _sources
         node.core.anchor_proofs.AnchorProving _asks
         node.core.branches.Branches _answered
+        node.core.extracts.ExtractGiving _asks
         node.core.own_part.Narrowed _villages
         node.core.own_part.Narrowing _asked _unheard neighbours
         node.core.comparing.Comparing _asked
@@ -323,6 +324,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (ROUND_VILLAGES_MAX, "node.core.anchoring.Anchoring _written"),
     (READERS_MAX, "node.core.barriers.Barriers _asked _waiting"),
     (LANES_MAX, "node.core.comparing.Comparing _due"),
+    (LANES_MAX, "node.core.extracts.ExtractFetching _known"),
     (ITEMS_MAX, "node.core.comparing._Session need"),
     (LEDGERS_MAX, "node.core.county.AnchorWatch _proven _villages"),
     (ASKS_MAX, "node.core.anchor_proofs.AnchorProving _asks[]"),

@@ -4,13 +4,15 @@ A seed's story:
 
 1. the county founds its ledger; two villages with ``mesh.own_part`` found theirs. In each, one
    device has a road to the county's seats and the other has none;
-2. both villages dispense the same pack and write on, while faults strike everybody;
+2. both villages dispense the same pack and write on, and an insurer decides about claims of
+   one, of both, and of a third place, while faults strike everybody;
 3. the county recalls a lot, and revokes a device that belongs to no village;
 4. faults cease. Every device knows that all its village wrote is anchored, and knows of the recall,
    the revocation, the pack that was dispensed twice, and the county's decision about it.
+   It has the insurer's decisions that name its place, as the county has them, and no others.
 
 All the while: what a village calls anchored, a seat of the county does too. And at the end no
-village holds a log or ledger of the other, an anchor log, or a block of the county. That last
+village holds a log or ledger of the other, a side log, or a block of the county. That last
 holds while channels keep their order, as real ones do and those of even seeds.
 """
 
@@ -23,8 +25,10 @@ from typing import Final
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
 from p2pmed.ledger.deferring import AWAY_MS
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.lane import is_anchor_log
+from p2pmed.ledger.lane import is_side_log
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.insurance.scheme.bodies import SchemeSettle
+from p2pmed.medical.insurance.scheme.rules import SETTLED
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.mesh.discrepancies import DiscrepancyResolve, Ruling, is_decided, open_discrepancies
 from p2pmed.node.core.replica import Replica
@@ -40,6 +44,9 @@ from p2pmed.wire.codec import Wire
 FORM_MS: Final = 6_000
 FAULTS_MS: Final = 40_000
 STRIKE_SHARE: Final = 0.1
+SETTLE_SHARE: Final = 0.3
+TREATED_AT: Final = (("shan/a",), ("shan/b",), ("shan/a", "shan/b"), ("shan/c",))
+"""The places of each insured family."""
 WILLING: Final = MeshPolicy(auto=True, size=20, roles=(), follow=False)
 """Signs a founding that names it; proposes none."""
 
@@ -56,10 +63,15 @@ def written_by(node: SimNode) -> list[Entry]:
     return list(replica.logs.entries(replica.own.key, 0, replica.logs.next_seq(replica.own.key)))
 
 
+def _decisions(node: SimNode) -> dict[bytes, tuple[str, ...]]:
+    assert node.home is not None
+    return {key: row.body.to for key, row in SETTLED.scan(node.home.chain.state)}
+
+
 class Parts:
     """One seed of the story; its steps may be played one by one on ``simulation``."""
 
-    def __init__(self, simulation: Simulation, *, seats: int = 3) -> None:
+    def __init__(self, simulation: Simulation, *, seats: int = 3, insurers: int = 0) -> None:
         self.simulation = simulation
         self._dice = seeded(simulation.seed, "parts")
         self.seats = [
@@ -70,9 +82,16 @@ class Parts:
         for one, other in (*product(*self.villages), *product(self.seats, self._roadless())):
             simulation.network.keep_apart(one.number, other.number, apart=True)
         self.devices = [node for village in self.villages for node in village]
+        alone = MeshPolicy(auto=False, follow=False)
+        self.insurers = [
+            simulation.add_node(f"insurer-{n}", roles=("insurer",), place="shan/town", policy=alone)
+            for n in range(insurers)
+        ]
+        for one, other in product(self.insurers, self.devices):
+            simulation.network.keep_apart(one.number, other.number, apart=True)
         self.mischief = Mischief(
             simulation,
-            [*self.seats, *self.devices],
+            [*self.seats, *self.devices, *self.insurers],
             seeded(simulation.seed, "faults"),
             days_alone_max=0,
         )
@@ -115,7 +134,9 @@ class Parts:
         self.simulation.run_for(FORM_MS)
         for mesh in (self.seats, *self.villages):
             self.simulation.found(mesh[0], mesh[1:], engine=self._dice.choice(("bft", "raft")))
-        return self._reaches("no ledgers", lambda: all(n.home for n in self.simulation.nodes))
+        return self._reaches(
+            "no ledgers", lambda: all(n.home for n in (*self.seats, *self.devices))
+        )
 
     def dispense_twice(self) -> None:
         """Each village commissions and dispenses the same pack."""
@@ -125,6 +146,12 @@ class Parts:
             dispense = Dispense(gtin=GTIN, serial="T1")
             self._twice.append(self.write(node, dispense, node.entropy.token(16)))
         self.simulation.run_for(100)
+
+    def settle(self, family: int) -> None:
+        """Each insurer that is on decides about a claim of one of the families."""
+        for node in (each for each in self.insurers if each.up):
+            claim, to = node.entropy.token(32), TREATED_AT[family]
+            self.write(node, SchemeSettle(bytes([family]) * 16, claim, 0, b"", b"", b"", to=to))
 
     def suffer(self) -> None:
         """The villages write, and faults strike."""
@@ -137,6 +164,8 @@ class Parts:
                 simulation.faults.reorder = False
             simulation.run_for(dice.randint(50, 600))
             dice.choice(loads).write()
+            if dice.random() < SETTLE_SHARE:
+                self.settle(dice.randrange(len(TREATED_AT)))
             self._check_anchored()
             if dice.random() < STRIKE_SHARE:
                 away = self.mischief.away_ms
@@ -157,6 +186,7 @@ class Parts:
         self._sent = [self.write(county, body) for body in bodies]
         self._reaches("the county's words did not come", lambda: self._has_heard(found))
         self._reaches("a contradiction is not known", self._knows_of_the_pack)
+        self._reaches("the insurer's decisions did not come", self.has_decisions)
         for what in () if "reorder" in self.simulation.injected else self._leaks():
             self.simulation.oracle.report(self.simulation.now, "own part only", what)
 
@@ -169,6 +199,15 @@ class Parts:
             for village in self.villages
             for node, author in product(village, village)
             for entry in written_by(author)
+        )
+
+    def has_decisions(self) -> bool:
+        """Whether each device has made final all decisions for its place that the county has."""
+        every = _decisions(self.seats[0])
+        return all(
+            {key for key, to in every.items() if replica_of(node).scope.place in to}
+            <= _decisions(node).keys()
+            for node in self.devices
         )
 
     def _check_anchored(self) -> None:
@@ -206,13 +245,14 @@ class Parts:
 
     def _leaks(self) -> Iterator[str]:
         for village in self.villages:
-            known = {node.key for node in (*village, *self.seats)}
+            known = {node.key for node in (*village, *self.seats, *self.insurers)}
             for replica in map(replica_of, village):
                 assert replica.home is not None
-                if any(
-                    is_anchor_log(log.key) or log.key.author not in known for log in replica.logs
-                ):
+                if any(is_side_log(log.key) or log.key.author not in known for log in replica.logs):
                     yield "a log that is not the village's part"
+                rows = SETTLED.scan(replica.overlay.state())
+                if any(replica.scope.place not in row.body.to for _, row in rows):
+                    yield "a decision about another place"
                 others = [h for name, h in replica.chains.heads() if name != replica.home.ledger]
                 if others != [0]:
                     yield f"other ledgers than a county's founding: heights {others}"
@@ -220,7 +260,7 @@ class Parts:
 
 def play(seed: int, options: SeedOptions) -> SeedReport:
     """The scenario ``part``."""
-    story = Parts(Simulation(seed, planted=options.planted))
+    story = Parts(Simulation(seed, planted=options.planted), insurers=1)
     if story.form():
         story.dispense_twice()
         story.suffer()

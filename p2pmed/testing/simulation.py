@@ -36,7 +36,7 @@ from p2pmed.identity.keys import DeviceKeys
 from p2pmed.identity.manifest import open_manifest
 from p2pmed.kinds.registry import Kind, Registry
 from p2pmed.ledger.block import decode_body
-from p2pmed.ledger.lane import rows_of
+from p2pmed.ledger.lane import logs_beside, rows_of
 from p2pmed.ledger.ordering import bodies_of, ordering_of
 from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry
@@ -832,9 +832,9 @@ class Simulation:
         assert replica is not None
         if not self._honest(node):
             return
-        own = replica.own.key
-        for entry in replica.logs.entries(own, self.truths.known(own), 1 << 53):
-            self.truths.wrote(entry)  # a cut may keep what was not flushed
+        for own in logs_beside(replica.own.key):
+            for entry in replica.logs.entries(own, self.truths.known(own), 1 << 53):
+                self.truths.wrote(entry)  # a cut may keep what was not flushed
         for entry_id in self.oracle.acknowledged.get(node.name, ()):
             if replica.logs.find(entry_id) is None:
                 self._violated("nothing acknowledged is lost", node.name)

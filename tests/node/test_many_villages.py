@@ -84,6 +84,11 @@ def test_a_villages_traffic_does_not_depend_on_the_others() -> None:
     assert village_traffic(20, own_part=False) > 3 * few
 
 
+def test_nor_does_it_when_an_insurer_settles_their_claims() -> None:
+    """The village gets the decisions about its own."""
+    assert village_traffic(30, insured=True) < 1.05 * village_traffic(2, insured=True)
+
+
 async def test_a_village_beyond_the_limit_is_told_of_and_taken_once_it_is_raised(
     monkeypatch, capsys
 ) -> None:

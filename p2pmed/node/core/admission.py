@@ -234,6 +234,7 @@ class Admission:
 
     def write(self, turn: Turn, drafts: tuple[Draft, ...]) -> list[Entry]:
         """Sign drafts of the node's own into its log. Raises what ``OwnLog.sign`` raises."""
+        self._open_for(turn, drafts)
         entries, _ = self._sign(drafts, None)
         self._append(turn, entries, (), None)
         return entries
@@ -274,7 +275,7 @@ class Admission:
             written += entries
             replies.append(events.Reply(submit.request, tuple(entries), len(entries)))
         if written:
-            self._logs.stage_rows((self._own.key,))
+            self._logs.stage_rows(dict.fromkeys(entry.lane for entry in written))
             self._when_stored(turn, written, None, None)
         turn.when_durable(lambda later: later.effects.extend(replies))
 
@@ -291,12 +292,19 @@ class Admission:
             for draft in submit.drafts:
                 if isinstance(draft.body, Revocation) and not draft.is_repeated:
                     self._tell_held(turn, draft.body.subject)
+            self._open_for(turn, submit.drafts)
             return self._sign(submit.drafts, submit.local, submit.signed)
         except (StorageError, InvariantError):
             raise
         except Exception as error:
             turn.effects.append(events.Reply(submit.request, error=error))
             return None
+
+    def _open_for(self, turn: Turn, drafts: Sequence[Draft]) -> None:
+        """Open the accounts log, if ``drafts`` are the first that go there."""
+        log = self._own.for_drafts(drafts)
+        if log is not self._own and not self._own.frozen and (opening := log.opening()):
+            self._append(turn, self._sign_in(log, (opening,)), (), None)
 
     def _tell_held(self, turn: Turn, device: bytes, revocation: Entry | None = None) -> None:
         """Say how much of a device's logs is here, before or after it is revoked."""
@@ -322,13 +330,16 @@ class Admission:
 
     def is_next(self, entry: Entry) -> bool:
         """Whether an entry that was signed earlier would still be the next of the own log."""
-        lane, home = self._logs.lane(self._own.key), self._ledgers.home
+        lane, home = self._logs.lane(entry.lane), self._ledgers.home
         follows = lane is not None and not lane.frozen and lane.head == entry.envelope.prev
         return follows and entry.envelope.ledger == (home.ledger if home else b"")
 
-    def sign(self, drafts: Sequence[Draft], after: Sequence[Entry] = ()) -> list[Entry]:
-        """Entries of ``drafts``, next in the own log or ``after`` others; nothing is staged."""
-        return self._sign_in(self._own, drafts, after)
+    def sign(
+        self, drafts: Sequence[Draft], after: Sequence[Entry] = (), most: int | None = None
+    ) -> list[Entry]:
+        """Entries of ``drafts``, of ``most`` of them ``after`` those signed; nothing is staged."""
+        log = self._own if self._own.frozen else self._own.for_drafts(drafts)
+        return self._sign_in(log, drafts[len(after) :][:most], after)
 
     def _sign_in(
         self, log: OwnLog, drafts: Sequence[Draft], after: Sequence[Entry] = ()

@@ -31,6 +31,7 @@ from p2pmed.errors import CredentialError, DecodeError, LocalProtocolError
 from p2pmed.gossip.messages import RawEntry
 from p2pmed.ledger.block import verdict_leaf
 from p2pmed.ledger.chain import Decided
+from p2pmed.ledger.lane import is_accounts_log
 from p2pmed.ledger.light import (
     Checkpoint,
     Handover,
@@ -155,6 +156,8 @@ class AnchorProving:
                     )
         if villages:
             turn.when_durable(lambda later: self.tell(later, villages))
+        if any(is_accounts_log(entry.lane) for entry in decided.entries):
+            turn.when_durable(self._node.giving.tell)
 
     def _concerned(self, entry: Entry) -> dict[bytes, None]:
         """The anchor's village, and those whose transactions it found contradicted."""

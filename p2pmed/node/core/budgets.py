@@ -15,6 +15,7 @@ from typing import Any, Final
 from p2pmed.node.core.anchor_proofs import AnchorAsk, AnchorProofs
 from p2pmed.node.core.branches import BranchAsk, BranchEntries
 from p2pmed.node.core.comparing import Compare, Compared, CompareGive
+from p2pmed.node.core.extracts import ExtractAsk, Extracts
 from p2pmed.node.core.messages import ConsensusFrame
 from p2pmed.node.core.missing_keys import LooseAsk, LooseKeys
 from p2pmed.node.core.own_part import OnlyPlace, OnlyPlaceHeard
@@ -46,6 +47,7 @@ PRICES: Final[dict[type[Any], int]] = {
     BranchAsk: 64,
     LooseAsk: 64,
     AnchorAsk: 256,
+    ExtractAsk: 64,
     OnlyPlace: 1_024,
     # The whole set of ids is summed up, or 256 of them looked for.
     Compare: 1_024,
@@ -63,6 +65,7 @@ PRICES: Final[dict[type[Any], int]] = {
     UrgentAsk: 32,
     UrgentEntry: 32,
     AnchorProofs: 64,
+    Extracts: 64,
 }
 
 FREE: Final = frozenset(

@@ -16,8 +16,9 @@ from typing import Final, TypeVar
 
 from p2pmed.errors import DecodeError
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason, may_revoke
+from p2pmed.identity.roles import Role
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.lane import Lane, first_entry, rows_of
+from p2pmed.ledger.lane import Lane, accounts_log_of, first_entry, rows_of
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.limits import REFS_MAX
@@ -111,6 +112,8 @@ class EndedLogs:
         if (body := _read(entry, Revocation)) is not None and body.subject != entry.author:
             self._revocations.setdefault(body.subject, []).append(entry)
             self.some = True
+        elif body is not None and (known := self._member(entry.lane)) is not None:
+            self.some |= Role.INSURER in known.roles  # its accounts log goes first
         return True
 
     # --- in which order entries are taken -----------------------------------------------------
@@ -134,8 +137,12 @@ class EndedLogs:
     def _is_early(self, revocation: Entry, reached: Reached, reachable: Reached) -> bool:
         """Whether entries are still to be taken that came before."""
         body = _read(revocation, Revocation)
-        if body is None or body.subject == revocation.author:
+        if body is None:
             return False
+        if body.subject == revocation.author:
+            own = accounts_log_of(revocation.lane)
+            waits = self._logs.entry(own, reached(own)) if reached(own) < reachable(own) else None
+            return waits is not None and waits.envelope.hlc < revocation.envelope.hlc
         for log in self._logs.of_author(body.subject):
             if self._counts(revocation, log.key):
                 end, free = self._end(log.key, revocation), reachable(log.key)

@@ -17,6 +17,7 @@ from p2pmed.node.core.anchor_proofs import AnchorAsk, AnchorProofs
 from p2pmed.node.core.branches import BranchAsk, BranchEntries
 from p2pmed.node.core.budgets import PRICES
 from p2pmed.node.core.comparing import CompareMessage
+from p2pmed.node.core.extracts import ExtractAsk, Extracts
 from p2pmed.node.core.messages import ConsensusFrame, NodeMessage, decode_message
 from p2pmed.node.core.missing_keys import LooseAsk, LooseKeys
 from p2pmed.node.core.own_part import OnlyPlace
@@ -31,7 +32,7 @@ from p2pmed.sync.snapshots import BodyAsk, SnapshotMessage
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
 
-QUESTIONS: Final = (Want, Resume, More, BodyAsk, chains.ChainAsk)
+QUESTIONS: Final = (Want, Resume, More, BodyAsk, chains.ChainAsk, ExtractAsk)
 """Answered by reading logs or blocks, and by nothing else."""
 GOSSIP: Final = frozenset(get_args(GossipMessage | OverlayMessage))
 """Most of what comes: its type is looked up, not compared with all others."""
@@ -72,6 +73,10 @@ def _about_own_part(node: Replica, turn: Turn, peer: bytes, message: NodeMessage
             node.proving.hear(turn, peer, message)
         case AnchorProofs():
             node.fetching.hear(turn, peer, message)
+        case ExtractAsk():
+            node.giving.hear(turn, peer, message)
+        case Extracts():
+            node.extracting.hear(turn, peer, message)
         case chains.ChainAsk():
             return node.narrowed.answers(turn, peer, message)
         case _:

@@ -14,6 +14,7 @@ from p2pmed.gossip.overlay_messages import OverlayMessage
 from p2pmed.node.core.anchor_proofs import AnchorMessage
 from p2pmed.node.core.branches import BranchAsk, BranchEntries
 from p2pmed.node.core.comparing import CompareMessage
+from p2pmed.node.core.extracts import ExtractMessage
 from p2pmed.node.core.missing_keys import LooseAsk, LooseKeys
 from p2pmed.node.core.own_part import OwnPartMessage
 from p2pmed.node.core.urgent import UrgentMessage
@@ -39,6 +40,7 @@ NodeMessage: TypeAlias = (
     | ChainMessage
     | OwnPartMessage
     | AnchorMessage
+    | ExtractMessage
     | FormationMessage
     | ConsensusFrame
     | BranchAsk

@@ -5,7 +5,8 @@ names the last known head of the one before. It begins with the first start, wit
 backup, and with credentials that were issued again: nobody else could learn of them.
 
 A county's device writes its anchors into a second log, the *anchor log*, so that a village can
-hold the first one, with recalls and revocations, without everybody's anchors.
+hold the first one, with recalls and revocations, without everybody's anchors. An insurer's device
+likewise writes its decisions and its journal into an *accounts log*.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from p2pmed.kinds.erasable import masked_if_any
 from p2pmed.kinds.registry import Registry
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.hlc import HybridClock
-from p2pmed.ledger.lane import anchor_log_of, first_entry, is_anchor_log
+from p2pmed.ledger.lane import accounts_log_of, anchor_log_of, first_entry, is_side_log
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import (
     GENESIS_PREV,
@@ -67,6 +68,15 @@ class OwnLog:
         writer.key = anchor_log_of(self.key)
         return writer
 
+    def for_drafts(self, drafts: Sequence[Draft]) -> OwnLog:
+        """The writer of the log that a submission goes into. Raises ``ConfigError``."""
+        bodies = (each.body for each in drafts)
+        if not drafts or any(callable(b) or not self._registry.of(b).extract for b in bodies):
+            return self
+        writer = copy(self)
+        writer.key = accounts_log_of(self.key)
+        return writer
+
     @property
     def frozen(self) -> bool:
         """Whether this device's log forked: somebody else writes with its key."""
@@ -77,11 +87,11 @@ class OwnLog:
         """The log's first entry, or ``None`` if it is open already."""
         if self._logs.lane(self.key) is not None:
             return None
-        if is_anchor_log(self.key):  # with boot 0 it is never taken for the device's newest log
+        if is_side_log(self.key):  # with boot 0 it is never taken for the device's newest log
             body = LogOpen(self._chain, b"", 0, b"", self._keys.box_public, vote_keys=(), boot=0)
             return Draft(body=body)
         mine = self._logs.of_author(self.key.author)
-        earlier = [lane for lane in mine if not is_anchor_log(lane.key)]
+        earlier = [lane for lane in mine if not is_side_log(lane.key)]
         last = max(earlier, key=lambda lane: lane.number) if earlier else None
         return Draft(
             body=LogOpen(

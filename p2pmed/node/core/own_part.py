@@ -6,8 +6,9 @@ place. Such a peer then tells it of:
 
 =================  ===========================================================================
 logs               of the place; of authority, county, regulator, insurers, manufacturers and a
-                   county's seats, but no anchor log; that its ledgers order; that it holds
-                   already; that hold what was opened to the place (``shared_logs.py``)
+                   county's seats, but no anchor log and no accounts log (``extracts.py``); that
+                   its ledgers order; that it holds already; that hold what was opened to the
+                   place (``shared_logs.py``)
 ledgers            those that it names, and what follows them; those founded at the place; of a
                    county's only the founding, for anchors come as proofs (``anchor_proofs.py``)
 attachments        those that the devices of these logs added
@@ -34,7 +35,7 @@ from p2pmed.gossip.messages import HEADS_MAX, Have, HaveAt, Ping, Push
 from p2pmed.gossip.overlay_messages import Relay
 from p2pmed.identity.credentials import covers
 from p2pmed.ledger.block import decode_body
-from p2pmed.ledger.lane import is_anchor_log
+from p2pmed.ledger.lane import is_accounts_log, is_anchor_log, is_side_log
 from p2pmed.ledger.stored import StoredBlock
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
@@ -43,6 +44,7 @@ from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import admissions
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.county import COUNTY_ROLES
+from p2pmed.node.core.extracts import knows_extracts
 from p2pmed.node.core.scope import is_for_all
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.urgent import UrgentNames
@@ -145,6 +147,16 @@ class Narrowing:
                 if not before.place:
                     self._unheard[peer] = None
 
+    def is_county(self, peer: bytes) -> bool:
+        """Whether ``peer`` speaks for a county or hospital, and was asked for the own part."""
+        return self.is_narrowed(peer) and self.neighbours[peer].is_county
+
+    def counties(self) -> list[bytes]:
+        """Such peers; only the seats of counties' ledgers, if there are any among them."""
+        peers = sorted(filter(self.is_county, self.neighbours))
+        seats = _county_seats(self._node) if len(peers) > 1 else []
+        return [peer for peer in peers if peer in seats] or peers
+
     def is_narrowed(self, peer: bytes) -> bool:
         """Whether ``peer`` was asked to leave the others out."""
         return bool(self._asked.get(peer, _EVERYTHING).place)
@@ -217,7 +229,8 @@ class Narrowed:
         for lane in [lane for grew in grown for lane, seq, _ in grew.entries if seq == 0]:
             place = self._place_of(lane)
             self._logs_at.setdefault(place, []).append(lane)
-            is_general = place is None or (not is_anchor_log(lane) and lane.author in self._seats())
+            is_seats = not is_side_log(lane) and lane.author in _county_seats(self._node)
+            is_general = place is None or is_seats
             for peer, village in self._villages.items():
                 if _is_in(village.asked, place):
                     village.devices[lane.author] = None
@@ -251,6 +264,8 @@ class Narrowed:
         if is_anchor_log(lane):
             return ""
         node = self._node
+        if is_accounts_log(lane) and (knows_extracts(node) or not self._is_county()):
+            return ""
         known = member(node.home.chain.state, lane.author) if node.home else None
         if known is None and (opening := node.logs.entry(lane, 0)) is not None:
             known = node.trust.opened_by(opening)
@@ -258,16 +273,15 @@ class Narrowed:
             return ""
         return None if is_for_all(known.roles) else known.place
 
-    def _seats(self) -> list[bytes]:
-        epochs = map(self._node.chains.epoch, sorted(self._node.watches))
-        return [seat for epoch in epochs if epoch is not None for seat in nodes_of(epoch)]
+    def _is_county(self) -> bool:
+        return self._node.home is not None and self._node.home.ledger in self._node.watches
 
     def _of_counties(self) -> Iterator[LaneKey]:
         """The logs that every village is told of."""
         yield from self._index().get(None, ())
-        for seat in self._seats():
+        for seat in _county_seats(self._node):
             logs = self._node.logs.of_author(seat)
-            yield from (log.key for log in logs if not is_anchor_log(log.key))
+            yield from (log.key for log in logs if not is_side_log(log.key))
 
     def _ordered_by(self, ledger: bytes) -> Iterator[LaneKey]:
         """The logs of which a village's ledger has ordered anything."""
@@ -322,6 +336,11 @@ class Narrowed:
             )
             or any(lane.author in village.devices for lane in node.logs.writing_about(subject))
         )
+
+
+def _county_seats(node: Replica) -> list[bytes]:
+    epochs = map(node.chains.epoch, sorted(node.watches))
+    return [seat for epoch in epochs if epoch is not None for seat in nodes_of(epoch)]
 
 
 def _is_in(asked: OnlyPlace, place: str | None) -> bool:

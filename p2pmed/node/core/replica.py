@@ -62,6 +62,7 @@ from p2pmed.node.core.anchoring import Anchoring
 from p2pmed.node.core.attaching import Attaching
 from p2pmed.node.core.commands import carry_out
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
+from p2pmed.node.core.extracts import ExtractFetching, ExtractGiving
 from p2pmed.node.core.hearing import hear
 from p2pmed.node.core.home_ledger import HomeLedger
 from p2pmed.node.core.identity import MUTED, Identity
@@ -190,6 +191,8 @@ class Replica:
         self.empty = self.ledgers.empty
         self.branches = self.admission.branches
         self.formation = self.meeting.formation
+        self.giving = ExtractGiving(self)
+        self.extracting = ExtractFetching(self, world.disk, verify)
         self.scrubbing = Scrubbing(self, world.disk, active=files is not None)
         self._parts = (
             self.spreading,
@@ -197,6 +200,7 @@ class Replica:
             self.meeting,
             self.anchoring,
             self.fetching,
+            self.extracting,
             self.attaching,
             self.snapshots,
             self.scrubbing,
@@ -383,6 +387,7 @@ class Replica:
             self.meeting.deadline,
             self.anchoring.deadline,
             self.fetching.deadline,
+            self.extracting.deadline,
             self.admission.deadline,
             self.attaching.deadline,
             self.snapshots.deadline,
@@ -472,6 +477,8 @@ class Replica:
         self.branches.gone(peer)
         for part in (self.narrowing, self.narrowed, self.proving, self.fetching):
             part.peer_down(peer)
+        self.giving.peer_down(peer)
+        self.extracting.peer_down(peer)
         self.shredding.mending.gone(peer)
         self.snapshots.peer_down(turn, peer)
         self.spreading.peer_down(turn, peer)

@@ -20,7 +20,7 @@ from p2pmed.gossip.engine import GossipEngine
 from p2pmed.gossip.messages import HEADS_MAX, Ping
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.hlc import HybridClock
-from p2pmed.ledger.lane import anchor_log_of
+from p2pmed.ledger.lane import logs_beside
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.limits import HLC_AHEAD_MS_MAX
 from p2pmed.mesh.seats import nodes_of
@@ -165,7 +165,7 @@ class Spreading:
     def _is_others(self, grew: gossip.Grew) -> bool:
         """Whether entries without a source came from a file, and were not written here."""
         own = self._admission.own_log
-        return any(lane != own and lane != anchor_log_of(own) for lane, _ in grew.lanes)
+        return any(lane != own and lane not in logs_beside(own) for lane, _ in grew.lanes)
 
     def spread(self, turn: Turn, event: gossip.GossipEvent) -> None:
         """Step the gossip engine, and carry out what it asks, in order."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.membership import incarnations
@@ -35,4 +36,6 @@ def former_logs(
         counts["remembered"] += remembered
         counts["regained"] += max(0, count - remembered)
         counts["missing"] += max(0, ordered(lane) - count)
+        accounts = accounts_log_of(lane)
+        counts["missing"] += max(0, ordered(accounts) - (here(accounts) or 0))
     return counts

@@ -16,6 +16,7 @@ from aiohttp import web
 from p2pmed.errors import ConfigError
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.finding import day_text
+from p2pmed.ledger.lane import accounts_log_of
 from p2pmed.medical import Correction
 from p2pmed.medical.care.visits.answers import ClinicDay, Listed, Recorded
 from p2pmed.medical.care.visits.asked import CallResult, Ended, Then
@@ -38,7 +39,7 @@ COUNTED: Final = 1_000
 BY_ITSELF: Final = (
     *("access.", "audit.", "county.", "discrepancy.report", "emergency.key", "evidence.report"),
     *("facility.", "index.", "log.", "match.", "mesh.", "patient.rekey", "program."),
-    *("record.reseal", "shred."),
+    *("payments.extract", "record.reseal", "scheme.extract", "shred."),
 )
 """How the kinds begin that a node writes without being told."""
 SPENT: Final = {
@@ -208,9 +209,10 @@ def _copies(node: Node) -> dict[str, int]:
     here.
     """
     own, day = node.desk.own_log, node.desk.days
-    end, begun = node.desk.logs.next_seq(own), day.begins_ms(day.this_day())
+    logs, begun = node.desk.logs, day.begins_ms(day.this_day())
+    ends = [(log, logs.next_seq(log)) for log in (own, accounts_log_of(own))]
     found = {"elsewhere": 0, "here": 0}
-    for entry in node.desk.logs.entries(own, max(0, end - COUNTED), end):
+    for entry in (e for log, end in ends for e in logs.entries(log, max(0, end - COUNTED), end)):
         if not entry.kind.startswith(BY_ITSELF) and entry.envelope.hlc >> 16 >= begun:
             found["elsewhere" if node.receipt(entry.id).copies else "here"] += 1
     return found

@@ -20,6 +20,7 @@ from p2pmed.medical.insurance.parties import Readers, WireT, decrypt, encrypt, u
 from p2pmed.medical.insurance.payments.books import Account, Books, Posting
 from p2pmed.medical.insurance.payments.rules import (
     ENTRIES,
+    EXTRACTS,
     HASHES,
     PARTS_MAX,
     SEALS,
@@ -35,6 +36,7 @@ from p2pmed.wire.codec import Bytes32, Text, Wire
 PART_BYTES_MAX: Final = 56_000
 ENTRY_BYTES: Final = 80_000
 """Of its parts, which leaves room for the envelope."""
+EXTRACTS_AT_ONCE: Final = 64
 
 Secrets = Mapping[bytes, sealing.BoxSecret]
 
@@ -122,8 +124,13 @@ def balances_of(books: Iterable[Books], quarter: int | None) -> tuple[SealedBala
 class Journal:
     """The postings of one insurer that a reader can open; only new entries are decrypted."""
 
-    def __init__(self, insurer: bytes, key_of: Callable[[JournalPart], bytes | None]) -> None:
-        """``key_of`` gives a part's key, or ``None`` if the part is none of the reader's."""
+    def __init__(
+        self, insurer: bytes, key_of: Callable[[JournalPart], bytes | None], *, own: bool = False
+    ) -> None:
+        """``key_of`` gives a part's key, or ``None`` if the part is none of the reader's.
+
+        ``own``: a provider reads its own postings, which it may have as extracts only.
+        """
         self.insurer = insurer
         self.postings: list[tuple[int, Posting]] = []
         """In the order of the journal, each with its quarter."""
@@ -132,19 +139,41 @@ class Journal:
         self.tag_key = b""
         """For a provider, once it has read a part."""
         self._key_of, self._entries, self.last = key_of, 0, b""
+        self._own, self._hashes, self._extracts = own, set[bytes](), list[bytes]()
+
+    def _begin_again(self) -> None:
+        self.postings, self.closed, self._entries, self.last = [], 0, 0, b""
+        self._hashes, self._extracts = set(), []
 
     def read_next(self, state: Readable) -> bool:
         """Read one more entry, if there is one; begin again if the last is no longer there."""
         last = ENTRIES.get(state, self.insurer, at(self._entries - 1)) if self._entries else None
         if (last.hash if last else b"") != self.last:
-            self.postings, self.closed, self._entries, self.last = [], 0, 0, b""
+            self._begin_again()
         row = ENTRIES.get(state, self.insurer, at(self._entries))
         if row is None:
-            return False
+            return self._own and self._read_extracts(state)
+        if self._extracts:  # the journal itself has come, and goes first
+            self._begin_again()
+            return True
         for part in row.entry.parts:
             self._open(part)
         self._entries, self.last = self._entries + 1, row.hash
+        self._hashes.add(row.hash)
         return True
+
+    def _read_extracts(self, state: Readable) -> bool:
+        """Read some of the entries that are here without the journal; whether there were any."""
+        every = state.scan(EXTRACTS.key(self.insurer))
+        rows, done = [e for e in every if e[0][-32:] not in self._hashes], len(self._extracts)
+        if [key for key, _ in rows[:done]] != self._extracts:
+            self._begin_again()
+            return True
+        for key, raw in rows[done : done + EXTRACTS_AT_ONCE]:
+            for part in EXTRACTS.read(raw).parts:
+                self._open(part)
+            self._extracts.append(key)
+        return len(rows) > done
 
     def _open(self, part: JournalPart) -> None:
         key = self._key_of(part)
@@ -198,8 +227,9 @@ def parts_of(
 def entries_of(parts: Iterable[JournalPart], after: bytes, root: Readers) -> list[JournalEntry]:
     """A chain of entries that hold the parts; ``root`` is given for a journal's first."""
     entries = [JournalEntry(after, root, ())] if root else []
-    for some in _at_most(parts, ENTRY_BYTES, PARTS_MAX):
-        entries.append(JournalEntry(entry_hash(entries[-1]) if entries else after, (), some))
+    for _, own in groupby(parts, lambda part: part.to):  # a village fetches its own entries only
+        for some in _at_most(own, ENTRY_BYTES, PARTS_MAX):
+            entries.append(JournalEntry(entry_hash(entries[-1]) if entries else after, (), some))
     return entries
 
 

@@ -18,6 +18,7 @@ from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Newest, Table, put_newest
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.parties import Readers
+from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Extract, address, address_all, extract_kind
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, OptionalId, Text, Wire
 from p2pmed.wire.hashing import digest
@@ -89,6 +90,10 @@ class PayTo(Wire):
     account: Annotated[str, msgspec.Meta(min_length=1, max_length=64)]
 
 
+class JournalExtract(Extract):
+    """``payments.extract``: a village's copy of a seal, or of an entry with its own postings."""
+
+
 class JournalRow(Wire):
     """How far an insurer's journal has come."""
 
@@ -138,6 +143,8 @@ JOURNALS: Final = Table("journal", JournalRow, b"Mj")
 """Key: insurer (32)."""
 ENTRIES: Final = Table("journal_entry", EntryRow, b"Me")
 """Key: insurer (32) + number (4)."""
+EXTRACTS: Final = Table("journal_extract", JournalEntry, b"Xj")
+"""Entries that are known without the journal. Key: insurer (32) + hybrid clock (8) + hash (32)."""
 HASHES: Final = Table("quarter_hash", HashRow, b"Mh")
 """Key: insurer (32) + quarter (4)."""
 SEALS: Final = Table("quarter_seal", SealRow, b"Ms")
@@ -160,6 +167,12 @@ def journal_row(state: Readable, insurer: bytes) -> JournalRow:
     return JOURNALS.get(state, insurer) or JournalRow()
 
 
+def last_sealed(state: Readable, insurer: bytes) -> int:
+    """The last quarter whose seal is known here, with or without the journal; or 0."""
+    keys = (key for key, _ in state.scan(SEALS.key(insurer)))
+    return int.from_bytes(max(keys, default=b"")[-4:], "big")
+
+
 def entry_hash(entry: JournalEntry) -> bytes:
     """What the next entry or seal names."""
     return digest("journal entry", codec.encode(entry))
@@ -167,6 +180,8 @@ def entry_hash(entry: JournalEntry) -> bytes:
 
 def _check_post(act: Act[JournalEntry], view: View) -> Checked:
     journal = journal_row(view, act.entry.author)
+    if len(act.entry.raw) > EXTRACTED_BYTES_MAX:
+        return Rejection.MALFORMED
     if act.body.after != journal.last:
         return PaymentRefusal.BOOKS_CHANGED
     is_late = any(part.quarter <= journal.sealed for part in act.body.parts)
@@ -182,10 +197,18 @@ def _apply_post(act: Act[JournalEntry], view: View) -> None:
         after = digest("quarter", (before.hash if before else bytes(32)) + codec.encode(part))
         HASHES.put(view, HashRow(hash=after), insurer, at(part.quarter))
     JOURNALS.put(view, JournalRow(journal.entries + 1, own, journal.sealed), insurer)
+    address(view, act.entry, (part.to for part in body.parts))
+
+
+def _keep_post(act: Act[JournalEntry], view: View, note: bytes) -> None:
+    clock = act.entry.envelope.hlc.to_bytes(8, "big")
+    EXTRACTS.put(view, act.body, act.entry.author, clock, entry_hash(act.body))
 
 
 def _check_seal(act: Act[QuarterSeal], view: View) -> Checked:
     journal = journal_row(view, act.entry.author)
+    if len(act.entry.raw) > EXTRACTED_BYTES_MAX:
+        return Rejection.MALFORMED
     if act.body.quarter <= journal.sealed:
         return PaymentRefusal.QUARTER_SEALED
     return PaymentRefusal.BOOKS_CHANGED if act.body.after != journal.last else None
@@ -200,6 +223,13 @@ def _apply_seal(act: Act[QuarterSeal], view: View) -> None:
     whole = digest("quarter seal", b"".join(covered) + codec.encode(body))
     SEALS.put(view, SealRow(id=act.entry.id, hash=whole, seal=body), insurer, at(body.quarter))
     JOURNALS.put(view, msgspec.structs.replace(journal, sealed=body.quarter), insurer)
+    address_all(view, act.entry, whole)
+
+
+def _keep_seal(act: Act[QuarterSeal], view: View, whole: bytes) -> None:
+    key = act.entry.author, at(act.body.quarter)
+    if whole and SEALS.get(view, *key) is None:
+        SEALS.put(view, SealRow(id=act.entry.id, hash=whole, seal=act.body), *key)
 
 
 def _check_share(act: Act[SealShare], view: View) -> Checked:
@@ -240,13 +270,14 @@ def _kind(
         everywhere=True,
         roles=who,
         refusals=PaymentRefusal,
+        extract=JournalExtract if who == _INSURER else None,
         since=6,
         rules=rules,
     )
 
 
 _INSURER: Final = roles(Role.INSURER)
-KINDS: Final[tuple[Kind[Any], ...]] = (
+_POST, _SEAL, *_OTHERS = (
     _kind(
         "post",
         JournalEntry,
@@ -287,4 +318,10 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         CARERS | roles(Role.COUNTY),
         "The newest of each place counts.",
     ),
+)
+KINDS: Final[tuple[Kind[Any], ...]] = (
+    _POST,
+    _SEAL,
+    *_OTHERS,
+    extract_kind("payments.extract", JournalExtract, [(_POST, _keep_post), (_SEAL, _keep_seal)]),
 )

@@ -53,6 +53,7 @@ from p2pmed.medical.insurance.payments.journal import (
     tag_key,
 )
 from p2pmed.medical.insurance.payments.rules import (
+    EXTRACTS,
     JOURNALS,
     PAY_TO,
     SEALS,
@@ -65,6 +66,7 @@ from p2pmed.medical.insurance.payments.rules import (
     at,
     entry_hash,
     journal_row,
+    last_sealed,
 )
 from p2pmed.medical.insurance.payments.statement_tables import read_statement_table
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, too_long
@@ -218,6 +220,7 @@ class Payments:
         desk, insurers = self._desk, {self._desk.key}
         if not self.is_insurer():
             insurers = {key for key, _ in JOURNALS.scan(desk.state())} | await self._dues.insurers()
+            insurers |= {key[:32] for key, _ in EXTRACTS.scan(desk.state())}
         owed, payments = list[answers.Owed](), list[answers.PaymentOrder]()
         for insurer in sorted(insurers):
             funds, who = await self._funds(insurer), desk.describe(insurer)
@@ -597,7 +600,7 @@ class Payments:
 
         name = insurer, (*sorted(secrets), root and quarter_key(root, 0))
         if name not in self._journals:
-            self._journals[name] = Journal(insurer, key_of)
+            self._journals[name] = Journal(insurer, key_of, own=insurer != desk.key)
         return await self._caught_up(self._journals[name])
 
     async def _caught_up(self, journal: Journal) -> Journal:
@@ -611,7 +614,7 @@ class Payments:
         root = root_key(desk.state(), insurer, desk.secrets()) if insurer == desk.key else b""
         if insurer == desk.key and not journal.last:
             root = desk.entropy.token(KEY_BYTES)
-        sealed = journal_row(desk.state(), insurer).sealed
+        sealed = last_sealed(desk.state(), insurer)
         funds = _Funds(journal, root, sealed, desk.days.this_day())
         booked = await desk.by_size(funds.size, funds.post, list(journal.postings))
         key_of = cache(partial(tag_key, root)) if root else lambda party: journal.tag_key

@@ -10,10 +10,12 @@ from p2pmed.kinds.fields import Amount, Code, Day, Pseudonym
 from p2pmed.medical.insurance.scheme.pricing import Bill, Use
 from p2pmed.medical.insurance.scheme.terms import PACKED_BYTES_MAX
 from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.mesh.extracts import Extract
 from p2pmed.wire.codec import ERASABLE, Bytes16, Bytes32, Text, Wire
 
 MEMBERS_MAX: Final = 40
 READERS_MAX: Final = 24
+PLACES_MAX: Final = 64
 
 Sealed: TypeAlias = Annotated[bytes, msgspec.Meta(max_length=32 * 1024)]
 Told: TypeAlias = Annotated[tuple[Wrapped, ...], msgspec.Meta(min_length=1, max_length=READERS_MAX)]
@@ -168,6 +170,12 @@ class SchemeSettle(Wire):
     decision: Sealed
     taken: Sealed
     sums: Annotated[bytes, msgspec.Meta(max_length=256)] = b""
+    to: Annotated[tuple[Text, ...], msgspec.Meta(max_length=PLACES_MAX)] = ()
+    """The places that have enrolled or treated the family."""
+
+
+class SchemeExtract(Extract):
+    """``scheme.extract``: a village's copy of a decision about a family that it treats."""
 
 
 class SchemeReport(Wire):

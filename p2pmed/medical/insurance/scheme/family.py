@@ -190,6 +190,13 @@ class Family:
         return {key: row for key, row in rows if row.body.insurer == self.insurer}
 
     @cached_property
+    def places(self) -> list[str]:
+        """Where the family was enrolled, or has claims."""
+        tables = rules.POLICIES, rules.MEMBERS
+        enrolled = [row.by.place for each in tables for _, row in each.scan(self._state, self.id)]
+        return list(dict.fromkeys((*enrolled, *(row.by.place for row in self.claims.values()))))
+
+    @cached_property
     def turns(self) -> list[tuple[bytes, rules.SettleRow, Use | None]]:
         """The insurer's decisions in their order, each with what its claim then takes."""
         rows = [each for each in facts(self._state, rules.SETTLED, self.id) if self._signs(each[1])]

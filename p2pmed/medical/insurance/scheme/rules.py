@@ -21,6 +21,7 @@ from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.insurance.scheme.bodies import (
     SchemeAgree,
     SchemeClaim,
+    SchemeExtract,
     SchemeMember,
     SchemePolicy,
     SchemePremium,
@@ -32,6 +33,7 @@ from p2pmed.medical.insurance.scheme.bodies import (
     SchemeWithdraw,
 )
 from p2pmed.medical.insurance.scheme.judged import Order
+from p2pmed.mesh.extracts import EXTRACTED_BYTES_MAX, Addressed, address, extract_kind
 from p2pmed.wire.codec import Bytes16, Bytes32, Text, Wire
 from p2pmed.wire.hashing import hash_bytes
 
@@ -240,7 +242,22 @@ def _claim(act: Act[SchemeClaim], view: View) -> None:
         OPEN.put(view, head, act.entry.id)
 
 
+def _check_settle(act: Act[SchemeSettle], view: View) -> Checked:
+    return Rejection.MALFORMED if len(act.entry.raw) > EXTRACTED_BYTES_MAX else _check(act, view)
+
+
 def _settle(act: Act[SchemeSettle], view: View) -> None:
+    """A place that is new to the family gets the decisions before this one, too."""
+    rows = SETTLED.scan(view, act.body.family) if len(act.body.to) > 1 else ()
+    earlier = [(key, row.body.to) for key, row in rows if row.by.author == act.entry.author]
+    new = [place for place in act.body.to if all(place not in to for _, to in earlier)]
+    for key, _ in earlier:
+        address(view, act.entry, new, Addressed(key))
+    address(view, act.entry, act.body.to)
+    _keep_decision(act, view)
+
+
+def _keep_decision(act: Act[SchemeSettle], view: View, note: bytes = b"") -> None:
     _kept(SETTLED)(act, view)
     _SIGNED.put(view, DayRow(), act.body.claim, act.entry.author)
     head = OPEN.get(view, act.body.claim)
@@ -293,6 +310,15 @@ def _kind(
 _BOTH: Final = CARERS | INSURERS
 _OF_PARTY: Final = "Readers heed it from the insurer, or from a place that signed the product."
 _OF_INSURER: Final = "Readers heed it from the family's insurer."
+_SETTLE: Final = _kind(
+    "settle",
+    SchemeSettle,
+    _settle,
+    INSURERS,
+    _OF_INSURER,
+    check=_check_settle,
+    extract=SchemeExtract,
+)
 KINDS: Final[tuple[Kind[Any], ...]] = (
     _kind("product", SchemeProduct, _product, INSURERS, "It counts at the places that sign it."),
     _kind("agree", SchemeAgree, _agree, CARERS, "Readers heed it from a place in the product."),
@@ -310,7 +336,8 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         check=lambda act, view: None,
     ),
     _kind("withdraw", SchemeWithdraw, _withdraw, CARERS, "Readers heed it from the provider."),
-    _kind("settle", SchemeSettle, _settle, INSURERS, _OF_INSURER),
+    _SETTLE,
+    extract_kind("scheme.extract", SchemeExtract, [(_SETTLE, _keep_decision)]),
     _kind(
         "report",
         SchemeReport,

@@ -9,6 +9,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import own_place
 from p2pmed.medical.insurance.scheme.bodies import (
+    PLACES_MAX,
     READERS_MAX,
     Age,
     Claimed,
@@ -128,4 +129,5 @@ def settlements(
             decision=lock(key, made, desk.entropy),
             taken=lock(family.key, Taken(step.use), desk.entropy),
             sums=lock(sums_key(key), sums, desk.entropy, 2 * SHORT_BYTES),
+            to=tuple(dict.fromkeys((by_id[step.claim].row.by.place, *family.places)))[:PLACES_MAX],
         )

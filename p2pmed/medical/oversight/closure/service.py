@@ -17,7 +17,8 @@ from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.functions.hooks import load
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
-from p2pmed.ledger.transaction import Entry
+from p2pmed.ledger.lane import accounts_log_of
+from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.medical.care.appointments.finding import slots_near
 from p2pmed.medical.care.appointments.rows import Note
 from p2pmed.medical.care.appointments.rows import State as SlotState
@@ -383,9 +384,9 @@ class Closure:
         return offer is not None and offer.willing
 
     def _own_entries(self) -> list[Entry]:
-        logs, log = self._desk.logs, self._desk.own_log
-        end = logs.next_seq(log)
-        return list(logs.entries(log, max(0, end - LOOKED_BACK), end))
+        logs, own = self._desk.logs, self._desk.own_log
+        ends = [(log, logs.next_seq(log)) for log in (accounts_log_of(own), own)]
+        return [e for log, end in ends for e in logs.entries(log, max(0, end - LOOKED_BACK), end)]
 
     def _waits(self, closing: _Closing) -> Iterator[str]:
         node, seats = self._node, self._seats()
@@ -405,8 +406,13 @@ class Closure:
             yield say("attachments that no other device is known to hold: {0}", files)
 
     def _is_carried(self, closing: _Closing) -> bool:
-        """Whether a device that stays has this one's whole log, as a seat or as a peer."""
-        desk, log = self._desk, self._desk.own_log
+        """Whether a device that stays has this one's whole logs, as a seat or as a peer."""
+        own = self._desk.own_log
+        written = filter(self._desk.logs.next_seq, (own, accounts_log_of(own)))
+        return all(self._is_log_carried(closing, log) for log in written)
+
+    def _is_log_carried(self, closing: _Closing, log: LaneKey) -> bool:
+        desk = self._desk
         end = desk.logs.next_seq(log)
         for ledger, _ in desk.chains.heads():
             epoch = desk.chains.epoch(ledger)

@@ -22,7 +22,7 @@ from p2pmed.kinds.fields import FieldFault
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Checked, Kind, Member, Refusal
 from p2pmed.kinds.roles import CARERS, Role, roles
-from p2pmed.ledger.lane import is_anchor_log
+from p2pmed.ledger.lane import is_side_log
 from p2pmed.ledger.state import Readable, View
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.supply.drugs.boxes import take_out
@@ -132,8 +132,8 @@ def move(view: View, key: bytes, row: UnitRow, entry_id: bytes, **changes: Any) 
 def _before_ship(body: Ship, state: Readable) -> Iterator[bytes]:
     """The packs are here, and the addressee is known, before they leave."""
     yield from last_moves(state, body.units)
-    logs = incarnations(state, body.to).items()  # not every village holds an anchor log
-    yield from (log.opened_by for name, log in logs if not is_anchor_log(LaneKey(body.to, name)))
+    logs = incarnations(state, body.to).items()  # not every village holds a side log
+    yield from (log.opened_by for name, log in logs if not is_side_log(LaneKey(body.to, name)))
 
 
 def _may_ship_for(act: Act[Ship], view: View, holder: bytes) -> bool:

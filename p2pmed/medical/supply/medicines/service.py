@@ -24,7 +24,7 @@ from p2pmed.functions.finding import built
 from p2pmed.functions.function import CLINICS, Says, act
 from p2pmed.identity.persons import Countersignature, Signer
 from p2pmed.kinds.roles import OVERSEERS
-from p2pmed.ledger.lane import anchor_log_of
+from p2pmed.ledger.lane import logs_beside
 from p2pmed.medical.clinic_time import doubts_of_today, local_time, today
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import Resource, occurred_day
@@ -710,7 +710,7 @@ class Medicines:
     async def keep(self) -> None:
         """Background task: enter medicines given on earlier days in the stock book."""
         desk = self._node.desk
-        own = desk.own_log, anchor_log_of(desk.own_log)
+        own = logs_beside(desk.own_log)
         if any(lane.key not in own for lane in desk.logs.of_author(desk.key)):
             await asyncio.sleep(REGAIN_S)
         while True:
