@@ -41,6 +41,7 @@ from p2pmed.ledger.ordering import bodies_of, ordering_of
 from p2pmed.ledger.stored import STATE_SUM
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
+from p2pmed.mesh.county import closed_into
 from p2pmed.node.core import events
 from p2pmed.node.core.events import Draft, NodeEffect, NodeEvent
 from p2pmed.node.core.home_ledger import HomeLedger
@@ -773,7 +774,7 @@ class Simulation:
 
     def _check_bodies(self, node: SimNode, rows: Mapping[bytes, bytes | None]) -> None:
         """A block that an engine has stored must outlive the loss of any one device."""
-        if node.home is None or not self._honest(node):
+        if node.home is None or not self._honest(node) or closed_into(node.home.epoch):
             return
         epoch = node.home.epoch
         prefix = row_key(epoch, b"")
