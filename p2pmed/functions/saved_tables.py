@@ -9,6 +9,7 @@ from __future__ import annotations
 import csv
 import json
 import re
+import zlib
 from collections import Counter
 from contextlib import suppress
 from datetime import datetime, time, timedelta
@@ -29,6 +30,11 @@ UNPACKED_BYTES_MAX: Final = 100_000_000
 CELLS_MAX: Final = 2_000_000
 
 _WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+_FILLED_CELL: Final = re.compile(
+    rb"<(?:\w{1,32}:)?c\s(?:[^<>]{0,200}?\s)?r=[\"']([A-Z]{1,3})(\d{1,7})[\"'][^<>/]{0,200}><[^/]"
+)
+_CELL_BYTES_MAX: Final = 512
+_PIECE_BYTES: Final = 131_072
 _SIGNS: Final = "°ºµ±®™€£–—‘’“”«»\u00a0"
 _WESTERN: Final = "àáâãäçèéêëíîïñóôõöùúûüœß"
 _COMMON_HANZI_END: Final = 0xD7
@@ -75,6 +81,41 @@ def _chinese(raw: bytes) -> str | None:
     return raw.decode("gbk") if 4 * common >= 3 * len(leads) else None
 
 
+def _too_wide(what: str) -> ConfigError:
+    return ConfigError(
+        say("{0}: a sheet spans more than {1} cells", what, CELLS_MAX),
+        hint="a stray cell may stand far from the table: copy the table into a new file",
+    )
+
+
+def _must_fit(raw: bytes, what: str) -> None:
+    """Measure a workbook first: the reader takes memory for every cell up to the farthest one."""
+    with ZipFile(BytesIO(raw)) as packed:
+        if sum(each.file_size for each in packed.infolist()) > UNPACKED_BYTES_MAX:
+            raise ConfigError(
+                say("{0} unpacks to more than {1} bytes", what, UNPACKED_BYTES_MAX),
+                hint="save it as .xlsx, or as CSV in UTF-8",
+            )
+        for each in packed.infolist():
+            rows, columns, text = 0, 0, b""
+            try:
+                with packed.open(each) as part:
+                    while piece := part.read(_PIECE_BYTES):
+                        text = text[-_CELL_BYTES_MAX:] + piece
+                        cells = _FILLED_CELL.findall(text)
+                        rows = max([rows, *(int(row) for _, row in cells)])
+                        columns = max([columns, *map(_column, dict(cells))])
+                        if rows * columns > CELLS_MAX:
+                            raise _too_wide(what)
+            except (zlib.error, EOFError, RuntimeError, OSError):
+                raise _unreadable(what) from None
+
+
+def _column(letters: bytes) -> int:
+    """A is 1, AA is 27."""
+    return sum(int((each - ord("A") + 1) * 26**at) for at, each in enumerate(reversed(letters)))
+
+
 def _workbook(raw: bytes, what: str) -> str:
     if not Extra.SHEETS.is_installed:
         raise Extra.SHEETS.missing()
@@ -83,14 +124,12 @@ def _workbook(raw: bytes, what: str) -> str:
     sheets = []
     try:
         if raw.startswith(b"PK"):
-            with ZipFile(BytesIO(raw)) as packed:
-                if sum(each.file_size for each in packed.infolist()) > UNPACKED_BYTES_MAX:
-                    raise _unreadable(what)
+            _must_fit(raw, what)
         with CalamineWorkbook.from_filelike(BytesIO(raw)) as book:
             for name in book.sheet_names:
                 sheet, text = book.get_sheet_by_name(name), StringIO()
                 if (sheet.total_height + 1) * (sheet.total_width + 1) > CELLS_MAX:
-                    raise _unreadable(what)
+                    raise _too_wide(what)
                 rows = sheet.to_python(skip_empty_area=False)
                 writer = csv.writer(text, delimiter="\t", lineterminator="\n")
                 writer.writerows(map(_cell, row) for row in rows)
