@@ -86,4 +86,6 @@ class Parser(argparse.ArgumentParser):
             close = " or ".join(get_close_matches(found[1], known))
             meant = f", did you mean {close}?" if close else ""
             message = f"there is no {found[1]!r}{meant}; see {self.prog} --help"
-        super().error(message)
+        from p2pmed.cli.output import harmless
+
+        super().error(harmless(message))
