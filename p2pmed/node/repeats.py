@@ -55,6 +55,13 @@ class Attempt:
         self.ends: list[bytes] = []
         """Keys of rows that are deleted with the first booking, such as a draft's."""
         self.is_over = False
+        self.subjects: dict[bytes, None] = {}
+        """Whom or what it wrote about, and whose records it opened."""
+
+    def concerns(self, subject: bytes) -> None:
+        """Note a subject, if the calling task works for this request."""
+        if subject and _attempt.get() is self:
+            self.subjects[subject] = None
 
     def note(self, last: bytes) -> tuple[bytes, bytes]:
         """The row that says that it has booked."""
@@ -79,6 +86,8 @@ def noting(node: Machine, drafts: Sequence[Draft], local: LocalRows | None) -> L
         return local
     if not node.sessions.is_attended or all(_is_by_the_way(node, each) for each in drafts):
         return local
+    for each in drafts:
+        attempt.concerns(each.subject)
     return lambda ids: [
         *(local(ids) if local else ()),
         attempt.note(ids[-1]),

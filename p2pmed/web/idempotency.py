@@ -2,22 +2,25 @@
 
 After draft-ietf-httpapi-idempotency-key-header: a repeated request gets the first answer, another
 request under the same key 422, and one whose first is still being served 409. Keys are each
-token's own.
+token's own. The first answer is given again only while the rights hold under which it was made.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 from aiohttp import web
 
 from p2pmed.errors import Locked, P2pmedError
-from p2pmed.node.repeats import Repeats
+from p2pmed.node.repeats import Attempt, Repeats
+from p2pmed.node.staff_roles import ANYBODY, own_roles
 
 if TYPE_CHECKING:
+    from p2pmed.medical.record.access.opened import Opening
     from p2pmed.node.node import Node
 
 HEADER: Final = "Idempotency-Key"
@@ -74,30 +77,64 @@ class Idempotent:
         if before:
             return self._again(key, before.last)
         async with repeats.attempt(key, digest) as attempt:
+            roles = self._roles()
             try:
-                answer = await serve()
+                with self._watching(attempt):
+                    answer = await serve()
             except P2pmedError as error:
                 if not attempt.has_booked:
                     raise
                 answer = self._failed(error)
             is_booked = attempt.has_booked or (changes and answer.status < 400)
             if is_booked and isinstance(answer, web.Response):
-                kept = (answer.status, [*answer.headers.items()], answer.body)
+                rights = self._rights(attempt.subjects)
+                kept = (answer.status, [*answer.headers.items()], answer.body, roles, rights)
                 plain = msgspec.msgpack.encode(kept, enc_hook=str)
                 repeats.keep_answer(attempt, plain)
                 await self._node.desk.flush()
             return answer
+
+    @contextmanager
+    def _watching(self, attempt: Attempt) -> Iterator[None]:
+        """Note whose records the request opens: a prescription's transaction names nobody."""
+
+        def heard(opening: Opening) -> None:
+            attempt.concerns(opening.patient)
+
+        self._node.opener.watchers.append(heard)
+        try:
+            yield
+        finally:
+            self._node.opener.watchers.remove(heard)
+
+    def _roles(self) -> list[str]:
+        return [each.value for each in own_roles(self._node.sessions) or ANYBODY]
+
+    def _rights(self, subjects: Iterable[bytes]) -> list[tuple[bytes, bytes]]:
+        """Each grant and emergency by which these are read now, with its patient."""
+        opener = self._node.opener
+        try:
+            return [(each, right) for each in subjects for right in opener.leave(each)[0]]
+        except Locked:
+            return []
+
+    def _hold(self, roles: Iterable[str] = (), rights: Iterable[list[bytes]] = ()) -> bool:
+        """Whether the person still has these roles, and the device these rights."""
+        before = [(patient, right) for patient, right in rights]
+        now = self._rights(dict.fromkeys(patient for patient, _ in before))
+        return set(roles) <= set(self._roles()) and set(before) <= set(now)
 
     def _again(self, key: bytes, last: bytes) -> web.Response:
         try:
             kept = self._repeats.answer(key)
         except Locked as locked:
             return self._refusal(423, "this was booked before; its answer is locked", locked.hint)
-        if kept is None:
+        parts = [] if kept is None else msgspec.msgpack.decode(kept)
+        if not parts or not self._hold(*parts[3:]):
             return self._refusal(
                 410,
                 "this was booked before, wholly or in part, and its answer is gone",
                 f"look at what is recorded before you send it under a new key: {last.hex()}",
             )
-        status, headers, body = msgspec.msgpack.decode(kept)
+        status, headers, body = parts[:3]
         return web.Response(status=status, headers={**dict(headers), REPLAYED: "true"}, body=body)

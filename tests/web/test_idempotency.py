@@ -12,8 +12,10 @@ import pytest
 from served_pages import PASSPHRASE
 from served_pages import clinic as clinic
 
+from p2pmed.medical import Demographics, PatientName
 from p2pmed.node.node import open_node
 from p2pmed.node.repeats import Repeats
+from p2pmed.node.staff_roles import StaffRole, keep_roles
 from p2pmed.web.server import serve_http
 
 DOORS = [
@@ -74,3 +76,24 @@ async def test_a_power_cut_doubles_nothing(
         again = await _sent(f"http://127.0.0.1:{port}", secret, *DOORS[0], "k")
         assert again[0] == 410 if is_cut else again == first
         assert len(node.patients.known()) == 1
+
+
+@pytest.mark.parametrize("ended", ["grant", "role"])
+async def test_a_kept_answer_ends_with_the_right_to_it(clinic: Any, ended: str) -> None:
+    """The repeat tells nothing of the patient, and books nothing."""
+    node, staff = clinic.node, clinic.node.service("staff")
+    await staff.add("Ma Aye", words="seven other words", roles=[StaffRole.NURSE])
+    secret = node.tokens.create("one", staff="Ma Aye").secret
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(family="Wang"),))
+    made = await node.cards.enrol(who)
+    asked = "/v1/monitoring.record", {"patient": made.patient.hex(), "sugar": "2.1"}, "k"
+    first = await _sent(clinic.origin, secret, *asked)
+    assert b"Wang" in first[1]
+    assert await _sent(clinic.origin, secret, *asked) == first
+    if ended == "role":
+        keep_roles(node.sessions.folder, "Ma Aye", [StaffRole.STOREKEEPER])
+    for grant in node.opener.grants(made.patient) if ended == "grant" else ():
+        async with node.cards.present(made.card.text):
+            await node.consent.revoke(made.patient, grant.id)
+    status, body = await _sent(clinic.origin, secret, *asked)
+    assert (status, b"Wang" in body) == (410, False)
