@@ -73,7 +73,6 @@ CLINICAL: Final = (
     "/vaccines",
     "/phones",
     "/monitoring",
-    "/messages",
     "/outbreaks/",
     "/outcomes",
     "/reports",
@@ -100,7 +99,7 @@ def readers_of(path: str) -> tuple[StaffRole, ...]:
     for those who may send its form.
     """
     if path in ACTS and path.startswith(
-        ("/p/", "/laptops", "/supervision", "/arbitration", "/fraud", *MONEY)
+        ("/p/", "/messages", "/laptops", "/supervision", "/arbitration", "/fraud", *MONEY)
     ):
         return allowed(ACTS[path])
     if path == "/dispense":

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, Denied, Locked
+from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.fhir_server import routes
 from p2pmed.node import staff_roles
 from p2pmed.node.functions import all_functions
@@ -98,3 +99,21 @@ async def test_roles_outlast_new_keys_and_an_administrator_stays(clinic: Any) ->
     await clinic.node.sessions.unlock(WORDS, name="Ma Aye")
     with pytest.raises(ConfigError, match="no administrator"):
         staff.role("Ma Aye", roles=(StaffRole.NURSE,))
+
+
+async def test_reception_calls_and_reads_no_message(clinic: Any) -> None:
+    """The list to call is theirs; what patients wrote is not."""
+    node = clinic.node
+    who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
+    patient = (await node.patients.register(who))[0]
+    await node.visits.plan(patient, node.desk.days.this_day() + 2)
+    await _as(clinic, StaffRole.RECEPTION)
+    async with clinic.client.get("/messages") as page:
+        assert "Htun" in await page.text()
+    assert "one of these roles" in (await clinic.post("/messages", message="00", drop="1"))[2]
+    own = {"Authorization": f"Bearer {node.tokens.create('desk', staff='Ma Aye').secret}"}
+    told = {"patient": patient.hex(), "occasion": "visit"}
+    for name, sent, status in (("due", {}, 200), ("called", told, 200), ("unsorted", {}, 403)):
+        async with clinic.client.post(f"/v1/messages.{name}", json=sent, headers=own) as answer:
+            assert answer.status == status, name
+    assert not (await node.messages.due()).people

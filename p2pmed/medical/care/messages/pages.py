@@ -7,6 +7,7 @@ from aiohttp import web
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
 from p2pmed.medical.care.messages.words import OCCASIONS, WHY
 from p2pmed.medical.clinic_time import today
+from p2pmed.node.staff_roles import require
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.today import choice
 
@@ -19,7 +20,7 @@ def add_messages(site: Site) -> None:
         return site.show(
             request,
             "messages.html",
-            unsorted=(await messages.unsorted()).messages,
+            unsorted=(await messages.unsorted()).messages if site.node.desk.reads_records() else (),
             due=await messages.due(),
             modem=messages.status(),
             handle=handles.handle,
@@ -31,12 +32,14 @@ def add_messages(site: Site) -> None:
         typed = {name: str(value).strip() for name, value in (await request.post()).items()}
         patient = handles.patient(typed["patient"]) if typed.get("patient") else None
         if "message" in typed:
+            require(site.node.sessions, "messages.sort")
             if patient is None and "drop" not in typed:
                 patient = await site.node.desk.patient(typed.get("who", ""))
             await messages.sort(typed["message"], patient=patient, drop="drop" in typed)
         elif patient is not None:
             await messages.called(patient, choice(Occasion, typed.get("occasion", "")))
         else:
+            require(site.node.sessions, "messages.exchange")
             await messages.exchange()
         raise web.HTTPSeeOther("/messages")
 
