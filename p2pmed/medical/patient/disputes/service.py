@@ -1,7 +1,7 @@
 """The patient's objections on a node: raised with a card, listed by age, answered.
 
 Rule of this file: whoever speaks for the patient has the card on the table; the words are sealed
-under the category of the record they are about. Implements
+under the category of the record they are about, or of the secret that they name. Implements
 ``spec/records.md``, clauses 20.3 to 20.7.
 """
 
@@ -20,6 +20,8 @@ from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.categories import amended_category
+from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.patient.disputes.answers import DisputeRow as Row
 from p2pmed.medical.patient.disputes.answers import DisputesFound, Raised
 from p2pmed.medical.patient.disputes.words import listed
@@ -33,9 +35,11 @@ from p2pmed.medical.record.disputes import (
     check_words,
     read_words,
 )
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import PatientRegister
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.proofs import said
-from p2pmed.medical.record.records import RecordAdd, RecordAmend, record_row
+from p2pmed.medical.record.records import RecordAdd, RecordAmend, later_versions, record_row
 from p2pmed.medical.record.sealed import Sealed, seal_body
 from p2pmed.values import Discreet, Moment
 
@@ -152,7 +156,8 @@ class Disputes:
             raise LocalProtocolError(
                 "no such record of this patient is known here", hint="see `patient timeline`"
             )
-        sealed = self._sealed(by.patient, record, words)
+        with self._node.opener.lent(by.patient, by.secrets):
+            sealed = self._sealed(by.patient, record, words)
         body = RecordDispute(record=record, sealed=sealed, under=by.under, proof=b"")
         message = said("dispute", self._node.network, by.patient, body.words)
         body = msgspec.structs.replace(body, proof=by.secrets.sign(message))
@@ -169,7 +174,7 @@ class Disputes:
         """
         await self._node.catch_up()
         patient, row = self.find(dispute)
-        sealed = self._sealed(patient, row.record, words)
+        sealed = self._sealed(patient, row.record, words, dispute)
         body = DisputeAnswer(dispute=dispute, sealed=sealed)
         refs = self._node.consent.refs(patient, row.record, dispute)
         draft = Draft(body=body, subject=patient, refs=refs)
@@ -214,28 +219,36 @@ class Disputes:
         if entry is None:
             return None  # ordered in a branch that is not here
         answer = self._node.find(row.answer) if row.answer else None
+        record = self._node.find(row.record)
+        is_closed = record is not None and self._was_closed(record)
         return Dispute(
             id=name,
             patient=patient,
             record=row.record,
-            words=self._words(entry),
+            words=None if is_closed else self._words(entry),
             raised_ms=entry.envelope.hlc >> 16,
             by_guardian=bool(row.under),
             answer=row.answer,
-            answer_words=self._words(answer) if answer else None,
+            answer_words=self._words(answer) if answer and not is_closed else None,
             answered_ms=answer.envelope.hlc >> 16 if answer else None,
         )
 
     # --- sealing and opening ----------------------------------------------------------------
 
-    def _sealed(self, patient: bytes, record: bytes, words: str) -> Sealed:
-        """Words under the current key of the category that the record is in."""
+    def _sealed(self, patient: bytes, record: bytes, words: str, dispute: bytes = b"") -> Sealed:
+        """Words under the current key of the record's category, unless they name a secret; and as
+        closed as the record's later versions, and the ``dispute`` that they answer.
+        """
         ring = self._node.opener.ring(patient)
         entry = self._node.find(record)
         body: Any = self._node.body(entry) if entry else None
         if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
             raise LocalProtocolError("that record has not reached this node yet")
         category = ring.find(body.sealed.key_id).category
+        for source in (*later_versions(self._node.state(), record)[-1:], dispute):
+            kept = self._node.patients.category_of(self._node.find(source)) if source else None
+            category = kept if kept is not None and kept in SENSITIVE else category
+        category = amended_category(category, secret_of(words) or Category.GENERAL)
         draft = seal_body(
             check_words(words),
             kind=WORDS_TYPE,
@@ -244,6 +257,10 @@ class Disputes:
             entropy=self._node.desk.entropy,
         )
         return draft.named()
+
+    def _was_closed(self, record: Entry) -> bool:
+        """Whether the record was closed to this device since: what was said of it is, too."""
+        return not record.is_blank and self._node.patients.category_of(record) is None
 
     def _words(self, entry: Entry) -> str | None:
         try:

@@ -147,3 +147,22 @@ async def test_a_guardian_speaks_for_a_child_while_the_delegation_stands(opened_
     await node.consent.revoke(child, delegation.id)
     late = await node.disputes.dispute(record.id, WORDS, by=acting)
     assert late.verdict.code == "delegation_unknown"
+
+
+async def test_words_that_name_a_secret_are_closed(opened_at: Any) -> None:
+    """An answer is as closed as its dispute, and both as the record has become."""
+    node = await opened_at("clinic")
+    patient, card = await enrolled(node)
+    record = await node.patients.add(visit(patient))
+
+    async def kept(words: str, reply: str) -> list[str]:
+        async with node.cards.present(card) as hand:
+            raised = await node.disputes.dispute(record.id, words, by=hand)
+        both = raised, await node.disputes.answer(raised.id, reply)
+        return [node.patients.category_of(node.find(each.id)).value for each in both]
+
+    assert await kept("Not me", "It was you") == ["general", "general"]
+    assert await kept("Not me", "The HIV test says so") == ["general", "hiv_sti"]
+    assert await kept("我没有梅毒", "The test says so") == ["hiv_sti", "hiv_sti"]
+    await node.closing.close(patient, record.id)
+    assert await kept("Not me", "It was you") == ["mental_health", "mental_health"]
