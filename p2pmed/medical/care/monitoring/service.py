@@ -299,6 +299,7 @@ class Monitoring:
                 late += (each for each in self._plans(person, history) if each.late)
             if number % AT_ONCE == 0:
                 await asyncio.sleep(0)
+        await node.visits.announce(each.reading.record for each in alarms)
         alarms.sort(key=lambda each: (rank(each.urgency), each.reading.day))
         late.sort(key=lambda each: -each.late)
         return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)

@@ -51,12 +51,15 @@ class DayLists:
         self.unfinished = Unfinished(node)
         self._people: dict[bytes, tuple[object, Person | None]] = {}
         """By patient: the leave under which the person was read, and who it is."""
+        self._shown: dict[tuple[bytes, int, bytes], None] = {}
+        """Reader, day and record of what lists have shown and announced."""
         node.erasure.at_erasure.append(self._people.clear)
         node.erasure.at_erasure.append(self.agenda.forget)
 
     def forget(self) -> None:
         """Drop the decrypted data of the day's lists, when the session ends."""
         self._people.clear()
+        self._shown.clear()
         self.agenda.forget()
 
     @act(words=words.today)
@@ -86,7 +89,10 @@ class DayLists:
         shown = {name: several[:limit] for name, several in lists.items()}
         people = await self.people(who for several in shown.values() for who, _ in several)
         told = {name: _listed(several, people) for name, several in shown.items()}
-        if not self._node.desk.reads_records():
+        if self._node.desk.reads_records():
+            lines = (line for several in shown.values() for line in several)
+            await self.announce(row.record for who, row in lines if who in people)
+        else:
             for name in [each for each in told if each not in ("came", "sent")]:
                 told[name] = tuple(replace(each, text=IN_THE_RECORD) for each in told[name])
         return ClinicDay(
@@ -130,6 +136,16 @@ class DayLists:
                     found[patient] = _person(patient, raw, today) if raw else None
                     self._people[patient] = leaves[patient], found[patient]
         return {patient: person for patient in leaves if (person := found.get(patient))}
+
+    async def announce(self, records: Iterable[bytes]) -> None:
+        """Audit that a list shows what these records say; once a day for each reader."""
+        node = self._node
+        if len(self._shown) > PEOPLE_KEPT:
+            self._shown.clear()
+        reader = node.sessions.actor, node.desk.days.this_day()
+        new = {(*reader, each): None for each in records if (*reader, each) not in self._shown}
+        async with node.reads.searched(filter(None, (node.find(each) for *_, each in new))):
+            self._shown.update(new)
 
     def _leave(self, patient: bytes) -> object:
         """By what a patient may be read now: grants, referrals and a card; and the corrections."""

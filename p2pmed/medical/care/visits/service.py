@@ -216,6 +216,7 @@ class Visits:
     whole = delegate("_whole", WholeVisits.whole)
     is_own = delegate("_whole", WholeVisits.is_own)
     people = delegate("_lists", DayLists.people)
+    announce = delegate("_lists", DayLists.announce)
 
     @act(example="3f2a", words=words.before)
     async def before(self, patient: Patient) -> BeforeVisit:

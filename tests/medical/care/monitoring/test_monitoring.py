@@ -537,3 +537,23 @@ async def test_a_healers_word_for_a_pregnancy_counts_and_a_doubted_time_stands_a
     found = {e.text: (e.device, e.time_given) for e in (await node.monitoring.show(mei)).readings}
     assert found["120/80 mmHg"] == ("Meter", "2000-01-01 07:30")
     assert found["Dec-80"] == ("Meter", "2000-01-02")
+
+
+async def test_lists_are_audited_with_what_they_show(opened_at):
+    """A sugar on the list of alarms is more than a name; a second look that day adds nothing."""
+    node = await opened_at("clinic")
+    patient = await person(node)
+    await node.monitoring.record(patient, sugar="2.1")
+    await node.visits.question(patient, "May I eat rice?")
+    nurse = await node.service("staff").add("Ma Aye", words="seven other words")
+
+    def seen():
+        theirs = (each for each in node.reads.of(patient) if each.actor == nurse.person)
+        return [category.value for each in theirs for category, _ in each.records]
+
+    with node.tokens.using(node.tokens.of(node.tokens.create("t", staff="Ma Aye").secret)):
+        await node.monitoring.alarms()
+        assert seen() == ["demographics", "laboratory"]
+        await node.monitoring.alarms()
+        await node.visits.today()
+        assert seen() == ["demographics", "laboratory", "general"]
