@@ -15,7 +15,6 @@ import time
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -97,6 +96,8 @@ def connect(home: Path, file: Path) -> dict[str, Any]:
         replace_file(file, access.text())  # before anything is encrypted with it
     if probe(store, home):
         raise ConfigError(VERSIONS[0], hint=VERSIONS[1])
+    store.delete(f"{seat}/name")  # credentials that may not delete could never erase
+    probe(store, home)
     _name_store(home, store)
     return {"store": access.url, "device": seat.removeprefix("seats/"), "new_key": is_new}
 
@@ -191,12 +192,17 @@ def restore(store: Store, seat: str, home: Path, *, older: int = 0) -> dict[str,
     if len(backups := backups_of(store, seat)) <= older:
         raise StoreError("the store has no such backup", hint="see `p2pmed store list`")
     backup = backups[-1 - older]
-    with TemporaryDirectory(prefix=".restoring-", dir=home.absolute().parent) as scratch:
-        with NewFile(Path(scratch) / "backup") as file:
+    scratch = home.absolute().with_name(f".restoring-{home.name}")
+    shutil.rmtree(scratch, ignore_errors=True)  # a killed try left keys there
+    scratch.mkdir(mode=0o700)
+    try:
+        with NewFile(scratch / "backup") as file:
             for piece in store.opened(backup.name(seat)):
                 file.write(piece)
             file.keep()
         answer = restore_home(file.path, home)
+    finally:
+        shutil.rmtree(scratch, ignore_errors=True)
     _name_store(home, store)
     return answer | {"file": backup.name(seat), "made": backup.made}
 

@@ -27,6 +27,7 @@ from p2pmed.county.store import StoreError
 from p2pmed.county.store_backups import SCRATCH, Backup, back_up, backups_of, probe, thin_out
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
+from p2pmed.mesh.files import FILES
 from p2pmed.node.home.backup import MADE
 from p2pmed.node.home.daily_backup import DUE_S
 from p2pmed.node.shredding import erasure_mark
@@ -112,6 +113,8 @@ class Keeper:
                 found, lost = some
                 for file, size in found.items():
                     self._desk.tell_files(events.Added(file, size))
+                    if self._is_dropped(file):  # a copy of the bucket has brought it back
+                        self._desk.tell_files(events.Unwanted(file))
                 self._desk.tell_files(events.Moved(tuple(lost)))
                 count += len(lost)
                 await self._desk.flush()
@@ -127,6 +130,10 @@ class Keeper:
             self._desk.tell_files(events.Moved(()))
         self._compare_at = compare_at
         return 0.0 if done else LOOK_S
+
+    def _is_dropped(self, file: bytes) -> bool:
+        rows = [row for _, row in FILES.scan(self._desk.state(), file)]
+        return bool(rows) and all(row.dropped for row in rows)
 
     async def back_up(self) -> float:
         """Back up each day, and after each erasure."""

@@ -438,3 +438,41 @@ async def test_a_month_is_archived_and_comes_back(run, county, access, tmp_path)
     raw = b"".join(raw_copy(Store(access)).values())
     assert all(before)
     assert not any(row[-1][-32:] in raw for table in before for row in table)
+
+
+async def test_a_copied_bucket_brings_no_dropped_attachment_back(
+    run, access, tmp_path, monkeypatch
+):
+    """It goes as soon as it is found; a killed restore's folder goes with the next try."""
+    monkeypatch.setattr(store_keeping, "COMPARE_S", 0)
+    monkeypatch.setattr("p2pmed.node.core.attaching.WALK_MS", 3_600_000)
+    async with seat_home(run, access, tmp_path / "file") as home:
+        store, seat = seats.store_of(home), seats.seat_of(home)
+        async with open_node(home, passphrase=PASSPHRASE) as node:
+            patient = await register(node)
+            link, _ = await attach(node, patient, tmp_path)
+            await eventually(lambda: link.file in marks_in(home)[0], "uploaded")
+            name = f"{seat}/files/{link.file.hex()}"
+            copy = raw_copy(store)[name]
+            await node.attachments.drop(link)
+            await eventually(lambda: not store.sizes(f"{seat}/files"), "deleted")
+            await eventually(lambda: not marks_in(home)[1], "no longer marked")
+            store.put(name, [copy], len(copy))
+            await eventually(lambda: not store.sizes(f"{seat}/files"), "deleted again")
+            await eventually(lambda: seats.backups_of(store, seat), "a backup")
+        (left := tmp_path / ".restoring-new").mkdir()
+        (left / "backup").write_bytes(b"half")
+        seats.restore(store, seat, tmp_path / "new")
+        assert not [*tmp_path.glob(".restoring-*")]
+
+
+async def test_credentials_that_may_not_delete_are_refused(run, seaweed, tmp_path, monkeypatch):
+    """Nothing could be erased. The refusal is staged: the test's server has one account."""
+
+    def denied(self, name):
+        raise StoreError("the store denies access")
+
+    async with seat_home(run, other_bucket(seaweed)[1], tmp_path / "file") as home:
+        monkeypatch.setattr(Store, "delete", denied)
+        refused = await run("store", "connect", "--home", home, tmp_path / "file")
+        assert "denies access" in refused["error"]
