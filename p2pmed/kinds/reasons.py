@@ -75,6 +75,10 @@ class Rejection(RefusalReason):
         "qualification_revoked",
         "The qualification was revoked, and a revocation is for good.",
     )
+    QUALIFICATION_CHANGE_KNOWN = (
+        "qualification_change_known",
+        "This ledger has that change from its author already.",
+    )
     QUALIFICATION_FULL = (
         "qualification_full",
         "This person already holds as many live qualifications as are kept.",

@@ -4,6 +4,8 @@ Rule: an act signed on a person's word (``Envelope.actor``) is checked against t
 qualifications of that person at block time, where the act is ordered; which acts ask for which
 scope is a table of ``mesh/competence.py``.
 A ledger that has never ordered a qualification has no register to ask, and refuses nobody.
+A province passes on what one county suspended or revoked. That changes the qualification wherever
+it is known, or becomes known later; the person's other qualifications stay as they are.
 A person holds at most ``HELD_MAX`` live qualifications, in one row: an act costs two reads.
 
 Scopes are codes (``dispense``, ``encounter``, ``prescribe``); ``*`` would be no code, so the
@@ -24,8 +26,10 @@ from p2pmed.kinds.registry import Act, Checked, Kind, always
 from p2pmed.kinds.roles import OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
+from p2pmed.ledger.transaction import LaneKey
+from p2pmed.mesh.county import is_ordered_here
 from p2pmed.mesh.membership import may_withdraw
-from p2pmed.wire.codec import Bytes32, Text, TimeMs, Wire
+from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 
 ANY_SCOPE: Final = "any"
 ARBITER_SCOPES: Final = ("arbitrate-claims", "arbitrate-surgery")
@@ -68,6 +72,26 @@ class QualificationRevoke(Wire):
     reason: Code
 
 
+class QualificationNotice(Wire):
+    """``qual.notice``: a province repeats a suspension or revocation that a county has applied."""
+
+    qualification: Bytes32
+    holder: OptionalId
+    """Empty if that county no longer had the issue."""
+    until: TimeMs | None
+    """Of a suspension; null: it is revoked."""
+    reason: Code
+    author: Bytes32
+    """Of the original; ``incarnation`` and ``seq`` say where it stands in that device's log."""
+    incarnation: Bytes16
+    seq: Count
+    written: TimeMs
+    place: Text
+    """That author's."""
+    supervises: bool
+    """Whether that author may withdraw what others issued in its place."""
+
+
 class Qualification(Wire):
     """One qualification as it stands."""
 
@@ -91,6 +115,12 @@ class _Holder(Wire):
     key: Bytes32
 
 
+class _Noticed(Wire):
+    notice: QualificationNotice
+    province: Text
+    """The place of the authority that repeated it."""
+
+
 class _Register(Wire):
     first: Bytes32
     """The first qualification that this ledger ordered."""
@@ -102,6 +132,8 @@ _HOLDERS: Final = Table("qualification_holder", _Holder, b"qh")
 """Key: id of the issue transaction (32)."""
 _REGISTER: Final = Table("qualification_register", _Register, b"qr")
 """Key: nothing: one row, from the first qualification on."""
+_NOTICED: Final = Table("qualification_notice", _Noticed, b"qn")
+"""Key: id of the issue transaction (32) + the original's author (32): that author's last word."""
 
 _LONG_AGO: Final = -(2**53)
 
@@ -128,6 +160,26 @@ def holders(view: Readable) -> Iterator[tuple[bytes, Qualification]]:
     for holder, row in _HELD.scan(view):
         for item in row.items:
             yield holder, item
+
+
+def withdrawn_elsewhere(view: Readable, time_ms: int) -> Iterator[QualificationNotice]:
+    """Revocations and running suspensions that were passed on, and changed nothing here."""
+    last: dict[bytes, QualificationNotice] = {}
+    for row in _in_order(view):
+        last[row.notice.qualification] = row.notice
+    for notice in last.values():
+        found = _find(view, notice.qualification)
+        if notice.until is None:
+            if found is None or not found[1].revoked:
+                yield notice
+        elif found is None and time_ms < notice.until:
+            yield notice
+
+
+def _in_order(view: Readable, *qualification: bytes) -> list[_Noticed]:
+    """As they were written, but revocations last."""
+    rows = (row for _, row in _NOTICED.scan(view, *qualification))
+    return sorted(rows, key=lambda row: (row.notice.until is None, row.notice.written))
 
 
 def qualified(
@@ -204,6 +256,8 @@ def _apply_issue(act: Act[QualificationIssue], view: View) -> None:
     _HOLDERS.put(view, _Holder(key=body.holder), act.entry.id)
     if not is_registered(view):
         _REGISTER.put(view, _Register(first=act.entry.id))
+    for row in _in_order(view, act.entry.id):  # none before edition 6
+        _heed(view, row)
 
 
 def _find(view: Readable, qualification: bytes) -> tuple[bytes, Qualification] | None:
@@ -243,6 +297,40 @@ def _apply_suspend(act: Act[QualificationSuspend], view: View) -> None:
 
 def _apply_revoke(act: Act[QualificationRevoke], view: View) -> None:
     _replace(view, act.body.qualification, revoked=True)
+
+
+def _check_notice(act: Act[QualificationNotice], view: View) -> Checked:
+    """An echo must not undo what its author has written since."""
+    body = act.body
+    if is_ordered_here(view, LaneKey(body.author, body.incarnation), body.seq):
+        return Rejection.QUALIFICATION_CHANGE_KNOWN
+    return None
+
+
+def _apply_notice(act: Act[QualificationNotice], view: View) -> None:
+    body, row = act.body, _Noticed(notice=act.body, province=act.member.place)
+    before = _NOTICED.get(view, body.qualification, body.author)
+    if before is None or (before.notice.until is not None and not _is_older(body, before.notice)):
+        _NOTICED.put(view, row, body.qualification, body.author)
+        _heed(view, row)
+
+
+def _is_older(notice: QualificationNotice, than: QualificationNotice) -> bool:
+    return notice.incarnation == than.incarnation and notice.seq < than.seq
+
+
+def _heed(view: View, row: _Noticed) -> None:
+    """Change a qualification, if both the original's author and the province could."""
+    notice, found = row.notice, _find(view, row.notice.qualification)
+    if found is None or not covers(row.province, found[1].issuer_place):
+        return
+    item = found[1]
+    is_above = notice.supervises and covers(notice.place, item.issuer_place)
+    if is_above or notice.author == item.issuer:
+        if notice.until is None:
+            _replace(view, item.id, revoked=True)
+        else:
+            _replace(view, item.id, suspended_until=notice.until)
 
 
 def _issued(body: Any, state: Readable) -> tuple[bytes, ...]:
@@ -287,5 +375,17 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         everywhere=True,
         roles=_ISSUERS,
         rules=_CHANGE_RULES + " It is for good.",
+    ),
+    Kind(
+        name="qual.notice",
+        urgent=always,
+        body=QualificationNotice,
+        check=_check_notice,
+        apply=_apply_notice,
+        everywhere=True,
+        roles=roles(Role.AUTHORITY),
+        since=6,
+        rules="Refused `qualification_change_known` where the original is ordered. It changes the "
+        "qualification, also one that comes later, if both its author and the original's may.",
     ),
 )

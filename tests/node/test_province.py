@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from p2pmed.errors import ConfigError, CredentialError
+from p2pmed.errors import ConfigError, CredentialError, Denied
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.supply.drugs.packs import Recall
@@ -21,6 +21,7 @@ from p2pmed.medical.supply.drugs.tracing import lot_standing
 from p2pmed.medical.supply.medicines.rules import MedicineRecall, is_recalled
 from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import is_revoked
+from p2pmed.mesh.qualifications import QualificationNotice
 from p2pmed.node.node import Node
 from p2pmed.node.province import at_county
 from p2pmed.node.province.at_province import ProvinceBooks
@@ -304,3 +305,85 @@ async def test_a_loose_lot_is_recalled_until_all_have_lifted_it(land: Land, monk
     await province.catch_up()
     await land.letters(west)
     assert [each.revoked for each in west.service("province").show().counties] == [True, False]
+
+
+async def test_a_withdrawn_qualification_ends_wherever_it_is_or_becomes_known(land: Land) -> None:
+    """The person's own in the other county stays, with a warning; no county ends another's."""
+    east, west, nam, doctor = land.east, land.west, land.nam, bytes([5] * 32)
+
+    async def issue(node: Node) -> bytes:
+        issued = await node.qualifications.issue(doctor, role="doctor", scopes=["prescribe"])
+        await issued.receipt.final()
+        return issued.receipt.id
+
+    async def meet(up_to: bytes) -> None:
+        end = east.find(up_to).seq + 1
+        await west.import_entries(
+            [e.raw for e in east.desk.logs.entries(east.desk.own_log, 0, end)]
+        )
+
+    async def stands(node: Node, name: bytes, how: str) -> None:
+        def all_of() -> dict[bytes, str]:
+            known = node.qualifications.overview().qualifications
+            return {each.qualification: each.standing for each in known}
+
+        await until(lambda: not node.status()["pending"] and all_of().get(name) == how, how)
+
+    early, late, own = await issue(east), await issue(east), await issue(west)
+    await meet(early)
+    await stands(nam, early, "valid")
+    await (await east.qualifications.suspend(early, until_ms=2**42, reason="inquiry")).final()
+    await (await east.qualifications.revoke(late, reason="struck-off")).final()
+    await land.letters(east, west)
+    await stands(nam, early, "suspended")
+    [told] = west.qualifications.overview(doctor).elsewhere
+    assert (told.qualification, told.place, told.reason) == (late, "shan/east", "struck-off")
+    again = await west.qualifications.issue(doctor, role="doctor", scopes=["record"])
+    assert again.elsewhere == (told,)
+
+    await (await east.qualifications.lift(early, reason="cleared")).final()
+    await land.letters(east)
+    await (await east.qualifications.suspend(early, until_ms=2**42, reason="again")).final()
+    await land.letters(west)
+    await stands(nam, early, "valid")
+    await meet(late)
+    await stands(nam, late, "revoked")
+    assert not west.qualifications.overview().elsewhere
+
+    def notice(name: bytes, until_ms: int | None, seq: int) -> QualificationNotice:
+        lane = east.desk.own_log
+        return QualificationNotice(name, doctor, until_ms, "x", *lane, seq, 0, "shan/east", True)
+
+    await land.province.submit(notice(own, None, 999))
+    await land.letters()
+    await land.province.submit(notice(early, 0, 1))  # an echo of something old
+    await land.letters()
+    await stands(west, own, "valid")
+    await stands(east, early, "suspended")
+    await stands(nam, early, "suspended")
+
+
+async def test_a_referral_across_the_border_brings_no_ledger(land: Land, tmp_path) -> None:
+    """The other county reads and answers it, and anchors nothing. The province takes no parcel."""
+    mu, west = land.mu, land.west
+    ward = await land.node("hospital", "shan/west", founds=False)
+    await land.letters()
+    for each in (ward, west):
+        await mu.import_entries([each.desk.logs.entry(each.desk.own_log, 0).raw])
+    await mu.catch_up()
+    sent = await mu.referrals.send(await patient_at(mu), "shan/west", reason="rash")
+    await anchored(sent.receipt)
+    there = Path((await mu.service("couriers").pack("shan/west", tmp_path)).file)
+    for each in (ward, west):
+        assert (await each.service("couriers").take(there)).whole
+        await each.catch_up()
+    assert not west.desk.chains.height(mu.ledger)
+    await until(lambda: not west.status()["pending"], "no anchor waits there for blocks")
+    assert (await ward.referrals.letter(sent.receipt.id)).reason == "rash"
+    await ward.referrals.accept(sent.receipt.id)
+    await ward.referrals.close(sent.receipt.id)
+    with pytest.raises(Denied, match="closed"):
+        await ward.referrals.accept(sent.receipt.id)
+    await until(lambda: mu.desk.describe(land.province.key).name, "the province is known")
+    with pytest.raises(ConfigError, match="authority's place"):
+        await mu.service("couriers").pack("shan", tmp_path)

@@ -17,6 +17,8 @@ from p2pmed.errors import ConfigError, CredentialError
 from p2pmed.functions.asked import Facility
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.registry import Member
+from p2pmed.ledger.lane import is_anchor_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.mesh.membership import MEMBERS, is_revoked, member
 from p2pmed.mesh.seats import nodes_of
@@ -65,6 +67,11 @@ def _number(name: bytes) -> str:
     return name[:3].hex()
 
 
+def takes_parcels(device: Member) -> bool:
+    """Whether parcels are sealed for a device: a province's holds none of a county's records."""
+    return not device.revoked and {*device.roles} != {"authority"}
+
+
 class Couriers:
     """``node.service("couriers")``: records go between two places with whoever travels there."""
 
@@ -92,6 +99,9 @@ class Couriers:
             await self._anchored(theirs.ledger)
         await node.desk.give_way()
         known, first_only = self._wanted(theirs)
+        if self._is_in_another_county(to):  # it would execute our blocks, and anchor them
+            known = Known(known.lanes, dict(node.inner.replica.chains.heads()), known.files)
+            first_only |= {lane for lane, _ in node.desk.logs.frontier() if is_anchor_log(lane)}
         label = self._label(to, known, first_only)
         own = tuple(each for each in label.logs if each.author == node.key)
         path = await in_thread(_new_path, file, _number(label.id))
@@ -119,11 +129,17 @@ class Couriers:
     def _readers(self, place: str) -> list[bytes]:
         """The keys of a place's devices; of many, those whose credentials last longest."""
         node = self._node
-        there = [
+        known = [
             row
             for key, row in MEMBERS.scan(node.state())
             if row.place == place and not row.revoked and key != node.key
         ]
+        there = [row for row in known if takes_parcels(row)]
+        if known and not there:
+            raise ConfigError(
+                say("{0} is an authority's place, which takes no records", place),
+                hint="name the hospital's place",
+            )
         keys = [row.box_key for row in sorted(there, key=lambda row: -row.not_after)]
         sender = route_to(node.desk.disk, place).sender
         if sender is not None and not is_revoked(node.state(), sender[0]):
@@ -134,6 +150,18 @@ class Couriers:
                 hint="its log must have been here once, by link, van or stick",
             )
         return list(dict.fromkeys(keys))[:READERS_MAX]
+
+    def _is_in_another_county(self, place: str) -> bool:
+        """Whether a county's device stands over ``place``, and no seat of our own county does."""
+        node, desk = self._node, self._node.desk
+        here = desk.describe(node.key).place
+        epochs = filter(None, map(desk.chains.epoch, desk.counties))
+        counties = [[desk.describe(seat).place for seat in nodes_of(each)] for each in epochs]
+        ours = [at for seats in counties if any(covers(e, here) for e in seats) for at in seats]
+        if not ours or any(covers(each, place) for each in ours):
+            return False
+        offices = (row.place for _, row in MEMBERS.scan(node.state()) if "county" in row.roles)
+        return any(covers(each, place) and not covers(each, here) for each in offices)
 
     async def _anchored(self, ledger: bytes) -> None:
         """At a county: give the anchor for what came a moment ago the time to be written."""

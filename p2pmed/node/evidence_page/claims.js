@@ -4,6 +4,7 @@ const BODIES = {
   "case.open": "reviewers reason surgery records counts qualifications",
   "patient.register": "catchment patientKey wraps sealed told holding",
   "qual.issue": "holder role scope facility from until",
+  "qual.notice": "qualification holder until reason author incarnation seq written place supervises",
   "qual.revoke": "qualification reason",
   "qual.suspend": "qualification until reason",
   "record.add": "sealed",

@@ -23,6 +23,7 @@ from p2pmed.mesh.discrepancies import (
     find_discrepancy,
 )
 from p2pmed.mesh.outcomes import RESUME
+from p2pmed.mesh.qualifications import QualificationRevoke, QualificationSuspend
 from p2pmed.node.couriers.labels import Reach
 from p2pmed.node.ports import Operator
 from p2pmed.node.province import spends
@@ -133,6 +134,8 @@ def _control(node: Operator, ledger: bytes, entry: Entry) -> Control | None:
         return None
     revoked = logs.of_author(body.subject) if isinstance(body, Revocation) else []
     target = logs.entry(revoked[-1].key, 0) if revoked else None
+    if isinstance(body, QualificationSuspend | QualificationRevoke):
+        target = node.find(body.qualification)
     return Control(entry.raw, opening.raw, target.raw if target else None)
 
 

@@ -8,6 +8,7 @@ that has lost its disk is told everything again.
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from itertools import islice
 from typing import Final
 
@@ -18,12 +19,18 @@ from p2pmed.errors import CredentialError, DecodeError
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.revocation import Revocation, may_revoke
 from p2pmed.kinds.registry import Member
-from p2pmed.kinds.roles import OVERSEERS
+from p2pmed.kinds.roles import OVERSEERS, SUPERVISORS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.light import LightChain
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.medicines.rules import MedicineRecall
 from p2pmed.mesh.membership import LogOpen, revocation_of, standing
+from p2pmed.mesh.qualifications import (
+    QualificationIssue,
+    QualificationNotice,
+    QualificationRevoke,
+    QualificationSuspend,
+)
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.ports import Operator
 from p2pmed.node.province.letters import (
@@ -154,6 +161,8 @@ class ProvinceBooks:
                 return
         elif node.desk.kind_of(body).roles.isdisjoint(author.roles):
             return
+        elif isinstance(body, QualificationSuspend | QualificationRevoke):
+            body = self._notice(entry, author, body, control.target)
         elif isinstance(body, MedicineRecall):
             if OVERSEERS.isdisjoint(author.roles):
                 return  # it holds at its author's place alone
@@ -162,6 +171,33 @@ class ProvinceBooks:
                 return
         draft = Draft(body=body, is_repeated=True)
         await node.submit_drafts([draft], local=lambda ids: [(passed, b""), (_AGAIN + ids[0], b"")])
+
+    def _notice(
+        self,
+        entry: Entry,
+        author: Member,
+        change: QualificationSuspend | QualificationRevoke,
+        raw: bytes | None,
+    ) -> QualificationNotice:
+        """The change itself would wait for its issue, which other counties may never get."""
+        holder = b""
+        with suppress(DecodeError):
+            issue = signed(self._node, raw or b"")
+            body = self._node.body(issue)
+            if issue.id == change.qualification and isinstance(body, QualificationIssue):
+                holder = body.holder
+        return QualificationNotice(
+            qualification=change.qualification,
+            holder=holder,
+            until=change.until if isinstance(change, QualificationSuspend) else None,
+            reason=change.reason,
+            author=entry.author,
+            incarnation=entry.lane.incarnation,
+            seq=entry.seq,
+            written=entry.envelope.wall,
+            place=author.place,
+            supervises=not SUPERVISORS.isdisjoint(author.roles),
+        )
 
     def _counts(self, body: MedicineRecall, entry: Entry, county: bytes) -> bool:
         """Note a county's word on a loose lot. It is lifted when all who recalled it have."""

@@ -23,7 +23,10 @@ from p2pmed.wire import codec, cose
 from p2pmed.wire.codec import Bytes16, Bytes32, Count, OptionalId, Text, TimeMs, Wire
 from p2pmed.world import Disk, Space, rows_under
 
-CONTROL: Final = ("drug.recall", "medicine.recall", "device.recall", "credential.revoke")
+CONTROL: Final = (
+    *("drug.recall", "medicine.recall", "device.recall"),
+    *("credential.revoke", "qual.suspend", "qual.revoke"),
+)
 FULL_BYTES: Final = 3 * 1024 * 1024
 """A letter takes no further block, or entry, from this size on."""
 LETTER_BYTES_MAX: Final = LABEL_BYTES_MAX + 1024
@@ -58,7 +61,7 @@ class Control(Wire):
     opening: RawEntry
     """The first entry of its log."""
     target: RawEntry | None
-    """The first entry of the revoked device's log, if the county has one."""
+    """The first entry of the revoked device's log, or a qualification's issue, if it is there."""
 
 
 class Report(Wire):

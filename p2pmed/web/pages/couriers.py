@@ -16,7 +16,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.couriers.answers import TakenParcels
-from p2pmed.node.couriers.service import SUFFIX, Couriers
+from p2pmed.node.couriers.service import SUFFIX, Couriers, takes_parcels
 from p2pmed.node.stick.parcel import MAGIC
 from p2pmed.web.pages.offers import OFFERED_MS, Offers, ended, square_for
 from p2pmed.web.pages.site import Site
@@ -46,7 +46,7 @@ class _Pages:
         door = self._open_door() or node.desk.entropy.token(12).hex()
         self._door = door, node.desk.clock.wall_ms()
         here = node.desk.describe(node.key).place
-        places = {row.place for _, row in MEMBERS.scan(node.state()) if not row.revoked}
+        places = {row.place for _, row in MEMBERS.scan(node.state()) if takes_parcels(row)}
         roads = self._couriers.road().places
         places |= {road.place for road in roads if road.awaits_answer}
         words: dict[str, Any] = {

@@ -72,5 +72,6 @@ def members_with(node: Node, *roles: str) -> dict[bytes, str]:
 
 def place_named(node: Node, place: str) -> str:
     """A place by the names of its devices, or as it is written."""
-    names = [row.name for _, row in MEMBERS.scan(node.state()) if row.place == place]
+    there = [row for _, row in MEMBERS.scan(node.state()) if row.place == place]
+    names = [row.name for row in there if not row.revoked] or [row.name for row in there]
     return ", ".join(sorted(names)) or place

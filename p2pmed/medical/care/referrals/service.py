@@ -455,8 +455,12 @@ class Referrals:
         """Accept a referred patient.
 
         Raises ``LocalProtocolError`` if no such referral is here, ``Denied`` on a device that does
-        not treat patients.
+        not treat patients, and for a referral that is closed.
         """
+        self._island.must_treat()
+        row = referral_row(self._node.state(), self._sent(referral)[0].envelope.subject, referral)
+        if row is not None and row.closed:
+            raise Denied("this referral is closed", hint="ask for a new one")
         return await self._about(referral, ReferralAccept(referral=referral), actor)
 
     @act(example="77c0", does="Close")

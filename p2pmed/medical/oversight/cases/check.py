@@ -62,6 +62,7 @@ QUALIFICATION_BODIES: Final = (
     qualifications.QualificationIssue,
     qualifications.QualificationSuspend,
     qualifications.QualificationRevoke,
+    qualifications.QualificationNotice,
 )
 
 

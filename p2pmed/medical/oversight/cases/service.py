@@ -45,6 +45,7 @@ from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.sealed import OpenedBody, Sealed
 from p2pmed.mesh.qualifications import (
     QualificationIssue,
+    QualificationNotice,
     QualificationRevoke,
     QualificationSuspend,
     first_issued,
@@ -57,7 +58,7 @@ from p2pmed.wire.codec import Wire
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-QUALIFYING: Final = ("qual.issue", "qual.suspend", "qual.revoke")
+QUALIFYING: Final = ("qual.issue", "qual.suspend", "qual.revoke", "qual.notice")
 ENTRIES_A_SLICE: Final = 256
 RECORDS_MAX: Final = 48
 
@@ -172,7 +173,9 @@ class Cases:
                 body = self._node.body(entry)
                 if isinstance(body, QualificationIssue) and body.holder in people:
                     issued += [entry] if entry != began else []
-                elif isinstance(body, QualificationSuspend | QualificationRevoke):
+                elif isinstance(
+                    body, QualificationSuspend | QualificationRevoke | QualificationNotice
+                ):
                     changes.append((entry, body.qualification))
         named = {entry.id for entry in issued}
         return [*issued, *(entry for entry, of in changes if of in named)]

@@ -8,7 +8,7 @@ from p2pmed.functions.answers import Written
 from p2pmed.functions.desk import Device
 from p2pmed.values import Moment, Value, field
 
-__all__ = ["AllQualifications", "Issued", "KnownQualification", "StoppedWork", "Stops"]
+__all__ = ["AllQualifications", "Issued", "KnownQualification", "StoppedWork", "Stops", "Withdrawn"]
 
 
 class StoppedWork(Value, kw_only=True):
@@ -28,12 +28,26 @@ class Stops(Value):
     stops: tuple[StoppedWork, ...]
 
 
+class Withdrawn(Value, kw_only=True):
+    """A qualification that another county revoked or suspended, and that changed nothing here."""
+
+    qualification: bytes
+    person: bytes
+    name: str | None
+    place: str
+    """Of whoever did it."""
+    reason: str
+    until_ms: Moment | None = field(name="until")
+    """Of a suspension."""
+
+
 class Issued(Written, kw_only=True):
     """A qualification that was issued, and whose work that stops."""
 
     named: ClassVar[str] = "qualification"
     person: bytes
     stops: tuple[StoppedWork, ...]
+    elsewhere: tuple[Withdrawn, ...] = ()
 
 
 class KnownQualification(Value, kw_only=True):
@@ -56,3 +70,4 @@ class AllQualifications(Value):
     """Qualifications known here."""
 
     qualifications: tuple[KnownQualification, ...]
+    elsewhere: tuple[Withdrawn, ...] = ()

@@ -25,6 +25,7 @@ from p2pmed.medical.oversight.qualifications.answers import (
     KnownQualification,
     StoppedWork,
     Stops,
+    Withdrawn,
 )
 from p2pmed.medical.oversight.qualifications.words import issued, listed, stopped
 from p2pmed.medical.record.emergency import EMERGENCY_SCOPE, EmergencyKey
@@ -41,6 +42,7 @@ from p2pmed.mesh.qualifications import (
     QualificationSuspend,
     holders,
     is_registered,
+    withdrawn_elsewhere,
 )
 from p2pmed.values import Moment, Value
 
@@ -130,7 +132,8 @@ class Qualifications:
             )
         )
         stops = self.stops(person, body.scope).stops
-        return Issued(receipt=await self._node.submit(body), person=person, stops=stops)
+        receipt, elsewhere = await self._node.submit(body), self._elsewhere(person)
+        return Issued(receipt=receipt, person=person, stops=stops, elsewhere=elsewhere)
 
     @act(example="5d1e... --scope record", words=stopped)
     def stops(self, person: Person, scopes: Scopes) -> Stops:
@@ -197,7 +200,24 @@ class Qualifications:
                 )
                 for who, item in holders(self._node.state())
                 if person in (None, who)
+            ),
+            self._elsewhere(person),
+        )
+
+    def _elsewhere(self, person: bytes | None) -> tuple[Withdrawn, ...]:
+        desk = self._node.desk
+        names = desk.staff()
+        return tuple(
+            Withdrawn(
+                qualification=each.qualification,
+                person=each.holder,
+                name=names.get(each.holder),
+                place=each.place,
+                reason=each.reason,
+                until_ms=None if each.until is None else Moment(each.until),
             )
+            for each in withdrawn_elsewhere(self._node.state(), desk.now_ms())
+            if person in (None, each.holder)
         )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from p2pmed.functions.columns import columns, verdict_lines
@@ -34,7 +34,7 @@ def stopped(answer: Mapping[str, Any]) -> list[str]:
 
 def issued(answer: Mapping[str, Any]) -> list[str]:
     """What became of it, and whose work it stops."""
-    return [*verdict_lines(answer), *stopped(answer)]
+    return [*verdict_lines(answer), *stopped(answer), *_elsewhere(answer)]
 
 
 def listed(answer: Mapping[str, Any]) -> list[str]:
@@ -51,4 +51,15 @@ def listed(answer: Mapping[str, Any]) -> list[str]:
         )
         for row in answer["qualifications"]
     ]
-    return columns(rows, empty=say("none was issued: nobody is asked for one"))
+    lines = columns(rows, empty=say("none was issued: nobody is asked for one"))
+    return [*lines, *_elsewhere(answer)]
+
+
+def _elsewhere(answer: Mapping[str, Any]) -> Iterator[str]:
+    for row in answer["elsewhere"]:
+        who, why = row["name"] or row["person"][:12] or "?", say_code(row["reason"])
+        if row["until"] is None:
+            yield say("{0}: a qualification was REVOKED in {1} ({2})", who, row["place"], why)
+        else:
+            told = who, row["place"], row["until"][:10], why
+            yield say("{0}: a qualification is SUSPENDED in {1} until {2} ({3})", *told)
