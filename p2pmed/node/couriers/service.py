@@ -154,9 +154,10 @@ class Couriers:
     def _is_in_another_county(self, place: str) -> bool:
         """Whether a county's device stands over ``place``, and no seat of our own county does."""
         node, desk = self._node, self._node.desk
-        here = desk.describe(node.key).place
+        here = desk.describe(node.key).place or ""
         epochs = filter(None, map(desk.chains.epoch, desk.counties))
-        counties = [[desk.describe(seat).place for seat in nodes_of(each)] for each in epochs]
+        seated = ([desk.describe(seat).place for seat in nodes_of(each)] for each in epochs)
+        counties = [[at for at in seats if at is not None] for seats in seated]
         ours = [at for seats in counties if any(covers(e, here) for e in seats) for at in seats]
         if not ours or any(covers(each, place) for each in ours):
             return False
