@@ -21,9 +21,7 @@ BEHIND_MAX: Final = 10_000
 """Transactions: some seconds of the busiest intake."""
 _SERVER: Final = """SELECT current_setting('fsync')::bool, pg_database_size(current_database()),
     (SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
-        AND wait_event_type = 'Lock' AND now() - query_start > '3s'),
-    (SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
-        AND wait_event = 'SyncRep' AND now() - query_start > '3s')"""
+        AND wait_event_type = 'Lock' AND now() - query_start > '3s')"""
 
 
 def check_database(patient: Patient) -> Iterator[Line]:
@@ -42,21 +40,20 @@ def check_database(patient: Patient) -> Iterator[Line]:
 
 async def _look(patient: Patient) -> list[Line]:
     from p2pmed.county import schema
-    from p2pmed.county.database import RIGHTS, Database, fetch
+    from p2pmed.county.database import RIGHTS, UNCONFIRMED, Database, fetch, waits_for_standby
     from p2pmed.county.moving import progress
 
     async with Database(patient.config.database) as database:
         began = time.monotonic()
-        [(flushes, size, locked, unconfirmed)] = await database.run(
+        [(flushes, size, locked)] = await database.run(
             lambda sql: fetch(sql, _SERVER), patience_s=PATIENCE_S
         )
         took_s = time.monotonic() - began
+        if await database.run(waits_for_standby, patience_s=PATIENCE_S):
+            return [Line("database", FAIL, *UNCONFIRMED)]  # first: such a commit keeps its locks
         if locked:
             do = "end the session that holds it: see pg_blocking_pids() in pg_stat_activity"
             return [Line("database", FAIL, "writes wait for a lock", do)]
-        if unconfirmed:
-            do = "start the standby, or change synchronous_standby_names"
-            return [Line("database", FAIL, "commits wait for a standby that does not answer", do)]
         owns = await database.run(
             lambda sql: schema.examine(sql, patient.network), patience_s=PATIENCE_S
         )

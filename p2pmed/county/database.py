@@ -53,6 +53,10 @@ RIGHTS: Final = (
     "make it the owner of the database and of all that is in the schemas p2pmed and county;"
     " restore a dump as that user",
 )
+UNCONFIRMED: Final = (
+    "commits wait for a standby that does not answer",
+    "start the standby, or change synchronous_standby_names",
+)
 _BY_CODE: Final = {
     "53100": _FULL,
     "53300": _BUSY,
@@ -202,6 +206,13 @@ async def must_take_writes(sql: Sql) -> None:
     """Raises ``DatabaseError`` if the server has become read-only since it was connected to."""
     if await fetch(sql, "SHOW transaction_read_only") == [("on",)]:
         raise DatabaseError(_STANDBY[0], hint=_STANDBY[1])
+
+
+async def waits_for_standby(sql: Sql) -> bool:
+    """Whether a commit has waited for a synchronous standby for more than three seconds."""
+    query = """SELECT FROM pg_stat_activity WHERE datname = current_database()
+        AND wait_event = 'SyncRep' AND now() - query_start > '3s' LIMIT 1"""
+    return (await sql.execute(query)).rowcount > 0
 
 
 def as_trouble(error: Exception) -> P2pmedError:

@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 from aiohttp import BodyPartReader, web
 
 from p2pmed.county import schema
-from p2pmed.county.database import Database, DatabaseError
+from p2pmed.county.database import UNCONFIRMED, Database, DatabaseError, waits_for_standby
 from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoSeat, too_large
 from p2pmed.county.queries import ROWS_MAX, VIEWS, allowed, read_view
 from p2pmed.errors import ConfigError, Denied, P2pmedError, places_of
@@ -84,6 +84,11 @@ class _Server:
             raise Denied(say("this token does not allow {0}", wanted[0]))
         return may
 
+    async def _must_commit(self) -> None:
+        """Raises ``DatabaseError`` at once where a write would hang until its time limit."""
+        if await self._database.run(waits_for_standby):
+            raise DatabaseError(UNCONFIRMED[0], hint=UNCONFIRMED[1])
+
     async def _read(self, view: str, asked: Any) -> dict[str, Any]:
         if view not in VIEWS:
             raise ConfigError("no such view", hint=say("there are: {0}", ", ".join(VIEWS)))
@@ -94,6 +99,7 @@ class _Server:
     # --- programs -----------------------------------------------------------------------------
 
     async def health(self, request: web.Request) -> web.StreamResponse:
+        await self._must_commit()
         await self._database.run(partial(schema.examine, network=self._gateway.network))
         if all((await self._gateway.reach_seats()).values()):
             raise NoSeat("no seat answers", hint="run `p2pmed doctor` here")
@@ -111,6 +117,7 @@ class _Server:
         await self._must(bearer(request), BUNDLES)
         if (request.content_length or 0) > BUNDLE_BYTES_MAX:
             raise too_large()
+        await self._must_commit()
         told = await self._gateway.take_bundle(request.content.iter_any())
         return web.json_response(told, status=200 if told["whole"] else 422)
 
@@ -141,6 +148,7 @@ class _Server:
         part = await (await request.multipart()).next() if is_form else None
         if not isinstance(part, BodyPartReader):
             raise ConfigError("no file was sent")
+        await self._must_commit()
 
         async def chunks() -> AsyncIterator[bytes]:
             while chunk := await part.read_chunk(PIECE):

@@ -130,5 +130,49 @@ async def test_doctor_fails_at_a_gateway_whenever_health_does(county, run):
     assert (status, "refuses this gateway" in told) == (503, True)
 
 
+async def test_a_synchronous_standby_that_is_gone_is_named(server, county, run):
+    """By ``doctor``, ``/health`` and the answer to a bundle, though others wait for a lock."""
+    seat = await county.seat()
+    gateway = await county.gateway(seat)
+    token = seat.tokens.create("all", may=("county.*",)).secret
+    await county.caught_up(seat)
+    await eventually(lambda: county.database.rows("TABLE p2pmed.token"), "the token")
+
+    async def asked(method: str, path: str) -> tuple[int, bool]:
+        url, headers = county.pages[gateway] + path, {"Authorization": f"Bearer {token}"}
+        async with aiohttp.request(method, url, headers=headers) as answer:
+            return answer.status, "wait for a standby" in await answer.text()
+
+    def name_standby(name: str) -> None:
+        with psycopg.connect(server.url(), autocommit=True) as sql:
+            sql.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
+            sql.execute("SELECT pg_reload_conf()")
+
+    async def write() -> None:
+        while True:
+            await county.database.rows("UPDATE p2pmed.county SET version = version RETURNING 1")
+
+    waits = """SELECT 1 FROM pg_stat_activity WHERE now() - query_start > '3s'
+        HAVING bool_or(wait_event = 'SyncRep') AND bool_or(wait_event_type = 'Lock')"""
+    name_standby("gone")
+    writers = [asyncio.ensure_future(write()) for _ in range(2)]
+    try:
+        await eventually(lambda: county.database.rows(waits), "a commit and a lock that wait")
+        told = str((await run("doctor", "--home", county.homes[seat]))["checks"])
+        assert ("wait for a standby" in told, "wait for a lock" in told) == (True, False)
+        assert await asked("GET", "/health") == await asked("POST", "/v1/bundles") == (503, True)
+        assert await asked("GET", "/v1/views/packs") == (200, False)
+    finally:
+        name_standby("")
+        for each in writers:
+            each.cancel()
+        await asyncio.gather(*writers, return_exceptions=True)
+
+    async def is_healthy() -> bool:
+        return await asked("GET", "/health") == (200, False)
+
+    await eventually(is_healthy, "health again")
+
+
 async def _is_refused(gateway) -> bool:
     return all((await gateway.reach_seats()).values())
