@@ -17,7 +17,7 @@ from string import Template
 from typing import Final
 
 from p2pmed.errors import DecodeError
-from p2pmed.node.evidence_page.shapes import shapes_in
+from p2pmed.node.evidence_page.shapes import all_shapes
 from p2pmed.storage.given import read_given
 
 SCRIPTS: Final = ("formats.js", "ledger.js", "claims.js", "show.js")
@@ -33,7 +33,7 @@ def as_named(path: Path, raw: bytes) -> bytes:
         return raw
     folder = files(__name__)
     script = "\n".join(folder.joinpath(name).read_text("utf-8") for name in SCRIPTS)
-    script += f"const SHAPES = {json.dumps(shapes_in(raw))};\n"
+    script += f"const SHAPES = {json.dumps(all_shapes())};\n"
     page = Template(folder.joinpath("page.html").read_text("utf-8")).substitute(
         script=script,
         script_hash=base64.b64encode(sha256(script.encode()).digest()).decode(),

@@ -17,13 +17,9 @@ from p2pmed.wire.codec import Wire
 _UNITS: Final = {"Day": "day", "TimeMs": "time", "Amount": "money"}
 
 
-def shapes_in(raw: bytes) -> dict[str, Any]:
-    """The shape of each transaction type that a proof or a case names, by name and version."""
-    return {
-        f"{kind.name} {kind.version}": _shape(kind.body)
-        for kind in medical_registry()
-        if kind.name.encode() in raw
-    }
+def all_shapes() -> dict[str, Any]:
+    """The shape of each transaction type, by name and version: a page checks other files too."""
+    return {f"{kind.name} {kind.version}": _shape(kind.body) for kind in medical_registry()}
 
 
 def stated_in(entry: Entry) -> list[str]:

@@ -10,9 +10,13 @@ const NO_REFUSALS = {
 const utc = (ms) =>
   ms < Date.UTC(9999) ? new Date(ms).toISOString().slice(0, 19).replace("T", " ") + " UTC" : "after the year 9998";
 
+/** Text with the characters that would reorder it spelt out, such as <U+202E>. */
+const visible = (text) =>
+  text.replace(/\p{Bidi_Control}/gu, (each) => `<U+${each.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}>`);
+
 function element(name, ...children) {
   const made = document.createElement(name);
-  made.append(...children);
+  made.append(...children.map((each) => (typeof each === "string" ? visible(each) : each)));
   return made;
 }
 

@@ -17,11 +17,11 @@ from p2pmed.errors import DecodeError
 from p2pmed.identity.authority import Issuer
 from p2pmed.identity.retired import wrap
 from p2pmed.identity.roots import Retirement, RetirementSigned, with_word
-from p2pmed.medical import Recall, medical_registry
+from p2pmed.medical import Recall
 from p2pmed.medical.oversight.cases.file import decode_case, open_sealed_case
 from p2pmed.node import case_file, proofs
-from p2pmed.node.evidence_page import as_named
-from p2pmed.node.evidence_page.shapes import shapes_in
+from p2pmed.node.evidence_page import PAGE_BYTES, as_named
+from p2pmed.node.evidence_page.shapes import all_shapes
 from p2pmed.node.proving import prove
 from p2pmed.testing import local_network
 from p2pmed.values import replace
@@ -141,7 +141,7 @@ async def test_a_page_says_what_an_entry_states_in_clear(browser, tmp_path):
     assert "all signatures hold" in await heading(browser, path, as_named(path, raw))
     assert "gtin: 09506000134352\nlot: L7\nreason: mould" in await browser.text()
     assert proofs.check_file(path)["states"] == ["gtin: 09506000134352", "lot: L7", "reason: mould"]
-    shapes = json.dumps(shapes_in(" ".join(kind.name for kind in medical_registry()).encode()))
+    shapes = json.dumps(all_shapes())
     assert '["expiry", "day"]' in shapes
     assert '["minutes", "day"]' not in shapes
     shown = "return check(unspelt(document.getElementById('evidence').textContent)).then((found) =>"
@@ -149,6 +149,23 @@ async def test_a_page_says_what_an_entry_states_in_clear(browser, tmp_path):
     assert "REFUSED" not in await browser.run(carried)
     assert "REFUSED" in await browser.run(carried.replace("carried", "unit_exists"))
     assert await browser.run("return named(20818, 'day')") == "2026-12-31"
+
+
+async def test_a_page_names_fields_of_other_files_and_obeys_no_direction(browser, tmp_path):
+    """A pack's proof may be chosen at its foot; U+202E in a record would turn "abc" into "cba"."""
+    path = tmp_path / "evidence.html"
+    await heading(browser, path, as_named(path, RAW["proof"]))
+    assert len(as_named(path, b"")) < PAGE_BYTES
+    pack = "{kind: 'drug.commission', kindVersion: 1, body: ['0950', 'D1', 21915]}"
+    assert await browser.run(f"return clearIn({pack})") == "gtin: 0950\nlot: D1\nexpiry: 2030-01-01"
+    content = json.dumps(json.dumps({"text": "\u202eabc \u2067\u061c دواء"}) + "\u200f")
+    shown = await browser.run(
+        "return check(unspelt(document.getElementById('evidence').textContent)).then((found) =>"
+        f"[{content}, {content}.slice(0, -1)].map((content) =>"
+        "described({...found.entries[0], content}).textContent))"
+    )
+    assert shown[0].endswith("<U+200F>")
+    assert "<U+202E>abc <U+2067><U+061C> دواء" in shown[1]
 
 
 def test_a_page_with_two_pieces_of_evidence_is_refused(tmp_path):
