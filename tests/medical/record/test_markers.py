@@ -81,9 +81,10 @@ PARTIES = {
     "insurer": ("cashier.pay", "payments."),
     "pharmacy": ("rebates.",),
     "county": ("payments.", "rebates."),
-    "erased at county": ("payments.", "rebates."),
+    "erased at county": ("payments.", "rebates.", "feedback.answer"),
 }
-"""What is written for them: they are the insurer, its auditor, and the parties of a rebate."""
+"""What is written for them: the insurer, its auditor, the parties of a rebate, and the council,
+whose slips name no patient and so outlast an erasure."""
 CHEAP = {"opslimit": keystore.FAST_OPSLIMIT, "memlimit_bytes": keystore.FAST_MEMLIMIT_BYTES}
 WHO = ("patient.register", "patient.correct", "card.enrol", "roster.add")
 """Their files hold names, which are never closed."""
