@@ -496,5 +496,5 @@ async def test_the_paper_of_a_visit_before_the_withdrawal_is_still_taken(net, la
         with pytest.raises(ConfigError, match="withdrawn"):
             await site.fill(patient, trial, visit, {"healed": "no"}, reason=reason)
     await site.fill(patient, trial, 2, {"healed": "no"}, reason="before she withdrew")
-    counts = site.show(trial).counts
+    counts = (await site.show(trial)).counts
     assert (counts.committed, counts.unconsented, counts.late) == (1, 0, 0)
