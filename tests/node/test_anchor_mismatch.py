@@ -27,7 +27,7 @@ class Overtaken:
         self.county = self.simulation.add_node("county", roles=("county",), policy=ALONE)
         self.simulation.run_for(3 * SECOND_MS)
         for node in (self.village, self.county):
-            self.simulation.found(node, [], engine="raft", name=node.name)
+            self.simulation.found(node, [], engine="bft", name=node.name)
         self.simulation.run_for(6 * SECOND_MS)
         self._commission("L", ("A", "B"))
         self.simulation.run_for(5 * SECOND_MS)

@@ -166,9 +166,8 @@ class Scripted:
         return {}
 
 
-def test_rows_are_staged_in_the_order_in_which_they_were_made() -> None:
-    """A decided block moves the engine on; what it then stores must not be overwritten by
-    what it stored before."""
+def test_an_engine_is_not_told_of_its_own_decision() -> None:
+    """So no second step of it comes between a decision and the rows that it stores with it."""
     simulation, one, _ = two()
     simulation.found(one, [])
     simulation.submit(one, Draft(body=BODY))
@@ -202,8 +201,8 @@ def test_rows_are_staged_in_the_order_in_which_they_were_made() -> None:
     ]
     made.seen.clear()
     home.run(Turn(simulation.agenda.now), Work())
-    assert made.seen == ["Work", "Certified"]
-    assert one.disk.get(Space.CONSENSUS, row_key(home.epoch, b"row")) == b"newer"
+    assert made.seen == ["Work"]
+    assert one.disk.get(Space.CONSENSUS, row_key(home.epoch, b"row")) == b"older"
     assert home.chain.height == height + 1
 
 

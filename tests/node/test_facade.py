@@ -206,7 +206,7 @@ async def test_an_answer_that_cannot_come_is_told() -> None:
     verifier = Verifier(failed.append)
     try:
         wrong: Any = (None, None, None)
-        verifier.check([wrong] * 9, lambda good: None)
+        verifier.check([wrong] * (IN_PLACE_MAX + 1), lambda good: None)
         await until(lambda: bool(failed), "the failure")
         assert isinstance(failed[0], TypeError)
     finally:

@@ -42,7 +42,7 @@ def upkeep_of(node: Told) -> Upkeep:
 
 
 def entries(*kinds: str) -> Any:
-    return [SimpleNamespace(kind=kind) for kind in kinds]
+    return [SimpleNamespace(envelope=SimpleNamespace(kind=kind)) for kind in kinds]
 
 
 async def test_upkeep_waits_for_a_pause_in_the_news() -> None:

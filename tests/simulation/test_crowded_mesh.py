@@ -104,8 +104,10 @@ def test_a_mesh_elects_others_in_the_place_of_who_is_gone_for_good(
     crowd.live_on(present)
     crowd.until(lambda: crowd.seats(first) == {node.key for node in present})
     crowd.simulation.run_for(5_000)
-    said = {("mesh.ballot", "applied"): 3 * SEATS + 2, ("mesh.elect", "applied"): counts}
-    assert crowd.said(first) == said, (
-        "a ballot each a month, by hand or not; Raft moves one seat at a time"
+    said = crowd.said(first)
+    elections = said.pop(("mesh.elect", "applied"))
+    assert counts <= elections <= counts + 1, "Raft moves one seat at a time; a ballot may be late"
+    assert said == {("mesh.ballot", "applied"): 3 * SEATS + 2}, (
+        "a ballot each a month, by hand or not"
     )
     assert not crowd.simulation.oracle.violations

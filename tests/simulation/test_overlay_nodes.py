@@ -61,8 +61,8 @@ def test_a_village_with_a_ledger_needs_no_more_ways_out() -> None:
     outside = []
     for _ in range(30):
         simulation.run_for(1_000)
-        outside.append(sum(bool(linked(node) - near) for node in cell))
-    assert 1 <= min(outside) <= sorted(outside)[len(outside) // 2] <= UPLINKS + 1
+        outside.append({node.key for node in cell if linked(node) - near})
+    assert 1 <= len(set.intersection(*outside)) <= UPLINKS  # the others look out for a moment
     assert not simulation.oracle.violations
 
 

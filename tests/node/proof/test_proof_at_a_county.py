@@ -34,7 +34,7 @@ async def test_a_proof_hides_no_refusal_and_invents_none(tmp_path, monkeypatch) 
         await county.found_mesh(name="Shan")
         mu = await network.open(network.home("pharmacy", place="shan/mu"))
         await mu.found_mesh(name="Mu")
-        await (await mu.drugs.commission(GTIN, "L1", "2040-03-31", ["A1"])).receipt.anchored()
+        await (await mu.drugs.commission(GTIN, "L1", "2040-03-31", ["A1", "A2"])).receipt.anchored()
         patient = bytes.fromhex((await ask(mu, "patient.register", family="Aung"))["patient"])
         given = (await mu.drugs.dispense(GTIN, "A1", patient, because="known")).receipt
         await given.anchored(timeout=60)
@@ -61,7 +61,11 @@ async def test_a_proof_hides_no_refusal_and_invents_none(tmp_path, monkeypatch) 
         assert ("refused" in told, file["record"]["verdict"]) == (True, "unit_exists")
 
         # Li orders Mu's dispensing too, and only carries it: that spoils no proof of its block.
-        entry, ledger = county.find(given.id), li.inner.replica.home.ledger
+        # A later one, since the first may share its block with a refusal that only Li knows.
+        await until(lambda: (first := li.find(given.id)) and li.final_place(first), "Mu's log")
+        later = (await mu.drugs.dispense(GTIN, "A2", patient, because="known")).receipt
+        await later.anchored(timeout=60)
+        entry, ledger = county.find(later.id), li.inner.replica.home.ledger
         await until(lambda: county.desk.villages.height_of(ledger, entry), "Li's block")
         height = county.desk.villages.height_of(ledger, entry)
         await until(lambda: not county.desk.villages.lacking(ledger, height), "its entries")
