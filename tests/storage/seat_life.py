@@ -165,7 +165,7 @@ def live(engine: Engine) -> Life:
     _write(village, 15)
     life.parts["work"] = len(life.commits)
     simulation.crash(seat)
-    _write(village, 80)
+    _write(village, 160 if engine == "raft" else 80)  # or its log overtakes the snapshot
     simulation.start(seat)
     assert simulation.run_until(lambda: _has(seat.notices, events.SnapshotPlaced), 30_000)
     life.parts["snapshot"] = len(life.commits)
