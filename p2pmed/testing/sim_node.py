@@ -51,13 +51,13 @@ class SimNode(Mutable, eq=False):
     """Until then the device stands still (``Simulation.pause``)."""
     held: list[NodeEvent] = field(default_factory=list)
     """Its inbox: what happened to it meanwhile, or in the same millisecond."""
-    stepping: bool = False
     flushes_lie: bool = False
     """Whether the disk says *durable* before it is."""
     registry: Registry | None = None
     """The kinds of its own program, from its next start on; else those of the simulation."""
     notices: list[events.Notice] = field(default_factory=list)
     """All that the node told the application, in order, over all its lives."""
+    stepping: bool = False
 
     @property
     def key(self) -> bytes:
