@@ -96,8 +96,8 @@ DATA = Path(
 async def at_home(planter: Planter, clinic: Any) -> None:
     """An alarm, a telephone, a modem, a reminder and a message from an unknown number."""
     patient, drive = bytes.fromhex(planter.known["patient"]), planter.drive
-    for act in ("close", "correct"):
-        [alarm, *_] = (await clinic.monitoring.record(patient, oxygen="85")).alarms
+    for act, low in (("close", "85"), ("correct", "84")):  # the same within a second counts once
+        [alarm, *_] = (await clinic.monitoring.record(patient, oxygen=low)).alarms
         await drive(clinic, f"monitoring.{act}", reading=alarm.reading.record.hex(), value="95")
     await drive(clinic, "monitoring.upload", table="date,pulse\n2026-03-31,72\n")
     await clinic.patients.correct(patient, Correction(phone="0005550119"), reason="new-phone")
