@@ -38,7 +38,7 @@ async def check_in_order(verifier: Verifier) -> None:
     await asyncio.wrap_future(verifier._beside.thread.submit(bool))
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="sockets as standard input: not installed")
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no socket as standard input")
 async def test_a_long_run_goes_to_a_process_that_may_die(
     verifier: Verifier, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -54,7 +54,7 @@ async def test_a_long_run_goes_to_a_process_that_may_die(
     assert not verifier._beside.is_ready
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="sockets as standard input: not installed")
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no socket as standard input")
 @pytest.mark.parametrize("end", ["pause", "close"])
 async def test_the_process_ends(verifier: Verifier, end: str) -> None:
     """With the node, and when nothing was checked for a while."""

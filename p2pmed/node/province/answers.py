@@ -82,7 +82,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         for e in answer["spent_twice"]
     ]
     devices = [
-        say("REVOKED: {0} reports no more; another of its devices must join", each["name"])
+        say("REVOKED: {0} no longer reports; another of its devices must join", each["name"])
         if each["revoked"]
         else say("{0} reports by the device {1}", each["name"], each["device"])
         for each in answer["counties"]
