@@ -78,7 +78,7 @@ async def _paired(parsed: argparse.Namespace, passphrase: str) -> Credential:
             except (CredentialError, ConfigError) as error:
                 if pairing.is_over:
                     raise
-                print(error.with_hint, file=sys.stderr)
+                print(harmless(error.with_hint), file=sys.stderr)
 
 
 async def _line() -> str:

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from p2pmed.medical.patient.audit.service import Audit
     from p2pmed.medical.patient.cards.service import Cards
     from p2pmed.medical.patient.chart.service import Charts
+    from p2pmed.medical.patient.closing.service import Closing
     from p2pmed.medical.patient.consent.service import Consent
     from p2pmed.medical.patient.disputes.service import Disputes
     from p2pmed.medical.patient.emergencies.service import Emergencies
@@ -91,6 +92,7 @@ class Records(Writing, Protocol):
         cashier: Cashier
         certificates: Certificates
         charts: Charts
+        closing: Closing
         codes: Terminology
         consultations: Consultations
         disputes: Disputes

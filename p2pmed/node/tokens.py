@@ -224,6 +224,11 @@ class Tokens:
         self._keep(rest)
         return self.list()
 
+    @property
+    def asking(self) -> str:
+        """The ``id`` of the token for which this task works; empty if there is none."""
+        return token.id if (token := _asking.get()) else ""
+
     def of(self, secret: str) -> Token | None:
         """The token with this secret, if it is valid now."""
         return self._holding(_digest(secret))

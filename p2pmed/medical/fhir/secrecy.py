@@ -89,6 +89,17 @@ def choosing(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> It
         _CHOICES.reset(token)
 
 
+@contextmanager
+def also_closing(texts: Iterable[str]) -> Iterator[None]:
+    """As ``choosing(close=texts)``, beside the writer's own choices, which come first."""
+    outer = _CHOICES.get() or _Choices()
+    with choosing(close=[each for each in texts if not _is_opened(each)]):
+        if choices := _CHOICES.get():
+            choices.closed += outer.closed
+            choices.opened += outer.opened
+        yield
+
+
 def choose(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> None:
     """Add to the choices of the ``choosing`` block that is running, if one is."""
     if choices := _CHOICES.get():

@@ -340,6 +340,11 @@ def value_member(value: Quantity | Coding | str) -> dict[str, Any]:
     return {"valueString": value}
 
 
+def record_named(record: bytes) -> dict[str, Any]:
+    """A FHIR reference to another entry of the record, by its transaction's id."""
+    return {"identifier": {"system": "urn:p2pmed:record", "value": record.hex()}}
+
+
 def reference(patient: bytes) -> dict[str, str]:
     """A FHIR Reference to a pseudonym."""
     return {"reference": f"Patient/{patient.hex()}"}

@@ -27,6 +27,7 @@ from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.access.closed_places import is_at, is_taken_over
 from p2pmed.medical.record.access.people import Life
 from p2pmed.medical.record.access.pieces import is_erased
+from p2pmed.medical.record.access.refiled import written_ms
 from p2pmed.medical.record.keyring import Category, KeyRing
 from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.person import put_together
@@ -306,7 +307,8 @@ class Batch:
             raw=raw,
             category=plan.categories.get(entry.id, Category.GENERAL).value,
             author=entry.author,
-            written_ms=entry.envelope.hlc >> 16,
+            written_ms=(is_amendment and written_ms(self._node, entry.id))
+            or entry.envelope.hlc >> 16,
             ours=is_ours(self._node, entry),
             taken_over=is_at(self._node.state(), entry.author, plan.left_by),
             corrected_ms=max((each.envelope.hlc >> 16 for _, each in life), default=0),

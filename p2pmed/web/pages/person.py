@@ -6,6 +6,7 @@ Rule: a page opens a record once, and everything on it is read from there.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import nullcontext
 from typing import Any, Final
 
 from p2pmed.medical.clinic_time import today
@@ -19,8 +20,10 @@ from p2pmed.medical.patient.chart import ALLERGY, GONE, Chart, spoken_age
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.cards import CardKind, fallback_number
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.node.node import Node
+from p2pmed.node.staff_roles import COUNTER, has_role
 from p2pmed.values import Discreet, replace
 from p2pmed.web.pages.allergies import Allergies, allergies
 
@@ -88,11 +91,7 @@ async def person_of(
     For a page that shows the ``strip`` alone, only what it says is put into words.
     ``known_ms``: the entries as this device had them then, under the name that is known now.
     """
-    day = today(node).isoformat()
-    items = await node.timelines.of(patient, known_ms=known_ms, person=True, bundles=True)
-    if strip:
-        items = [item for item in items if not item.kind or item.kind == ALLERGY]
-    opened = await node.charts.open(patient, items)
+    day, opened = today(node).isoformat(), await _opened(node, patient, strip, known_ms)
     known = opened.registration
     who, demographics = describe_person(known, day), parse(known, "Patient")
     holding = [
@@ -122,6 +121,21 @@ async def person_of(
         chart=node.charts.of(opened),
     )
     return replace(person, allergies=allergies(each for _, each in person.standing()))
+
+
+async def _opened(node: Node, patient: bytes, strip: bool, known_ms: int | None) -> Opened:
+    """The audit names all of the record only for a page, and a role, that shows it."""
+    is_whole = not strip and (node.reads.is_by_patient() or has_role(node.sessions, COUNTER))
+    with nullcontext() if is_whole else node.reads.unseen():
+        items = await node.timelines.of(patient, known_ms=known_ms, person=True, bundles=True)
+    if strip:
+        items = [item for item in items if not item.kind or item.kind == ALLERGY]
+    if not is_whole:
+        shown = [node.find(item.id) for item in items if item.kind in (ALLERGY, "Patient")]
+        shown += [entry for _, entry in node.people.versions(patient)]
+        async with node.reads.announced({each.id: each for each in shown if each}.values()):
+            await node.reads.listed([] if strip else [(patient, Category.GENERAL)])
+    return await node.charts.open(patient, items)
 
 
 def telephones(patient: Mapping[str, Any]) -> Iterator[str]:

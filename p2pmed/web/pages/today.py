@@ -25,6 +25,7 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.lists import ANSWER
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.patient.chart import spoken_age
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import CARE, has_role, require
@@ -34,6 +35,8 @@ from p2pmed.web.pages.rights import is_of_here, may_write, oversees
 from p2pmed.web.pages.site import Site
 
 ChoiceT = TypeVar("ChoiceT", bound=Enum)
+ALARMS_SHOWN: Final = 10
+"""As ``home-parts.html`` has it."""
 COUNTED: Final = 1_000
 """Entries looked at, the newest."""
 BY_ITSELF: Final = (
@@ -102,7 +105,8 @@ def add_today(site: Site, saved: Saved) -> None:
         site.node.views.begin()  # so that the first search does not wait for it
         from_home = await _from_home(site)  # first: a message may be a question
         day = await visits.today(limit=SHOWN_MAX if "all" in request.query else SHOWN)
-        news, unfinished = saved.news(), visits.unfinished.all()
+        news = saved.news() if site.node.desk.reads_records() else b""
+        unfinished = visits.unfinished.all()
         withheld = dict.fromkeys(each.patient for each in visits.withheld().entries)
         people = await visits.people([*unfinished, *withheld, *filter(None, [news])])
         begun = [
@@ -293,9 +297,17 @@ async def _from_home(site: Site) -> dict[str, Any]:
     node, offered = site.node, {each.name for each in site.node.offered()}
     if "messages" in offered:
         await node.messages.receive()
+    with node.reads.unseen():
+        watched = await node.monitoring.alarms() if "monitoring" in offered else None
+    shown = watched.alarms[:ALARMS_SHOWN] if watched else ()
+    await node.visits.people(each.patient for each in shown)
+    if node.desk.reads_records():
+        await node.visits.announce(each.reading.record for each in shown)
+    else:
+        await node.reads.listed((each.patient, Category.GENERAL) for each in shown)
     return {
         "modem": node.messages.status() if "messages" in offered else None,
-        "watched": await node.monitoring.alarms() if "monitoring" in offered else None,
+        "watched": watched,
     }
 
 
@@ -312,9 +324,12 @@ async def _wrong_answers(site: Site) -> list[tuple[str, str]]:
 async def _unreported(site: Site) -> object:
     """Participants of trials whose safety report is owed, for those who treat."""
     is_offered = any(each.name == "trials" for each in site.node.offered())
-    return (
-        await site.node.trials.owed() if is_offered and has_role(site.node.sessions, CARE) else ()
-    )
+    if not (is_offered and has_role(site.node.sessions, CARE)):
+        return ()
+    with site.node.reads.unseen():
+        owed = await site.node.trials.owed()
+    await site.node.visits.people(each.patient for each in owed if each.patient)
+    return owed
 
 
 async def _signals(site: Site) -> object:

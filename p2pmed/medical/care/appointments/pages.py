@@ -28,7 +28,7 @@ def add_appointments(site: Site) -> None:
     """The lists, and the form for one patient."""
 
     async def listed(request: web.Request) -> web.StreamResponse:
-        return _lists(site, request)
+        return await _lists(site, request)
 
     async def decided(request: web.Request) -> web.StreamResponse:
         form: Mapping[str, str] = {}
@@ -37,8 +37,8 @@ def add_appointments(site: Site) -> None:
             came = await _decide(site, form)
         except P2pmedError as error:
             which = form.get("which", "") if form.get("typed") else ""
-            return _lists(site, request, fault=error, which=which)
-        return _lists(site, request, came=came)
+            return await _lists(site, request, fault=error, which=which)
+        return await _lists(site, request, came=came)
 
     async def offered(request: web.Request) -> web.StreamResponse:
         return await _free(site, request)
@@ -54,7 +54,7 @@ def add_appointments(site: Site) -> None:
     site.add("/p/{handle}/book", offered, changes=booked, of="appointment")
 
 
-def _lists(
+async def _lists(
     site: Site,
     request: web.Request,
     *,
@@ -72,9 +72,9 @@ def _lists(
         request,
         "appointments.html",
         400 if fault else 200,
-        here=appointments.day(day).visits,
+        here=(await appointments.show_day(day)).visits,
         day=request.query.get("day", "") if day is not None else "",
-        sent=appointments.booked().visits,
+        sent=(await appointments.show_booked()).visits,
         counts=appointments.count().counts,
         free=len(appointments.free().times),
         came=came,

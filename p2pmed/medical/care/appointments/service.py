@@ -31,6 +31,7 @@ from p2pmed.medical.care.appointments.answers import (
     OnPaper,
     Received,
     Times,
+    Visit,
     Visits,
 )
 from p2pmed.medical.care.appointments.contents import (
@@ -63,14 +64,16 @@ from p2pmed.medical.care.appointments.rules import SLOTS_MAX, SlotBook, SlotNote
 from p2pmed.medical.care.appointments.slip import PREFIX, Slip, print_slip
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.closed_places import must_not_be_revoked
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
+from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.sealed import Place
 from p2pmed.sentences import say
-from p2pmed.values import Moment
+from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -175,12 +178,16 @@ class Appointments:
         """Withdraw a slot; its patient keeps a place in line, and the village is notified."""
         return await self._note(slot, Note.WITHDRAWN, reason=reason)
 
-    @act(words=words.visits)
-    def day(self, day: Day | None = None) -> Visits:
+    @act(name="day", words=words.visits)
+    async def show_day(self, day: Day | None = None) -> Visits:
         """Who comes to this place on a day; else today.
 
         It includes patients who came on this day although booked for another.
         """
+        return await self._audited(self.day(day))
+
+    def day(self, day: int | None = None) -> Visits:
+        """As ``show_day``, without an audit entry."""
         here, days = own_place(self._desk), self._desk.days
         wanted = days.this_day() if day is None else day
         first, end = days.begins_ms(wanted), days.begins_ms(wanted + 1)
@@ -294,15 +301,34 @@ class Appointments:
         )
 
     @act(name="list", words=words.visits)
-    def booked(self) -> Visits:
+    async def show_booked(self) -> Visits:
         """List appointments that this facility booked, and patients who must be notified."""
+        return await self._audited(self.booked())
+
+    async def _audited(self, found: Visits) -> Visits:
+        told = (Category.DEMOGRAPHICS, Category.GENERAL)
+        patients = (each.patient for each in found.visits if each.patient)
+        await self._node.reads.listed((who, each) for who in patients for each in told)
+        return found
+
+    def booked(self) -> Visits:
+        """As ``show_booked``, without an audit entry."""
         now, here = self._desk.now_ms(), own_place(self._desk)
         slots = [
             slot
             for slot in slots_near(self._desk)
             if slot.row and slot.row.start > now and self._is_ours(slot, here)
         ]
-        return self._visits(slots)
+        return Visits(tuple(map(self._unless_revoked, self._visits(slots).visits)))
+
+    def _unless_revoked(self, visit: Visit) -> Visit:
+        """Without who comes, if the patient has ended this device's access."""
+        node, patient = self._node, visit.patient
+        given = grants(node.state(), patient) if patient else ()
+        ended = {each.row.grantee for each in given if each.row.revoked}
+        if ended.isdisjoint(self._desk.secrets()) or node.opener.grants(patient):
+            return visit
+        return replace(visit, patient=b"", name="", birth_date="", phone="", why="")
 
     def _is_ours(self, slot: Slot, here: str) -> bool:
         assert slot.row is not None
@@ -373,7 +399,8 @@ class Appointments:
         visitor = visitor_of(self._desk, name)
         if visitor is None:
             raise Denied("whose appointment it is is closed to this device")
-        booked = await self._book(visitor.patient, slot, visitor.why)
+        is_closed = self._node.closing.is_closed(name, visitor.patient)
+        booked = await self._book(visitor.patient, slot, visitor.why, is_closed=is_closed)
         await self._note(before.id, Note.CANCELLED, name, reason="moved")
         return booked
 
@@ -405,7 +432,9 @@ class Appointments:
     def _clinic(self) -> str:
         return self._desk.describe(self._desk.key).name or ""
 
-    async def _book(self, patient: bytes, slot: bytes, why: str) -> Booked:
+    async def _book(
+        self, patient: bytes, slot: bytes, why: str, *, is_closed: bool = False
+    ) -> Booked:
         self._refuse(slot)
         found = find_slot(self._desk.state(), slot)
         assert found.row is not None  # ``_refuse`` has seen it
@@ -418,7 +447,7 @@ class Appointments:
             raise Denied("the patient's record is closed to this device", hint="scan the card")
         name = free_name(self._node, key, patient, names_of)
         check = self._look_at(patient, found, visitor)
-        secret = hints_at(why) or hints_at(found.row.service)
+        secret = hints_at(why) or hints_at(found.row.service) or (NARROWEST if is_closed else None)
         closing = sealing_key(self._node, patient, secret, needed=hints_at(why) is not None)
         if secret and closing is None:
             check += (words.SENTENCES["open"],)

@@ -7,6 +7,7 @@ with the random number as the reason: so the number reaches every member, and th
 from __future__ import annotations
 
 from base64 import b64encode
+from collections.abc import Sequence
 from datetime import date
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -40,9 +41,10 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
-from p2pmed.medical.record.typed_fields import fhir_json, reference
+from p2pmed.medical.record.typed_fields import fhir_json, record_named, reference
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Moment
@@ -105,7 +107,7 @@ class Certificates:
         day = (date.fromisoformat(text) - EPOCH).days if len(text) == 10 else 0
         series = plain(next(iter(objects(members.get("protocolApplied"))), {}).get("series"))
         number = await self._node.vaccines.number_of(patient, record, series) if series else None
-        return await self.issue(patient, day, vaccination(members, day, number))
+        return await self.issue(patient, day, vaccination(members, day, number), of=[record])
 
     @act(example="3f2a 2027-03-04 --sex female --place 'Mu clinic'", words=words.issued)
     async def born(
@@ -171,8 +173,13 @@ class Certificates:
             raise Denied("who this patient is is closed to this device")
         return person
 
-    async def issue(self, patient: bytes, seen: int, told: dict[str, Any]) -> Issued:
-        """Sign a certificate with the fields in ``told``, and add it to the patient's record."""
+    async def issue(
+        self, patient: bytes, seen: int, told: dict[str, Any], *, of: Sequence[bytes] = ()
+    ) -> Issued:
+        """Sign a certificate with the fields in ``told``, and add it to the patient's record.
+
+        That entry is as closed as the records ``of`` which it tells.
+        """
         node, person = self._node, await self._person(patient)
         node.desk.days.must_be_sure()
         staff = node.sessions.status()["staff"]
@@ -197,8 +204,11 @@ class Certificates:
             subject=reference(patient),
             description=". ".join(lines[1:]),
             content=[{"attachment": paper}],
+            context={"related": [*map(record_named, of)]} if of else None,
         )
-        receipt = await node.patients.add(record, patient=patient)
+        kept = (node.patients.category_of(node.find(each)) for each in of)
+        secret = next((each for each in kept if each in SENSITIVE), None)
+        receipt = await node.patients.add(record, patient=patient, category=secret)
         return Issued(receipt=receipt, number=number, code=code, title=title, lines=lines)
 
     @act(example="'P2PC1:...'", words=words.read)

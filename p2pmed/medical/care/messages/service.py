@@ -40,6 +40,7 @@ from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
 from p2pmed.values import Moment
@@ -62,6 +63,11 @@ SHOWN_MS: Final = 3 * DAY_MS
 KEPT_MS: Final = 400 * DAY_MS
 PATIENCE_S: Final = 2.0
 MUST_SPEAK: Final = (Occasion.RECALL, Occasion.LOT)
+TELLS: Final = {
+    Occasion.VACCINE: Category.IMMUNIZATION,
+    **dict.fromkeys(MUST_SPEAK, Category.MEDICATION),
+}
+"""The category that a reminder tells of, where it is not the general one."""
 
 Hour: TypeAlias = Annotated[int, Says(help="by the clinic's clock", limit=24)]
 MessageId: TypeAlias = Annotated[str, Says(help="first digits: `messages unsorted`", limit=20)]
@@ -298,7 +304,8 @@ class Messages:
         """Reminders of which the patient has not been told, and the fates of all."""
         node = self._node
         await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
-        every = await self._occasions.all()
+        with node.reads.unseen():
+            every = await self._occasions.all()
         known = {key: fate for _, key, fate, _ in fates(node.desk.disk)}
         told = "SELECT 1 FROM text_told WHERE name = ?"
         for each in every:  # after a restore the records know more than this device's rows
@@ -325,7 +332,8 @@ class Messages:
         unread = await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
         unread = max(unread, await node.visits.agenda.refresh())
         pending, known = await self._pending(stays=MUST_SPEAK)
-        people = await node.visits.people(each.patient for each in pending)
+        with node.reads.unseen():
+            people = await node.visits.people(each.patient for each in pending)
         found = [
             Reminder(
                 patient=each.patient,
@@ -340,6 +348,8 @@ class Messages:
             if each.occasion is not Occasion.WELCOME
             if (person := people.get(each.patient)) and not person.died
         ]
+        await node.visits.people(each.patient for each in found)
+        await node.reads.listed((e.patient, TELLS.get(e.occasion, Category.GENERAL)) for e in found)
         return Reminders(people=tuple(found), unread=unread)
 
     def _why(self, due: Due, fate: Fate | None) -> WhyCall:
@@ -417,7 +427,8 @@ class Messages:
     @act(example="3f2a", words=words.consent, reads=True)
     async def show(self, patient: Patient) -> MessageConsent:
         """Show whether a patient gets text messages, and in which language."""
-        await self.numbers(patient)  # audits the reading
+        await self.numbers(patient)  # audits the name
+        await self._node.reads.listed([(patient, Category.GENERAL)])
         await self._node.views.refresh(TEXTED, patients=self._occasions.names(patient))
         await self._node.visits.agenda.of(patient)
         agreed, holds = self._occasions.agreed(patient), self._occasions.allowed(patient)

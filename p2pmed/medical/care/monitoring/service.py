@@ -45,6 +45,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.sentences import say
@@ -290,7 +291,8 @@ class Monitoring:
         unread = await node.views.refresh(HOME, patience_s=PATIENCE_S)
         await node.visits.agenda.refresh()
         listed = node.views.query(HOME, _LISTED, [node.desk.days.this_day()])
-        people = await node.visits.people(patient for (patient,) in listed)
+        with node.reads.unseen():
+            people = await node.visits.people(patient for (patient,) in listed)
         alarms, late = list[HomeAlarm](), list[DueReading]()
         for number, person in enumerate(people.values(), 1):
             history = self._viewed(person.patient)
@@ -299,7 +301,9 @@ class Monitoring:
                 late += (each for each in self._plans(person, history) if each.late)
             if number % AT_ONCE == 0:
                 await asyncio.sleep(0)
+        await node.visits.people([each.patient for each in alarms] + [e.patient for e in late])
         await node.visits.announce(each.reading.record for each in alarms)
+        await node.reads.listed((each.patient, Category.GENERAL) for each in late)
         alarms.sort(key=lambda each: (rank(each.urgency), each.reading.day))
         late.sort(key=lambda each: -each.late)
         return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)

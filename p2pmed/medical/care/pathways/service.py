@@ -6,7 +6,7 @@ Procedure that says so. Both are FHIR, and read by everybody who may read the re
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, timedelta
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
@@ -17,6 +17,7 @@ from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Rows
 from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.pathways import words
 from p2pmed.medical.care.pathways.answers import (
     AllPathways,
@@ -43,8 +44,10 @@ from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.questions import Question
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.links import person_of
-from p2pmed.medical.record.typed_fields import reference
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.typed_fields import record_named, reference
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -161,22 +164,38 @@ class Pathways:
         reason: str,
     ) -> Written:
         """Say why a step of a pathway is not done."""
-        found = _step(await self._plan(pathway), step)
+        plan = await self._plan(pathway)
+        found = _step(plan, step)
         if not found.codes:
             raise ConfigError(say("{0}: it has no code, so nothing can be said of it", found.title))
         if not reason.strip():
             raise ConfigError("reason: why is it not done?")
         codings = [{"system": each.system, "code": each.code} for each in found.codes]
+        begun = await self._care_plans(patient, plan)
         procedure = {
             "resourceType": "Procedure",
+            **({"basedOn": [*map(record_named, begun)]} if begun else {}),
             "status": "not-done",
             "statusReason": {"text": reason.strip()},
             "code": {"coding": codings[:1], "text": found.title},
             "subject": reference(patient),
             "performedDateTime": day_text(self._node.desk.days.this_day()),
         }
-        receipt = await self._node.patients.add(spelled(procedure), patient=patient)
-        return Written(receipt=receipt)
+        kept = (self._node.patients.category_of(self._node.find(each)) for each in begun)
+        secret = next((each for each in kept if each in SENSITIVE), hints_at(plan.title))
+        raw = spelled(procedure)
+        return Written(receipt=await self._node.patients.add(raw, patient=patient, category=secret))
+
+    async def _care_plans(self, patient: bytes, plan: Plan) -> list[bytes]:
+        """The records that put a person on a pathway."""
+        with self._node.reads.unseen():
+            items = await self._node.timelines.of(patient, person=True)
+        return [
+            each.id
+            for each in items
+            if each.kind == "CarePlan" and each.resource and not (each.retracted or each.superseded)
+            if any(url == plan.url for url, *_ in _begun([(each, parse(each.resource, each.kind))]))
+        ]
 
     @act(example="3f2a", words=words.progress, reads=True)
     async def check(self, patient: Patient) -> Progress:
@@ -197,7 +216,11 @@ class Pathways:
             names = person_of(self._node.state(), patient)
             if names[0] not in seen:
                 seen.add(names[0])
-                found += await self._deviating(patient, names, missing)
+                with self._node.reads.unseen():
+                    found += await self._deviating(patient, missing)
+        for patient in dict.fromkeys(each.patient for each in found):
+            async with self._node.reads.searched(self._entries(patient)):
+                pass  # only those who are listed were seen
         lacking = self._node.resources.table.lacking()
         found.sort(key=lambda each: (each.title, each.name, each.patient))
         return Deviations(people=tuple(found), closed=lacking, not_loaded=tuple(sorted(missing)))
@@ -211,13 +234,15 @@ class Pathways:
         rows = index.table.rows(index.table.find(asked) or ())
         return list(dict.fromkeys(row.patient for row in rows))
 
-    async def _deviating(
-        self, patient: bytes, names: Sequence[bytes], missing: set[str]
-    ) -> list[Deviating]:
+    def _entries(self, patient: bytes) -> list[Entry]:
+        """The records of a person, under all registrations."""
+        names = person_of(self._node.state(), patient)
+        return [entry for name in names for entry in self._node.timelines.entries(name)]
+
+    async def _deviating(self, patient: bytes, missing: set[str]) -> list[Deviating]:
         """Adds to ``missing`` the patient's pathways that are not loaded."""
         timelines, people = self._node.timelines, self._node.people
-        entries = [entry for name in names for entry in timelines.entries(name)]
-        async with self._node.reads.searched(entries):
+        async with self._node.reads.searched(self._entries(patient)):
             raw = people.read(people.versions(patient))
             followed = await self.followed(await timelines.of(patient, person=True, purpose=None))
         missing.update(each.title for each in followed if not each.loaded)

@@ -20,7 +20,7 @@ FUNCTION: Final = Function(
     attribute="phones",
     places=CLINICS,
     context="records",
-    needs=("search", "timelines", "vaccines", "visits"),
+    needs=("charts", "closing", "search", "timelines", "vaccines", "visits"),
     menu=(Link("/phones", "Phones"),),
     pages=(
         "p2pmed.medical.care.phones.pages:add_phones",

@@ -44,7 +44,8 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
-from p2pmed.values import Moment
+from p2pmed.medical.record.keyring import Category
+from p2pmed.values import Moment, replace
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -132,15 +133,25 @@ class Phones:
         why.
         """
         node = self._node
-        day = await node.visits.today(limit=PEOPLE_MAX)
+        with node.reads.unseen():
+            day = await node.visits.today(limit=PEOPLE_MAX)
         late = {each.patient: each.text for each in day.missed}
         expected = node.visits.agenda.expected(node.desk.days.this_day())
         people = await node.visits.people(expected)
+        await node.visits.people(late)
+        await node.reads.listed((who, Category.GENERAL) for who in (*people, *late))
         return [*({who: expected[who] for who in people} | late).items()][:PEOPLE_MAX]
 
     async def _carried(self, patient: bytes) -> CarriedPerson:
         """What the round needs to know of somebody."""
-        before = await self._node.visits.before(patient)
+        node = self._node
+        opened = await node.charts.open(patient)
+        # A closed illness stays at the clinic.
+        kept = (
+            e for e in opened.items if e.kind != "Condition" or not node.closing.is_closed(e.id)
+        )
+        chart = node.charts.of(replace(opened, items=tuple(kept)))
+        before = await node.visits.known_before(patient, (), chart=chart)
         known = parse(await self._node.people.known(patient) or b"{}", "Patient")
         planned = [each for each in before.planned_for if each]
         return CarriedPerson(

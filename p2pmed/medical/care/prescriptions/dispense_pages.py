@@ -47,7 +47,7 @@ def add_dispensing(site: Site) -> None:
     """The page and its forms."""
 
     async def shown(request: web.Request) -> web.StreamResponse:
-        return _page(site, request, {}, Done())
+        return await _page(site, request, {}, Done())
 
     async def pressed(request: web.Request) -> web.StreamResponse:
         typed = dict.fromkeys(FIELDS, "")
@@ -56,7 +56,7 @@ def add_dispensing(site: Site) -> None:
             done = await _do(site, typed.get("act", ""), typed, box_empty="empty" in typed)
         except P2pmedError as error:
             done = Done(fault=error)
-        return _page(site, request, typed, done)
+        return await _page(site, request, typed, done)
 
     site.add("/dispense", shown, changes=pressed, of="prescription")
 
@@ -91,13 +91,13 @@ def _outcome(what: str, answer: Written) -> Done:
     return Done(what=what, gave=answer if isinstance(answer, Gave) else None)
 
 
-def _page(
+async def _page(
     site: Site, request: web.Request, typed: Mapping[str, str], done: Done
 ) -> web.StreamResponse:
     found: Shown | None = None
     if typed.get("code"):
         try:
-            found = site.node.prescriptions.show(typed["code"])
+            found = await site.node.prescriptions.look_up(typed["code"])
         except P2pmedError as error:
             done = Done(fault=done.fault or error)
     return site.show(
@@ -108,5 +108,5 @@ def _page(
         done=done,
         rx=found,
         here=site.node.desk.describe(site.node.key).place,
-        waiting=None if found else site.node.prescriptions.unfinished(),
+        waiting=None if found else await site.node.prescriptions.listed(),
     )

@@ -7,7 +7,7 @@ pharmacy has none of them. Each reading is announced as any other.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -25,6 +25,7 @@ from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_ke
 from p2pmed.medical.record.access.noting import own_key_of_note, read_note
 from p2pmed.medical.record.access.refiled import is_shut, opening_key
 from p2pmed.medical.record.category_keys import CategoryKey
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.patients import PATIENTS
 from p2pmed.values import replace
@@ -56,6 +57,10 @@ def prescriptions_of(node: Records, patient: bytes) -> list[Found]:
     return found
 
 
+TOLD: Final = (Category.DEMOGRAPHICS, Category.MEDICATION)
+"""What a prescription shows of a record."""
+
+
 async def patient_of(node: Records, found: Found) -> bytes | None:
     """Whose prescription it is, if that record opens here.
 
@@ -69,6 +74,20 @@ async def patient_of(node: Records, found: Found) -> bytes | None:
         if any(key_of(each, found.name) == found.key for each in medicine_keys(node, patient)):
             return patient
     return None
+
+
+async def audit(node: Records, shown: Iterable[Found]) -> None:
+    """Audit that these prescriptions are shown, for the patients whose keys are here."""
+    readable = [each async for each in node.desk.paced(shown, 20) if each.prescribed is not None]
+    if not readable or node.reads.reader() is None:
+        return
+    lines = []
+    async for found in node.desk.paced(readable, 10):
+        assert found.prescribed is not None
+        for patient in await node.search.called(found.prescribed.patient):
+            if any(entry.id == found.id for _, entry in _entries(node, patient)):
+                lines += [(patient, each) for each in TOLD]
+    await node.reads.listed(lines)
 
 
 async def _candidates(node: Records, found: Found) -> AsyncIterator[bytes]:

@@ -194,7 +194,7 @@ def _pharmacies(node: Node) -> dict[str, str]:
 
 
 async def _sheet(site: Site, request: web.Request, number: str, rest: str) -> web.StreamResponse:
-    paper = site.node.prescriptions.sheet(number)
+    paper = await site.node.prescriptions.print_out(number)
     typed = f"{paper.shown.directions}; {paper.shown.medicine}"
     code: Any = segno.make_qr(paper.code, error="m").svg_inline(scale=MODULE)
     return site.show(

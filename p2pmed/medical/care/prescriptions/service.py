@@ -58,10 +58,11 @@ from p2pmed.medical.care.prescriptions.finding import (
     Found,
     find_prescription,
     is_ours,
+    opened,
     renewed,
     written_at,
 )
-from p2pmed.medical.care.prescriptions.in_records import patient_of, prescriptions_of
+from p2pmed.medical.care.prescriptions.in_records import TOLD, audit, patient_of, prescriptions_of
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
 from p2pmed.medical.care.prescriptions.questions import (
@@ -136,9 +137,14 @@ class Prescriptions:
         self._desk = node.desk
         self._node = node
 
-    @act(example="3f2a91c7", words=words.shown)
-    def show(self, prescription: Prescription) -> Shown:
+    @act(name="show", example="3f2a91c7", words=words.shown)
+    async def look_up(self, prescription: Prescription) -> Shown:
         """What a prescription says, and what is left on it."""
+        await audit(self._node, [find_prescription(self._desk, prescription)])
+        return self.show(prescription)
+
+    def show(self, prescription: str) -> Shown:
+        """As ``look_up``, without an audit entry."""
         return shown(self._desk, find_prescription(self._desk, prescription))
 
     @act(example="3f2a91c7", words=words.held)
@@ -579,12 +585,17 @@ class Prescriptions:
     def _code(self, sheet: Sheet) -> str:
         return print_sheet(fitted(sheet), seed=self._node.keys.signing_seed, signer=self._desk.key)
 
-    @act(example="3f2a91c7", words=words.printed)
-    def sheet(self, prescription: Prescription) -> OnPaper:
+    @act(name="sheet", example="3f2a91c7", words=words.printed)
+    async def print_out(self, prescription: Prescription) -> OnPaper:
         """What the patient takes to a pharmacy: the words, and a code that holds them, signed.
 
         Returns the prescription to print, as text and as a signed code.
         """
+        await audit(self._node, [find_prescription(self._desk, prescription)])
+        return self.sheet(prescription)
+
+    def sheet(self, prescription: str) -> OnPaper:
+        """As ``print_out``, without an audit entry."""
         found = find_prescription(self._desk, prescription)
         if found.key is None or found.prescribed is None:
             raise Denied("what is prescribed is closed to this place", hint="ask the prescriber")
@@ -647,7 +658,7 @@ class Prescriptions:
         return False
 
     @act(name="list", words=words.listed)
-    def unfinished(
+    async def listed(
         self,
         *,
         patient: Annotated[
@@ -659,6 +670,17 @@ class Prescriptions:
 
         Lists those that are still open; with ``patient``, all of that patient's.
         """
+        found = self.unfinished(patient=patient, card=card)
+        lines = [each for each in found.prescriptions if each.medicine]
+        if patient is None:
+            await audit(self._node, (opened(self._desk, each.prescription) for each in lines))
+        elif lines:
+            with with_card(self._node, card):
+                await self._node.reads.listed((patient, each) for each in TOLD)
+        return found
+
+    def unfinished(self, *, patient: bytes | None = None, card: Card | None = None) -> Waiting:
+        """As ``listed``, without an audit entry."""
         if patient is None:
             return unfinished(self._desk)
         with with_card(self._node, card):

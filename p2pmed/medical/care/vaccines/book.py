@@ -28,7 +28,8 @@ from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.medical.record.terms import birth_as_written
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.values import replace
@@ -63,7 +64,7 @@ DOSES: Final = View(
     },
     indexes=("vaccine_person (birth)", "vaccine_dose (is_new, written_ms)"),
     record=_rows,
-    categories=(Category.IMMUNIZATION,),
+    categories=(Category.IMMUNIZATION, *sorted(SENSITIVE)),  # a dose may be closed by hand
 )
 
 
@@ -147,7 +148,11 @@ class VaccineBook:
                     continue
                 row = record_row(state, entry.id)
                 stands = row is not None and not row.retracted and not rivals_of(state, entry.id)
-                if stands and opener.category_of(entry, ring) is Category.IMMUNIZATION:
+                category = opener.category_of(entry, ring) if stands else None
+                if category in SENSITIVE:  # it may be a dose that was closed by hand
+                    first = self._node.find(first_version(state, entry.id))
+                    category = opener.category_of(first, ring) if first else None
+                if category is Category.IMMUNIZATION:
                     found.append(entry)
         return found
 

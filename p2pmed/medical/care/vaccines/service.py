@@ -55,6 +55,7 @@ from p2pmed.medical.care.vaccines.vial_service import VialDesk
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.medical.record.typed import Immunization
 from p2pmed.medical.supply.medicines.asked import Happened, Second
@@ -223,8 +224,13 @@ class Vaccines:
     ) -> DueList:
         """Who is to be vaccinated, with telephone and village; most late doses first."""
         found = await self._due(self._day(on, ahead=True), village, late, years, limit)
-        await self._node.visits.people(each.patient for each in found.people)  # tells who was shown
+        await self._audit([each.patient for each in found.people])
         return found
+
+    async def _audit(self, patients: Sequence[bytes]) -> None:
+        """A list shows these people's names, and what their doses say."""
+        await self._node.visits.people(patients)
+        await self._node.reads.listed((each, Category.IMMUNIZATION) for each in patients)
 
     async def _due(self, day: date, village: str, late: bool, years: int, limit: int) -> DueList:
         return due_list(
@@ -272,11 +278,13 @@ class Vaccines:
         # A dose is written down on its day or later.
         children = await self.book.vaccinated_since(self._desk.days.begins_ms(number))
         teams = team_days(self._desk, own_place(self._desk), number, _drawn(children))
+        doubled = tuple(self._twice(children, when))
+        await self._audit([each.patient for each in doubled])
         return VaccineDay(
             day=when.isoformat(),
             teams=tuple(map(self.line_of, teams)),
             sums=tuple(map(self.line_of, summed(teams))),
-            twice=tuple(self._twice(children, when)),
+            twice=doubled,
             protected=self._protected(children, when),
         )
 
@@ -421,7 +429,8 @@ class Vaccines:
             if each.day is not None
         ]
         day = (today(self._node) - EPOCH).days
-        return await self._node.certificates.issue(patient, day, vaccination_card(doses, day))
+        told, records = vaccination_card(doses, day), [e.record for e in given_in(child.doses)]
+        return await self._node.certificates.issue(patient, day, told, of=records)
 
     # --- how --------------------------------------------------------------------------------
 

@@ -18,7 +18,13 @@ from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.visits.facts import DATED, Fact, What, facts_of, has_facts, kept
 from p2pmed.medical.care.visits.lists import LONG_DAYS, Row, expected_for, last_plan, rows_of
 from p2pmed.medical.care.visits.unfinished import FORMS, NOBODY, WITHHELD
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.secrecy import choosing, secret_in
+from p2pmed.medical.record.access.refiled import written_ms
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import member
 from p2pmed.world import Space, rows_under
 
@@ -34,6 +40,12 @@ _FACT: Final = msgspec.msgpack.Decoder(Fact)
 
 
 def _facts(record: OpenedRecord) -> Iterator[tuple[str, bytes | str]]:
+    if record.type == "Condition" and record.category in SENSITIVE:
+        members = parse(record.raw, "record")
+        with choosing():  # by its words alone, whatever a writer is choosing
+            by_hand = secret_in(members) is None
+        if by_hand:
+            yield "day_closed", concept_text(members.get("code"))
     if has_facts(record.type):
         for fact in facts_of(
             record.raw,
@@ -71,6 +83,7 @@ DAYS: Final = View(
         "day_listed": "first INT, last INT, version BLOB",
         "day_plan": "day INT",
         "day_seen": "result TEXT",
+        "day_closed": "words TEXT",
     },
     indexes=("day_listed (last, first)", "day_plan (day)"),
     record=_facts,
@@ -118,10 +131,23 @@ class Agenda:
             for item in items
             if item.resource and not (item.retracted or item.superseded or item.refusal)
             for fact in facts_of(
-                item.resource, record=item.id, told=item.recorded_ms, mine=self.is_ours(item.author)
+                item.resource,
+                record=item.id,
+                told=written_ms(node, item.id) or item.recorded_ms,
+                mine=self.is_ours(item.author),
             )
         ]
         return kept(facts, node.desk.days.this_day())
+
+    async def read_person(self, patient: bytes) -> None:
+        """Read what is new under all registrations of a person."""
+        await self._node.views.refresh(DAYS, patients=person_of(self._node.state(), patient))
+
+    def closed_words(self, patient: bytes) -> list[str]:
+        """A person's diagnoses that are closed by hand, as far as they were read."""
+        node, sql = self._node, "SELECT DISTINCT words FROM day_closed WHERE patient = ?"
+        names = person_of(node.state(), patient)
+        return [words for each in names for (words,) in node.views.query(DAYS, sql, (each,))]
 
     def facts(self, patients: Iterable[bytes]) -> dict[bytes, tuple[Fact, ...]]:
         """The facts of some patients, as far as they were read; none of those who have none."""

@@ -5,26 +5,21 @@ Rule: pure.
 
 from __future__ import annotations
 
-from typing import Final
-
 from p2pmed.medical.care.visits.facts import TASKS
 from p2pmed.medical.care.visits.resources import About
-from p2pmed.medical.record.typed_fields import Coding, concept, fhir_json, reference
-
-RECORD: Final = "urn:p2pmed:record"
+from p2pmed.medical.record.typed_fields import Coding, concept, fhir_json, record_named, reference
 
 
 def message(about: About, words: str, *, answers: bytes = b"") -> bytes:
     """A question of the patient's; an answer, where it ``answers`` one, the record that asked."""
     patient = reference(about.patient)
-    ends = {"identifier": {"system": RECORD, "value": answers.hex()}}
     return fhir_json(
         resourceType="Communication",
         status="completed",
         subject=patient,
         sender=None if answers else patient,
         recipient=[patient] if answers else None,
-        inResponseTo=[ends] if answers else None,
+        inResponseTo=[record_named(answers)] if answers else None,
         sent=about.at,
         payload=[{"contentString": words}],
     )
@@ -33,7 +28,7 @@ def message(about: About, words: str, *, answers: bytes = b"") -> bytes:
 def task(about: About, *, kind: str, result: str, record: bytes = b"", until: str = "") -> bytes:
     """Something that was done for a patient outside a visit: a call, a result that was seen."""
     words = {"call": "Call the patient", "seen": "Read a result"}
-    focus = {"identifier": {"system": RECORD, "value": record.hex()}} if record else None
+    focus = record_named(record) if record else None
     return fhir_json(
         resourceType="Task",
         status="completed",

@@ -26,6 +26,7 @@ from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Moment, asdict, replace
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ ANSWER_DAYS: Final = (30, 7, 1)
 """After so many days without an answer somebody asks, by urgency."""
 PLURAL: Final = {"result": "results", "call": "calls"}
 PEOPLE_KEPT: Final = 2_048
+SHOWN_KEPT: Final = 16_384
 
 Listing = Sequence[tuple[bytes, Row]]
 
@@ -51,8 +53,8 @@ class DayLists:
         self.unfinished = Unfinished(node)
         self._people: dict[bytes, tuple[object, Person | None]] = {}
         """By patient: the leave under which the person was read, and who it is."""
-        self._shown: dict[tuple[bytes, int, bytes], None] = {}
-        """Reader, day and record of what lists have shown and announced."""
+        self._shown: dict[tuple[object, bytes], None] = {}
+        """Reader and record of what lists have shown and announced."""
         node.erasure.at_erasure.append(self._people.clear)
         node.erasure.at_erasure.append(self.agenda.forget)
 
@@ -89,10 +91,11 @@ class DayLists:
         shown = {name: several[:limit] for name, several in lists.items()}
         people = await self.people(who for several in shown.values() for who, _ in several)
         told = {name: _listed(several, people) for name, several in shown.items()}
+        lines = [line for several in told.values() for line in several]
         if self._node.desk.reads_records():
-            lines = (line for several in shown.values() for line in several)
-            await self.announce(row.record for who, row in lines if who in people)
+            await self.announce(line.record for line in lines)
         else:
+            await self._node.reads.listed((line.patient, Category.GENERAL) for line in lines)
             for name in [each for each in told if each not in ("came", "sent")]:
                 told[name] = tuple(replace(each, text=IN_THE_RECORD) for each in told[name])
         return ClinicDay(
@@ -127,6 +130,8 @@ class DayLists:
         for patient, leave in leaves.items():
             if (held := self._people.get(patient)) and held[0] == leave and held[1]:
                 found[patient] = held[1]
+        versions = self._node.people.versions
+        await self.announce(entry.id for each in found for _, entry in versions(each))
         lives = self._node.people.lives(each for each in leaves if each not in found)
         if lives:
             today = self._today().isoformat()
@@ -135,26 +140,27 @@ class DayLists:
                     raw = self._node.people.read(life)
                     found[patient] = _person(patient, raw, today) if raw else None
                     self._people[patient] = leaves[patient], found[patient]
+            reader = self._node.reads.reader()
+            self._shown |= {(reader, entry.id): None for entry in entries_in(lives)}
         return {patient: person for patient in leaves if (person := found.get(patient))}
 
     async def announce(self, records: Iterable[bytes]) -> None:
         """Audit that a list shows what these records say; once a day for each reader."""
-        node = self._node
-        if len(self._shown) > PEOPLE_KEPT:
+        node, reader = self._node, self._node.reads.reader()
+        if len(self._shown) > SHOWN_KEPT:
             self._shown.clear()
-        reader = node.sessions.actor, node.desk.days.this_day()
-        new = {(*reader, each): None for each in records if (*reader, each) not in self._shown}
-        async with node.reads.searched(filter(None, (node.find(each) for *_, each in new))):
-            self._shown.update(new)
+        new = {(reader, each): None for each in records if (reader, each) not in self._shown}
+        if new and reader is not None:
+            async with node.reads.searched(filter(None, (node.find(each) for _, each in new))):
+                self._shown.update(new)
 
     def _leave(self, patient: bytes) -> object:
         """By what a patient may be read now: grants, referrals and a card; and the corrections."""
         opener = self._node.opener
         grants = [grant.id for grant in opener.grants(patient)]
         versions = [version for version, _ in self._node.people.versions(patient)]
-        reader = self._node.sessions.actor, self._node.desk.days.this_day()  # each is announced
         lent = opener.lent_records.received(patient)
-        return reader, grants, lent, opener.opens_more(patient), versions
+        return self._today(), grants, lent, opener.opens_more(patient), versions
 
     def _today(self) -> Any:
         return EPOCH + timedelta(days=self._node.desk.days.this_day())

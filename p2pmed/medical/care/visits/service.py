@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from datetime import date, timedelta
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, Unpack
@@ -81,6 +82,7 @@ from p2pmed.medical.clinic_time import doubts_of_today, local_time
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_ms
+from p2pmed.medical.fhir.secrecy import also_closing
 from p2pmed.medical.parts import delegate
 from p2pmed.medical.patient.chart import (
     TICK_WORDS,
@@ -267,6 +269,11 @@ class Visits:
             note=usual().note,
         )
 
+    async def as_closed(self, patient: bytes) -> AbstractContextManager[None]:
+        """A block in which a diagnosis that was closed by hand closes what repeats its words."""
+        await self.agenda.read_person(patient)
+        return also_closing(self.agenda.closed_words(patient))
+
     async def dangers(self, patient: bytes) -> tuple[str, ...]:
         """The danger signs for which a patient is urgent, or was sent to hospital today."""
         records = (await self._node.charts.open(patient)).records
@@ -448,16 +455,18 @@ class Visits:
         must_be_few(reasons, signs)
         now = await self._standing(patient, self._undoubted(at))
         reasons = reasons or now.came_for or now.planned_for
-        pregnancy = (
-            await self._pregnancy(now, _findings(now, _Said(reasons))) if signs else Pregnancy()
-        )
+        with self._node.reads.unseen():
+            pregnancy = (
+                await self._pregnancy(now, _findings(now, _Said(reasons))) if signs else Pregnancy()
+            )
         danger = _danger(now, pregnancy, signs, (), pregnant=pregnant)
         written = VisitRecords(self._node, patient)
         self._mark(written, now, danger)
         written.offer_words(now.about, fhir.sign, _unsaid(now, signs, danger, pregnant=pregnant))
-        written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
-        start = now.start or now.about.at
-        raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
+        with await self.as_closed(patient):
+            written.offer_words(now.about, fhir.secret_reason, filter(usual().secret_of, reasons))
+            start = now.start or now.about.at
+            raw = fhir.encounter(now.about, status="arrived", start=start, reasons=reasons)
         written.add(raw, instead=now.arrived, reason="came-again")
         return (await written.write())[-1]
 
@@ -500,8 +509,10 @@ class Visits:
         """Schedule a follow-up without recording a visit."""
         now = await self._standing(patient, None)
         written = Together(self._node, patient)
-        before = await self.before(patient)
-        written.add(self._planned(now, day, before.planned_for, pregnant=before.pregnant))
+        with self._node.reads.unseen():
+            before = await self.before(patient)
+        with await self.as_closed(patient):
+            written.add(self._planned(now, day, before.planned_for, pregnant=before.pregnant))
         return (await written.write())[-1]
 
     # --- the visit --------------------------------------------------------------------------
@@ -549,7 +560,7 @@ class Visits:
         holds the medicine back too. ``more`` makes further FHIR resources of this visit.
         """
         must_be_few(reasons, diagnoses, signs, tests, closed, gives, takes)
-        with self._node.reads.once():
+        with self._node.reads.once(), await self.as_closed(patient):
             now = await self._standing(patient, self._undoubted(at))
             if isinstance(next_visit, After):
                 next_visit += now.day - self._node.desk.days.this_day()

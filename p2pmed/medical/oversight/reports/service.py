@@ -49,6 +49,7 @@ from p2pmed.medical.oversight.reports.periods import Period, period_named, perio
 from p2pmed.medical.oversight.reports.rules import READERS_MAX, ReportDefine
 from p2pmed.medical.oversight.reports.sealing import Cell, Sums, open_sums, seal_sums
 from p2pmed.medical.oversight.reports.stock import stock_cells
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.stockbook import items, own_place
 from p2pmed.medical.supply.stockbook.views import BOOK
 from p2pmed.mesh.membership import MEMBERS, member
@@ -275,6 +276,7 @@ class Reports:
             records = dict.fromkeys(fact.record for _, _, facts in some for fact in facts)
             async with node.reads.searched(list(filter(None, map(node.find, records)))):
                 await asyncio.sleep(0)
+        await node.reads.listed((line.patient, Category.DEMOGRAPHICS) for _, line, _ in found)
         lines = (replace(each[1], number=number) for number, each in enumerate(found, 1))
         return Register(period=span.name, cell=cell, lines=tuple(lines), not_counted=gaps)
 

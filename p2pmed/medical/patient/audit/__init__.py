@@ -15,5 +15,5 @@ FUNCTION: Final = Function(
     attribute="audit",
     aliases=("reads",),
     context="records",
-    needs=("cards",),
+    needs=("cards", "tokens"),
 )

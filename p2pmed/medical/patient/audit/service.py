@@ -73,6 +73,10 @@ _UNNAMED: Final[ContextVar[object]] = ContextVar("unnamed", default=None)
 """The task whose readings name no patient: those that it starts inherit this, and are not it."""
 _BY_PATIENT: Final[ContextVar[object]] = ContextVar("by_patient", default=None)
 """The task that shows patients their own record."""
+_UNSEEN: Final[ContextVar[object]] = ContextVar("unseen", default=None)
+"""The task that opens records only to work something out."""
+LISTED_KEPT: Final = 16_384
+"""Lines of lists that are remembered as audited; beyond that they are audited again."""
 
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
@@ -117,6 +121,8 @@ class Audit:
     def __init__(self, node: Records) -> None:
         self._node = node
         self._own_since = node.desk.logs.next_seq(node.desk.own_log)
+        self._listed: dict[tuple[object, bytes, Category], None] = {}
+        """Reader, patient and category of what ``listed`` has audited."""
 
     # --- before reading ---------------------------------------------------------------------
 
@@ -144,6 +150,8 @@ class Audit:
         cannot be written, that error is raised and nothing may be decrypted. Cancelling closes the
         batch; audit entries already written stay.
         """
+        if purpose is Purpose.TREATMENT and _is_unseen():
+            purpose = Purpose.UPKEEP
         if purpose is Purpose.TREATMENT and not actor and _is_unnamed():
             async with self.searched(entries):
                 yield
@@ -219,8 +227,55 @@ class Audit:
         finally:
             _BY_PATIENT.reset(token)
 
+    @contextlib.contextmanager
+    def unseen(self) -> Iterator[None]:
+        """Within the block, audit this task's readings as upkeep, which names no person.
+
+        Use it where records are opened to choose or count, and audit afterwards what is shown.
+        """
+        token = _UNSEEN.set(asyncio.current_task())
+        try:
+            yield
+        finally:
+            _UNSEEN.reset(token)
+
+    def is_by_patient(self) -> bool:
+        """Whether this task runs within ``by_patient``."""
+        return _is_by_patient()
+
+    def reader(self) -> object:
+        """Who sees what this task reads today: a person, through one program or none.
+
+        ``None`` for background work and within ``unseen``.
+        """
+        node = self._node
+        if _is_unseen() or not node.sessions.is_attended:
+            return None
+        return node.sessions.actor, node.tokens.asking, node.desk.days.this_day()
+
+    async def listed(self, lines: Iterable[tuple[bytes, Category]]) -> None:
+        """Audit that a list shows something of these patients, each from a category.
+
+        It is written once a day for each reader, and names no patient. So it is left out where
+        this device has no key of that category.
+        """
+        if (reader := self.reader()) is None:
+            return
+        if len(self._listed) > LISTED_KEPT:
+            self._listed.clear()
+        new, batch = {(reader, *line): None for line in lines}, Batch()
+        async for line in self._node.desk.paced(list(new), RINGS_AT_ONCE):
+            _, patient, category = line
+            if line not in self._listed and self._key(patient, category):
+                batch.setdefault(patient, []).append((category, b""))
+        if batch:
+            async with self._open({}, list(self._search_drafts(batch, {}, Purpose.TREATMENT))):
+                self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
+
     def purpose_now(self, purpose: Purpose) -> Purpose:
-        """The purpose to write for a reading: within ``by_patient``, treatment is not meant."""
+        """The purpose to write for a reading: no treatment within ``by_patient`` or ``unseen``."""
+        if purpose is Purpose.TREATMENT and _is_unseen():
+            return Purpose.UPKEEP
         return Purpose.PATIENT if purpose is Purpose.TREATMENT and _is_by_patient() else purpose
 
     def attributed(self, drafts: Sequence[Draft]) -> contextlib.AbstractContextManager[None]:
@@ -242,7 +297,7 @@ class Audit:
         For use inside an ``unnamed`` block, with records that have their own keys. Empty if the
         audit entry must name the patient, or no key of the patient is available for it.
         """
-        if self._is_own_call():
+        if self._is_own_call() and not _is_unseen():
             return []
         for category in (Category.GENERAL, Category.MEDICATION):
             batch = {patient: [(category, record) for record in records]}
@@ -587,6 +642,11 @@ def _done_once() -> set[Audited] | None:
 
 def _is_by_patient() -> bool:
     task = _BY_PATIENT.get()
+    return task is not None and task is asyncio.current_task()
+
+
+def _is_unseen() -> bool:
+    task = _UNSEEN.get()
     return task is not None and task is asyncio.current_task()
 
 

@@ -34,6 +34,10 @@ class Refiled(Written, kw_only=True):
 
     category: Category
     readers: tuple[str, ...]
+    copies: int = 0
+    """Entries that repeat it, and were closed or opened with it."""
+    left_open: int = 0
+    """Entries that repeat it, and that this device cannot close."""
 
 
 class ExposedEntry(Discreet, kw_only=True):

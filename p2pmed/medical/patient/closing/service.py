@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
 from p2pmed.medical.fhir.resources import reread_resource
-from p2pmed.medical.fhir.secrecy import hints_at, secret_in, secret_of
+from p2pmed.medical.fhir.secrecy import also_closing, hints_at, secret_in, secret_of
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -28,6 +28,7 @@ from p2pmed.medical.patient.closing.answers import (
     Refiled,
     TextAudience,
 )
+from p2pmed.medical.patient.closing.copies import OF_THE_CHART, Source
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
@@ -36,7 +37,7 @@ from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import RecordAmend, later_versions, record_row
+from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
 from p2pmed.medical.record.retracting import amendment
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -70,10 +71,11 @@ class Closing:
         self, patient: Patient, texts: Texts = (), *, medicines: Medicines = ()
     ) -> Audiences:
         """Who would read these texts, if they were written now; nothing is saved."""
-        judged = [
-            *((text, hints_at(text), Category.GENERAL) for text in texts),
-            *((text, secret_of(text), Category.MEDICATION) for text in medicines),
-        ]
+        with also_closing(self._node.visits.agenda.closed_words(patient)):
+            judged = [
+                *((text, hints_at(text), Category.GENERAL) for text in texts),
+                *((text, secret_of(text), Category.MEDICATION) for text in medicines),
+            ]
         needed = {Category.GENERAL, NARROWEST, *(secret or usual for _, secret, usual in judged)}
         readers = {each: self.readers(patient, each) for each in needed}
         held = {each for each in needed if any(open_keys(self._node, patient, each))}
@@ -116,7 +118,7 @@ class Closing:
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
             chosen = category or secret_in(parse(raw, "record")) or NARROWEST
-            return await self._refile(patient, record, raw, chosen)
+            return await self._with_copies(patient, record, raw, chosen)
 
     @act(example="3f2a 77c0", words=words.refiled, does="Open")
     async def open(
@@ -132,7 +134,7 @@ class Closing:
             bare = without_secrecy(members)
             usual = category_of(bare["resourceType"], bare, "", words=False)
             raw = raw if bare == members else spelled(bare)
-            return await self._refile(patient, record, raw, usual)
+            return await self._with_copies(patient, record, raw, usual)
 
     @act(example="--close", words=words.exposed, does="Look")
     async def exposed(
@@ -154,10 +156,11 @@ class Closing:
             only |= self._nameless.left_open(each)
             items = await self._node.timelines.of(each, only=only, purpose=Purpose.UPKEEP)
             for record, (item, secret) in dict(self._exposed(items)).items():
-                why_not = self._why_not(record) or self._lacks_key(each, secret)
+                newest = later_versions(self._node.state(), record)[-1]  # it may be a copy
+                why_not = self._why_not(newest) or self._lacks_key(each, secret)
                 closed = close and not why_not
-                if closed:
-                    await self.close(each, record, category=secret)
+                if closed and not self.is_closed(newest, each):
+                    await self.close(each, newest, category=secret)
                 found.append(
                     ExposedEntry(
                         patient=each,
@@ -251,6 +254,52 @@ class Closing:
             if item.resource is not None:
                 return item.resource
         raise Denied("this entry is closed to this device", hint="ask the patient for a grant")
+
+    async def _with_copies(
+        self, patient: bytes, record: bytes, raw: bytes, to: Category
+    ) -> Refiled:
+        """Refile an entry, and then those that repeat it."""
+        node, copies, left = self._node, 0, 0
+        with node.reads.unseen():
+            items = await node.timelines.of(patient, person=True)
+        versions = all_versions(node.state(), record)
+        source = Source(parse(raw, "record"), versions)
+        done = await self._refile(patient, record, raw, to)
+        # A pseudonym beside what names nobody would say whose that is.
+        others = [e for e in items if e.id not in versions and not self._nameless.entry(e.id)]
+        async for item in node.desk.paced(others, 50):
+            if item.resource is None or item.superseded or item.retracted:
+                continue
+            if not (steps := self._steps(source, item, item.resource, to)):
+                continue
+            if self._nameless.entry(record) or self._why_not(item.id):
+                left += to in SENSITIVE
+                continue
+            try:
+                version = item.id
+                for content, category in steps:
+                    version = (await self._refile(patient, version, content, category)).receipt.id
+                copies += 1
+            except Denied:  # a linked registration, whose key for this category is not here
+                left += 1
+        await node.visits.agenda.read_person(patient)
+        return replace(done, copies=copies, left_open=left)
+
+    def _steps(
+        self, source: Source, item: TimelineItem, raw: bytes, to: Category
+    ) -> list[tuple[bytes, Category]]:
+        """The new versions that another entry needs when ``source`` is moved."""
+        members, is_closed = parse(raw, "record"), self.is_closed(item.id)
+        if to not in SENSITIVE:
+            is_end = is_closed and item.kind in OF_THE_CHART and source.is_repeated_by(members, raw)
+            bare = without_secrecy(members) if is_end else {}
+            usual = category_of(item.kind, bare, "") if is_end else NARROWEST
+            return [] if usual in SENSITIVE else [(spelled(bare), usual)]
+        if is_closed:
+            return []
+        if (rest := source.taken_out_of(members)) is not None:
+            return [(raw, to), (spelled(rest), Category.GENERAL)]  # the first hides those before it
+        return [(raw, to)] if source.is_repeated_by(members, raw) else []
 
     async def _refile(self, patient: bytes, record: bytes, raw: bytes, to: Category) -> Refiled:
         if nameless := self._nameless.entry(record):

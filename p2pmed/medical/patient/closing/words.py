@@ -25,7 +25,12 @@ def audience(answer: Mapping[str, Any]) -> list[str]:
 
 def refiled(answer: Mapping[str, Any]) -> list[str]:
     """Who reads the entry now."""
-    return [say("read by {0}", ", ".join(answer["readers"]))]
+    copies, left = answer.get("copies"), answer.get("left_open")
+    return [
+        say("read by {0}", ", ".join(answer["readers"])),
+        *([say("Entries that repeat it, and were changed with it: {0}", copies)] if copies else []),
+        *([say("Entries that repeat it, and cannot be closed here: {0}", left)] if left else []),
+    ]
 
 
 def exposed(answer: Mapping[str, Any]) -> list[str]:

@@ -46,6 +46,7 @@ from p2pmed.medical.public_health.outbreaks.signals import (
     weeks_needed,
 )
 from p2pmed.medical.record.consent import Purpose
+from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -431,6 +432,7 @@ class Outbreaks:
             for each in cases
             for person in (self._person(each.person.patient),)
         )
+        await node.reads.listed((each.patient, Category.DEMOGRAPHICS) for each in lines)
         async with node.reads.searched(filter(None, (node.find(e.fact.record) for e in cases))):
             secret = len(every) - len(cases)
             return LineList(

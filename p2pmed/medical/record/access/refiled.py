@@ -13,6 +13,7 @@ from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named, open_keys
 from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.category_keys import Category, CategoryKey
+from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, first_version, later_versions
 from p2pmed.medical.record.refiling import REFILE, Filing, RecordRefile, open_filing
@@ -20,7 +21,7 @@ from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.mesh.membership import member
 
 if TYPE_CHECKING:
-    from p2pmed.medical.ports import Records
+    from p2pmed.medical.ports import Ledger, Records
 
 
 def refilings(node: Records, records: Iterable[bytes]) -> list[Entry]:
@@ -33,6 +34,19 @@ def refilings(node: Records, records: Iterable[bytes]) -> list[Entry]:
 def _is_refiling(node: Records, entry: Entry) -> bool:
     body = node.body(entry) if entry.kind == "record.amend" else None
     return isinstance(body, RecordAmend) and body.reason == REFILED
+
+
+def written_ms(node: Ledger, record: bytes) -> int:
+    """When a record was written; closing or opening it makes it no newer. 0 if it is not here."""
+    entry = node.find(record)
+    while entry is not None and entry.kind == "record.amend":
+        body = node.body(entry)
+        if not isinstance(body, RecordAmend) or body.reason != REFILED:
+            break
+        if (before := node.find(body.supersedes)) is None:
+            break
+        entry = before
+    return entry.envelope.hlc >> 16 if entry else 0
 
 
 def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> list[bool]:
@@ -90,6 +104,10 @@ def filing_of(node: Records, patient: bytes, entry: Entry) -> Filing | None:
 
 def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:
     """Whether it was closed to this device; the place that wrote it reads it all the same."""
+    if entry.kind == NOTE:  # how a prescription was stopped repeats its medicine
+        about = (each for each in map(node.find, entry.envelope.refs) if each and each.kind != NOTE)
+        if any(is_shut(node, patient, each) for each in about):
+            return True
     filing = filing_of(node, patient, entry)
     if filing is None or filing.category not in SENSITIVE:
         return False

@@ -17,6 +17,7 @@ from p2pmed.functions.function import Says, act
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.record.access.closed_places import closed_places, is_at, taken_over
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import (
     CALLS,
@@ -79,6 +80,7 @@ class RecallCalls:
         lives = node.people.lives(who for _, _, _, who in rows if who)
         async with node.reads.searched(entries_in(lives)):
             known = {who: node.people.read(life) or b"{}" for who, life in lives.items()}
+        await node.reads.listed((who, Category.MEDICATION) for who in known)
         found = []
         for serial, by, wall, who in rows:
             person = known[who] if who else b"{}"

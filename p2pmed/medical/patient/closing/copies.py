@@ -1,0 +1,60 @@
+"""Which entries of a record repeat another one, and so are closed with it. Pure.
+
+An entry repeats another if it names that one's id, or is a diagnosis with the same words. A visit
+and a planned visit only lose the reason that repeats a diagnosis: other places need their dates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from p2pmed.medical.fhir.display.codes import concept_text
+from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.secrecy import STAY_OPEN
+
+VISITS: Final = ("Encounter", "Appointment")
+OF_THE_CHART: Final = ("Condition", "MedicationStatement")
+"""Types of an end. They open again with what they end, or it would seem to go on."""
+
+Members = Mapping[str, Any]
+
+
+class Source:
+    """An entry that is closed or opened, with the ids of all its versions."""
+
+    def __init__(self, members: Members, versions: Iterable[bytes]) -> None:
+        self._members, self._kind = members, members.get("resourceType")
+        self._ids = [each.hex().encode() for each in versions]
+        if self._kind == "QuestionnaireResponse" and (name := plain(members.get("id"))):
+            self._ids.append(f'"{self._kind}/{name}"'.encode())
+        self._name = _words(members.get("code")) if self._kind == "Condition" else ""
+
+    def is_repeated_by(self, members: Members, raw: bytes) -> bool:
+        """Whether the whole of another entry is made of this one."""
+        kind = members.get("resourceType")
+        if kind in STAY_OPEN or kind in VISITS:
+            return False
+        is_same = kind == "Condition" and self._name and self._name == _words(members.get("code"))
+        return bool(is_same) or any(each in raw for each in self._ids)
+
+    def taken_out_of(self, members: Members) -> dict[str, Any] | None:
+        """A visit without the reasons that repeat this entry; ``None`` if it has none."""
+        reasons, names = objects(members.get("reasonCode")), self._reasons_in(members)
+        rest = [each for each in reasons if _words(each) not in names]
+        if members.get("resourceType") not in VISITS or len(rest) == len(reasons):
+            return None
+        without = {name: value for name, value in members.items() if name != "reasonCode"}
+        return without | ({"reasonCode": rest} if rest else {})
+
+    def _reasons_in(self, members: Members) -> list[str]:
+        """A diagnosis is a reason anywhere; a visit's reasons, in the date that it planned."""
+        if self._kind != "Encounter":
+            return [self._name] if self._name else []
+        times = [each for one in objects([self._members.get("period")]) for each in one.values()]
+        is_its = members.get("created") in times
+        return [*map(_words, objects(self._members.get("reasonCode")))] if is_its else []
+
+
+def _words(concept: Any) -> str:
+    return " ".join(concept_text(concept).casefold().split())

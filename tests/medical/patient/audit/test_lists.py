@@ -1,0 +1,132 @@
+"""Every list audits the patients whom it shows, and nobody else; a new list is covered unasked."""
+
+from __future__ import annotations
+
+import json
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from homes import PASSPHRASE
+from markers import acts
+
+from p2pmed.errors import P2pmedError
+from p2pmed.functions.arguments import Arguments
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.monitoring.resources import Measure
+from p2pmed.medical.clinic_time import today
+from p2pmed.node.operations import carry_out
+from p2pmed.node.staff_roles import StaffRole
+from tests.medical.record.test_markers import signed_in
+
+NAMES = ("Alarmed", "Booked", "Bystander", "Infant", "Late", "Planned", "Prescribed", "Waiting")
+MORE = {
+    "vaccines.due": {"Infant": "immunization"},
+    "messages.due": {"Planned": "general", "Late": "general", "Infant": "immunization"},
+    "monitoring.alarms": {"Alarmed": "laboratory", "Late": "general"},
+    "appointment.list": {"Booked": "general"},
+    "prescription.list": {"Prescribed": "medication"},
+    "visits.today": {"Waiting": "general"},
+}
+"""What some lists show besides names."""
+
+
+@pytest.fixture
+async def clinic(opened_at: Any, meet: Any, ask: Any, monkeypatch: Any) -> tuple[Any, Any]:
+    """Each patient is on some lists; all have a secret, and a harmless reading from home."""
+    node, county = await opened_at("clinic"), await opened_at("county", "county", "shan")
+    await ask(county, "vaccines.schedule", confirmed_by="Shan health office")
+    await meet(node, county)
+    people, day, now = {}, node.desk.days.this_day(), node.desk.now_ms()
+    for name in NAMES:
+        born = today(node) - timedelta(days=300 if name == "Infant" else 15_000)
+        who = Demographics(
+            patient=node.patients.new_pseudonym(),
+            names=(PatientName(family=f"Zq{name}"),),
+            birth_date=born.isoformat(),
+            gender="female",
+        )
+        people[name] = (await node.patients.register(who))[0]
+        await node.visits.record(people[name], tests=("HIV test: negative",))
+    await node.vaccines.elsewhere(people["Infant"], "penta", day - 250)
+    await node.monitoring.record(people["Alarmed"], sugar="2.1")
+    await node.monitoring.plan(people["Bystander"], Measure.PRESSURE, 30)
+    with monkeypatch.context() as earlier:
+        earlier.setattr(node.desk, "now_ms", lambda: now - 9 * 86_400_000)
+        await node.monitoring.plan(people["Late"], Measure.PRESSURE, 2)
+    await node.visits.plan(people["Planned"], day + 1)
+    await node.visits.arrive(people["Waiting"])
+    await node.prescriptions.issue(people["Prescribed"], "Zinc", "1", days=3, because="Needed")
+    await node.appointments.offer(node.key, "Ward", day + 7, at=(540,), weeks=1)
+    await node.appointments.book(people["Booked"], node.appointments.free().times[0].slot)
+    return node, people
+
+
+def seen(node: Any, people: Any, person: bytes, since: Any = ()) -> dict[str, set[str]]:
+    """By patient, the categories that the audit says a person has read."""
+    found = {
+        name: {
+            category.value
+            for each in node.reads.of(patient)
+            if each.actor == person and each.entry not in since
+            for category, _ in each.records
+        }
+        for name, patient in people.items()
+    }
+    return {name: categories for name, categories in found.items() if categories}
+
+
+async def test_each_list_audits_whom_it_shows(clinic: Any) -> None:
+    """Each is asked by another program of one nurse, who is audited again for it."""
+    (node, people), wrong, found = clinic, {}, {}
+    nurse = await node.service("staff").add("Ma Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
+    for function, act in acts(writing=False):
+        if any(each.needed for each in act.parameters):
+            continue
+        before = {each.id for each in node.desk.logs.entries(node.desk.own_log, 0, 2**20)}
+        with node.tokens.using(node.tokens.create("list", staff="Ma Aye").token):
+            try:
+                told = json.dumps(await carry_out(function, act, node, Arguments({}), print))
+            except P2pmedError:
+                told = ""
+        node.tokens.revoke("list")
+        found[act.operation] = audited = seen(node, people, nurse.person, before)
+        if (shown := {name for name in NAMES if f"Zq{name}" in told}) != audited.keys():
+            wrong[act.operation] = shown ^ audited.keys()
+    assert wrong == {}
+    for operation, more in MORE.items():
+        assert found[operation] == {name: {"demographics", each} for name, each in more.items()}
+
+
+async def test_reception_is_not_audited_for_what_it_is_not_shown(clinic: Any) -> None:
+    """Its pages, a check-in and a plan open the record, and show no result."""
+    (node, people), day = clinic, clinic[0].desk.days.this_day()
+    roles = (StaffRole.RECEPTION,)
+    clerk = await node.service("staff").add("Ko Min", words=PASSPHRASE, roles=roles)
+    async with signed_in(node, "Ko Min") as (client, origin):
+        await client.get("/today")
+        assert seen(node, people, clerk.person).keys() == {"Alarmed", "Waiting"}
+        form, headers = {"who": "ZqAlarmed"}, {"Origin": origin}
+        async with client.post("/find", data=form, headers=headers) as page:
+            for path in ("", "/arrive", "/book", "/who", "/insurance"):
+                assert (await client.get(page.url.path + path)).status == 200
+        with node.tokens.using(node.tokens.create("desk", staff="Ko Min").token):
+            await node.visits.plan(people["Bystander"], day + 9)
+            await node.visits.arrive(people["Bystander"], signs=("Convulsions",))
+    every = set().union(*seen(node, people, clerk.person).values())
+    assert every <= {"demographics", "general", "immunization"}
+
+
+async def test_a_revoked_grant_takes_the_name_off_the_bookings(opened_at: Any, meet: Any) -> None:
+    """The booking's own key was told to this clinic, and would still open it."""
+    home, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(home, north)
+    who = Demographics(patient=home.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
+    patient = (await home.patients.register(who, readers=[north.keys.box_public]))[0]
+    await meet(home, north)
+    await north.appointments.offer(north.key, "Ward", north.desk.days.this_day() + 7, at=(540,))
+    await north.appointments.book(patient, north.appointments.free().times[0].slot)
+    assert [each.name for each in north.appointments.booked().visits] == ["Htun"]
+    await home.consent.revoke(patient, north.opener.grants(patient)[0].id)
+    await meet(home, north)
+    assert [each.name for each in north.appointments.booked().visits] == [""]

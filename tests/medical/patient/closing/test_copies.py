@@ -1,0 +1,117 @@
+"""What repeats an entry is as closed as that, whether it was written before or afterwards."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.medical.patient.closing.test_closing import read, registered
+
+PATHWAY = {
+    "resourceType": "PlanDefinition",
+    "url": "urn:test:plan",
+    "title": "Leprosy care",
+    "status": "active",
+    "action": [
+        {
+            "id": name,
+            "title": name,
+            "code": [{"coding": [{"system": "http://loinc.org", "code": "32451-7"}]}],
+        }
+        for name in ("Smear", "Nerves")
+    ],
+}
+
+
+@pytest.fixture
+async def places(opened_at: Any, meet: Any) -> tuple[Any, Any, bytes]:
+    clinic, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(clinic, north)
+    return clinic, north, await registered(clinic, north)
+
+
+async def standing(node: Any, patient: bytes, kind: str) -> list[bytes]:
+    items = await node.timelines.of(patient)
+    return [each.id for each in items if each.kind == kind and not each.superseded]
+
+
+async def test_a_diagnosis_takes_its_copies_along(places: Any, meet: Any) -> None:
+    """The visit, the next date and the cure repeat it; so would the next visit."""
+    clinic, north, patient = places
+    visits, today = clinic.visits, clinic.desk.days.this_day()
+    reasons = ("Diabetes", "Cough")
+    await visits.record(patient, reasons=reasons, diagnoses=("Diabetes",), next_visit=today + 9)
+    await visits.record(patient, reasons=("Fever",), next_visit=today + 30)
+    [diagnosis] = await standing(clinic, patient, "Condition")
+
+    closed = await clinic.closing.close(patient, diagnosis)
+    assert (closed.copies, closed.left_open) == (2, 0)
+    assert visits.agenda.expected(today + 30).keys() == {patient}  # the earlier date is not newer
+    assert clinic.closing.audience(patient, ("diabetes",)).texts[0].closed
+    await visits.plan(patient, today + 40)
+    await visits.arrive(patient, reasons=("Diabetes",))
+    await visits.record(patient, diagnoses=("Diabetes",), next_visit=today + 50)
+    await clinic.episodes.cure(patient, "Diabetes")
+    await meet(clinic, north)
+    told = await read(north, patient)
+    assert "Diabetes" not in told
+    assert "Cough" in told
+    assert len(await standing(north, patient, "Encounter")) == 3
+
+    assert (await clinic.closing.open(patient, closed.receipt.id)).copies == 3
+    await meet(clinic, north)
+    assert "Diabetes" in await read(north, patient)
+    assert not (await north.charts.read(patient)).problems.items  # its cure opened too
+
+
+async def test_a_copy_of_another_place_is_told(places: Any, meet: Any) -> None:
+    """Only the place that wrote an entry can close it."""
+    clinic, north, patient = places
+    await clinic.visits.record(patient, diagnoses=("Leprosy",))
+    [diagnosis] = await standing(clinic, patient, "Condition")
+    await meet(clinic, north)
+    await north.episodes.cure(patient, "Leprosy")
+    await meet(clinic, north)
+    assert (await clinic.closing.close(patient, diagnosis)).left_open == 1
+
+
+async def test_what_is_made_of_an_entry_is_as_closed(
+    places: Any, meet: Any, tmp_path: Path
+) -> None:
+    """An answer, a skipped step, a certificate, a stop and a moved booking."""
+    clinic, north, patient = places
+    closing, today = clinic.closing, clinic.desk.days.this_day()
+    asked = await clinic.visits.question(patient, "May I marry?")
+    await clinic.visits.answer(asked.id, "Wedding: yes")
+    await closing.close(patient, asked.id)
+
+    (tmp_path / "plan.json").write_text(json.dumps(PATHWAY))
+    await clinic.pathways.load(str(tmp_path / "plan.json"))
+    begun = await clinic.pathways.begin(patient, "Leprosy care")
+    await clinic.pathways.skip(patient, "Leprosy care", "Smear", "no slides")
+    await closing.close(patient, begun.receipt.id)
+    await clinic.pathways.skip(patient, "Leprosy care", "Nerves", "no doctor")
+
+    dose = await clinic.vaccines.give(patient, "Mpox", unlisted=True, because="Exposed")
+    await clinic.certificates.vaccinated(dose.receipt.id)
+    dose = await closing.close(patient, dose.receipt.id)
+    await clinic.certificates.vaccinated(dose.receipt.id)
+    await clinic.vaccines.paper(patient)
+
+    sheet = await clinic.prescriptions.issue(patient, "Dapsone", "1", days=30, because="Needed")
+    await clinic.episodes.stop(patient, "Dapsone")
+    await closing.close(patient, sheet.receipt.id)
+
+    await clinic.appointments.offer(clinic.key, "Ward", today + 7, at=(540, 560), weeks=1)
+    first, second = (each.slot for each in clinic.appointments.free().times)
+    booked = await clinic.appointments.book(patient, first, why="Ulcer")
+    await closing.close(patient, booked.receipt.id)
+    await clinic.appointments.move(booked.receipt.id.hex(), second)
+
+    await meet(clinic, north)
+    words = ("Wedding", "Smear", "Nerves", "Mpox", "Dapsone", "Ulcer")
+    here, there = await read(clinic, patient), await read(north, patient)
+    assert [each for each in words if each not in here or each in there] == []
