@@ -168,9 +168,17 @@ class Act(_Said, kw_only=True):
         return answer_lines(answer, self.words or usual)
 
     async def call(
-        self, service: Any, desk: Desk, arguments: Arguments, report: Report = lambda told: None
+        self,
+        service: Any,
+        desk: Desk,
+        arguments: Arguments,
+        report: Report = lambda told: None,
+        about: Callable[[bytes], Awaitable[AbstractContextManager[Any]]] | None = None,
     ) -> Any:
-        """Do it as it was asked; the typed answer. ``report`` takes its progress."""
+        """Do it as it was asked; the typed answer. ``report`` takes its progress.
+
+        ``about`` is given the act's patient, and makes a block in which the act runs.
+        """
         await desk.catch_up()
         given: dict[str, Any] = {}
         for each in self.parameters:
@@ -180,7 +188,9 @@ class Act(_Said, kw_only=True):
                 {"what": what, "done": done, "of": total or None, **more}
             )
         around = {each.argument: given.pop(each.argument) for each in _asked(self.within)}
-        with self.within(**around) if self.within else nullcontext():
+        patient = given.get("patient")
+        inner = await about(patient) if about and patient else nullcontext()
+        with self.within(**around) if self.within else nullcontext(), inner:
             answer = getattr(service, self.method)(**given)
             if isinstance(answer, Awaitable):
                 answer = await answer

@@ -68,7 +68,9 @@ async def carry_out(
 
         telling = telling_whom()
     with telling as found, node.reads.unnamed() if node.has_medicine else nullcontext():
-        answer = await act.call(service, node.desk, arguments, report)
+        closes = node.has_medicine and any(each.name == "leave_open" for each in act.parameters)
+        about = node.visits.as_closed if closes else None
+        answer = await act.call(service, node.desk, arguments, report, about)
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.final(timeout=seconds)

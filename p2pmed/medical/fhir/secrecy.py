@@ -69,6 +69,8 @@ class _Choices:
     def __init__(self) -> None:
         self.closed: list[str] = []
         self.opened: list[str] = []
+        self.earlier: list[str] = []
+        """Words that were closed in this record before; the writer may leave them open."""
 
 
 _CHOICES: Final[ContextVar[_Choices | None]] = ContextVar("choices", default=None)
@@ -85,7 +87,8 @@ def choosing(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> It
         choose(close=close, leave_open=leave_open)
         yield
     finally:
-        choices.closed, choices.opened = [], []  # tasks that began in the block outlive it
+        # Tasks that began in the block outlive it.
+        choices.closed, choices.opened, choices.earlier = [], [], []
         _CHOICES.reset(token)
 
 
@@ -93,8 +96,9 @@ def choosing(*, close: Iterable[str] = (), leave_open: Iterable[str] = ()) -> It
 def also_closing(texts: Iterable[str]) -> Iterator[None]:
     """As ``choosing(close=texts)``, beside the writer's own choices, which come first."""
     outer = _CHOICES.get() or _Choices()
-    with choosing(close=[each for each in texts if not _is_opened(each)]):
+    with choosing():
         if choices := _CHOICES.get():
+            choices.earlier += filter(str.strip, (_words(_plain(each)) for each in texts))
             choices.closed += outer.closed
             choices.opened += outer.opened
         yield
@@ -171,7 +175,11 @@ def _is_opened(text: Any) -> bool:
 
 def _is_shut(words: str) -> bool:
     choices = _CHOICES.get()
-    return choices is not None and any(each in words for each in choices.closed)
+    if choices is None:
+        return False
+    earlier = (each for each in choices.earlier if each in words)
+    kept = (e for e in earlier if not any(e in _words(text) for text in choices.opened))
+    return any(each in words for each in choices.closed) or any(kept)
 
 
 def _judged(text: str, codes: Iterable[str], *, medicines: bool) -> Category | None:

@@ -10,6 +10,7 @@ from typing import Final
 from aiohttp import web
 from markupsafe import Markup
 
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.square_codes import drawn
 
@@ -35,30 +36,32 @@ class Offers:
 
     def __init__(self, site: Site) -> None:
         self._desk = site.node.desk
-        self._files: dict[str, tuple[int, bytes, str]] = {}
+        self._files: dict[str, tuple[int, bytes, str, bytes]] = {}
         site.node.erasure.at_erasure.append(self._files.clear)
         site.add_unencrypted(AT + "{name}", self._fetch)
 
-    def offer(self, content: bytes, called: str) -> str:
-        """The path of a file that is saved under the name ``called``."""
+    def offer(self, content: bytes, called: str, *, patient: bytes = b"") -> str:
+        """The path of a file that is saved as ``called``; it ends with access to ``patient``."""
         name = f"{self._desk.entropy.token(12).hex()}.{called.rpartition('.')[2]}"
-        self._files[name] = self._desk.clock.wall_ms(), content, called
+        self._files[name] = self._desk.clock.wall_ms(), content, called, patient
         self._prune()
         return AT + name
 
     async def _fetch(self, request: web.Request) -> web.StreamResponse:
         """For anybody who has the path; a phone's browser and its viewer may each ask."""
         self._prune()
-        if (found := self._files.get(request.match_info["name"])) is None:
+        if (found := self._files.get(request.match_info["name"])) is None or has_ended(
+            self._desk, found[3]
+        ):
             raise ended()
-        _, content, called = found
+        _, content, called, _ = found
         kind = "application/pdf" if called.endswith(".pdf") else "application/octet-stream"
         named = {"Content-Disposition": f'attachment; filename="{called}"'}
         return web.Response(body=content, content_type=kind, headers=named)
 
     def _prune(self) -> None:
         now, size = self._desk.clock.wall_ms(), 0
-        for number, (name, (made_ms, content, _)) in enumerate(list(self._files.items())[::-1]):
+        for number, (name, (made_ms, content, *_)) in enumerate(list(self._files.items())[::-1]):
             size += len(content)
             if number >= OFFERS_MAX or size > OFFERED_BYTES_MAX or abs(now - made_ms) > OFFERED_MS:
                 del self._files[name]

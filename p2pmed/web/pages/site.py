@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
@@ -353,11 +353,19 @@ class Site:
         try:
             with choosing(), self.node.reads.once():
                 await take_choices(request)
-                return await self._once.serve(request, page, ends)
+                with await self._as_closed(request):
+                    return await self._once.serve(request, page, ends)
         except SentBefore as again:
             if again.led_to:
                 raise web.HTTPSeeOther(again.led_to) from None
             return self.show(request, "sent.html")
+
+    async def _as_closed(self, request: web.Request) -> AbstractContextManager[None]:
+        """A form about a patient closes the words of diagnoses that were closed by hand."""
+        handle = request.match_info.get("handle", "") if request.path.startswith("/p/") else ""
+        if request.method != "POST" or handle not in self.handles:
+            return nullcontext()
+        return await self.node.visits.as_closed(self.handles.patient(handle))
 
     def _for_staff(
         self, page: Page, shared: Shared | None = None, *, of: str = "", act: str = ""

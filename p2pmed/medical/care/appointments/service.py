@@ -68,9 +68,9 @@ from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.record.access.closed_places import must_not_be_revoked
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import Category
-from p2pmed.medical.record.consent import grants
 from p2pmed.medical.record.sealed import Place
 from p2pmed.sentences import say
 from p2pmed.values import Moment, replace
@@ -323,10 +323,7 @@ class Appointments:
 
     def _unless_revoked(self, visit: Visit) -> Visit:
         """Without who comes, if the patient has ended this device's access."""
-        node, patient = self._node, visit.patient
-        given = grants(node.state(), patient) if patient else ()
-        ended = {each.row.grantee for each in given if each.row.revoked}
-        if ended.isdisjoint(self._desk.secrets()) or node.opener.grants(patient):
+        if not has_ended(self._desk, visit.patient):
             return visit
         return replace(visit, patient=b"", name="", birth_date="", phone="", why="")
 

@@ -21,6 +21,7 @@ FUNCTION: Final = Function(
     places=CLINICS,
     context="records",
     needs=("charts", "closing", "search", "timelines", "vaccines", "visits"),
+    erase="p2pmed.medical.care.phones.lists:erase",
     menu=(Link("/phones", "Phones"),),
     pages=(
         "p2pmed.medical.care.phones.pages:add_phones",

@@ -85,6 +85,7 @@ class Day:
     async def take(self, request: web.Request) -> web.StreamResponse:
         """The sealed list, until a phone has it."""
         name = await _name(request)
+        await self._site.node.phones.end_if_revoked(name)
         lent = self._rows.offered(name)
         if lent is None and self._rows.lent(name) is not None:
             return problem(409, "this list was taken already, or has ended")

@@ -29,6 +29,7 @@ from p2pmed.wire.codec import TimeMs, Wire
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
+    from p2pmed.functions.hooks import Erased
     from p2pmed.medical.ports import Writing
 
 LISTS: Final = b"phone.l"
@@ -92,6 +93,15 @@ class Carried(Discreet, kw_only=True):
     came_ms: int
     step: Step
     sealed: bytes
+
+
+def erase(erased: Erased) -> None:
+    """End the lists that no phone has taken yet: any of them may name the erased patient."""
+    rows = list(rows_under(erased.disk, Space.LOCAL, LISTS)) if erased.losing_keys else []
+    for name, raw in rows:
+        if (lent := codec.decode(raw, Lent)).state is State.OFFERED:
+            ended = replace(lent, state=State.ENDED, sealed=b"")
+            erased.disk.stage(Space.LOCAL, LISTS + name, codec.encode(ended))
 
 
 class PhoneRows:

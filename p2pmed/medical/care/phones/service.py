@@ -11,7 +11,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
-from p2pmed.errors import ConfigError, DecodeError, Denied
+from p2pmed.errors import ConfigError, DecodeError, Denied, Locked
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.finding import find_one
 from p2pmed.functions.function import Says, act
@@ -44,6 +44,7 @@ from p2pmed.medical.care.visits.follow_up import offered
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.values import data_text
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.keyring import Category
 from p2pmed.values import Moment, replace
 from p2pmed.wire import codec
@@ -277,6 +278,16 @@ class Phones:
 
     async def _waiting(self) -> list[WaitingVisit]:
         return [await self._visits.told(each, self._secrets(each.list)) for each in self._came()]
+
+    async def end_if_revoked(self, name: bytes) -> None:
+        """End a list that no phone has yet, if one of its patients has ended this clinic's access.
+
+        A locked node cannot tell who is on it.
+        """
+        with contextlib.suppress(Locked):
+            secrets = self._secrets(name) if self.rows.offered(name) else None
+            if secrets and any(has_ended(self._node.desk, each) for each in secrets.people):
+                await self.rows.move(name, State.ENDED)
 
     def _secrets(self, name: bytes) -> Secrets | None:
         """What opens a list's visits; ``None`` if another device made it. Raises ``Locked``."""

@@ -34,7 +34,7 @@ def add_takehome(site: Site) -> None:
             return re.sub("[\u2066-\u2069]", "", said)
 
         made = await node.takehome.seal(patient, with_closed="closed" in form, translate=translate)
-        at = offers.offer(made.document, "record.pdf")
+        at = offers.offer(made.document, "record.pdf", patient=patient)
         return site.show(
             request,
             "takehome.html",

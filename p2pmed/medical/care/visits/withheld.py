@@ -21,8 +21,11 @@ from p2pmed.medical.care.visits.unfinished import WITHHELD, Unfinished
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -89,7 +92,9 @@ class WithheldEntries:
         self._node.sessions.must_be_open()
         entries: list[Withheld] = []
         for owner, form in self.unfinished.forms(WITHHELD, patient or b""):
-            entries += _described(owner, self._kept(owner, form))
+            found = _described(owner, self._kept(owner, form))
+            is_closed = has_ended(self._node.desk, owner)  # the card can still save them
+            entries += (replace(each, text=say("closed")) if is_closed else each for each in found)
         return AllWithheld(entries=tuple(entries))
 
     @act(example="3f2a --card wang.txt", words=words.completed, does="Save")

@@ -37,7 +37,7 @@ class Refiled(Written, kw_only=True):
     copies: int = 0
     """Entries that repeat it, and were closed or opened with it."""
     left_open: int = 0
-    """Entries that repeat it, and that this device cannot close."""
+    """Entries that repeat it, and stay open: those of other places, prescriptions, bookings."""
 
 
 class ExposedEntry(Discreet, kw_only=True):

@@ -1,6 +1,6 @@
 """Which entries of a record repeat another one, and so are closed with it. Pure.
 
-An entry repeats another if it names that one's id, or is a diagnosis with the same words. A visit
+An entry repeats another if it names that one's id, or has the words of a diagnosis. A visit
 and a planned visit only lose the reason that repeats a diagnosis: other places need their dates.
 """
 
@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.fhir.secrecy import STAY_OPEN
+from p2pmed.medical.fhir.secrecy import STAY_OPEN, choosing, secret_in
 
 VISITS: Final = ("Encounter", "Appointment")
 OF_THE_CHART: Final = ("Condition", "MedicationStatement")
@@ -36,7 +36,13 @@ class Source:
         if kind in STAY_OPEN or kind in VISITS:
             return False
         is_same = kind == "Condition" and self._name and self._name == _words(members.get("code"))
-        return bool(is_same) or any(each in raw for each in self._ids)
+        return bool(is_same) or any(each in raw for each in self._ids) or self._is_in(members)
+
+    def _is_in(self, members: Members) -> bool:
+        """Whether this diagnosis stands in the texts of an entry that names no other secret."""
+        with choosing(close=[self._name]):
+            is_closed = bool(self._name) and secret_in(members) is not None
+        return is_closed and secret_in(members) is None
 
     def taken_out_of(self, members: Members) -> dict[str, Any] | None:
         """A visit without the reasons that repeat this entry; ``None`` if it has none."""

@@ -19,7 +19,7 @@ from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
 from p2pmed.medical.fhir.resources import reread_resource
-from p2pmed.medical.fhir.secrecy import also_closing, hints_at, secret_in, secret_of
+from p2pmed.medical.fhir.secrecy import also_closing, choosing, hints_at, secret_in, secret_of
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -265,14 +265,21 @@ class Closing:
         versions = all_versions(node.state(), record)
         source = Source(parse(raw, "record"), versions)
         done = await self._refile(patient, record, raw, to)
-        # A pseudonym beside what names nobody would say whose that is.
-        others = [e for e in items if e.id not in versions and not self._nameless.entry(e.id)]
+        own = self._nameless.entry(record)  # what stands under its name follows it by itself
+        others = [
+            each
+            for each in items
+            if each.id not in versions and not (own and self._nameless.entry(each.id))
+        ]
         async for item in node.desk.paced(others, 50):
             if item.resource is None or item.superseded or item.retracted:
                 continue
-            if not (steps := self._steps(source, item, item.resource, to)):
+            with choosing():  # by the words alone
+                steps = self._steps(source, item, item.resource, to)
+            if not steps:
                 continue
-            if self._nameless.entry(record) or self._why_not(item.id):
+            # A pseudonym beside what names nobody would say whose that is.
+            if any(map(self._nameless.entry, (record, item.id))) or self._why_not(item.id):
                 left += to in SENSITIVE
                 continue
             try:
@@ -289,7 +296,7 @@ class Closing:
         self, source: Source, item: TimelineItem, raw: bytes, to: Category
     ) -> list[tuple[bytes, Category]]:
         """The new versions that another entry needs when ``source`` is moved."""
-        members, is_closed = parse(raw, "record"), self.is_closed(item.id)
+        members, is_closed = parse(raw, "record"), self.is_closed(item.id, item.patient)
         if to not in SENSITIVE:
             is_end = is_closed and item.kind in OF_THE_CHART and source.is_repeated_by(members, raw)
             bare = without_secrecy(members) if is_end else {}

@@ -29,7 +29,7 @@ def refiled(answer: Mapping[str, Any]) -> list[str]:
     return [
         say("read by {0}", ", ".join(answer["readers"])),
         *([say("Entries that repeat it, and were changed with it: {0}", copies)] if copies else []),
-        *([say("Entries that repeat it, and cannot be closed here: {0}", left)] if left else []),
+        *([say("Entries that repeat it, and stay open: {0}", left)] if left else []),
     ]
 
 

@@ -117,8 +117,10 @@ async def test_reception_is_not_audited_for_what_it_is_not_shown(clinic: Any) ->
     assert every <= {"demographics", "general", "immunization"}
 
 
-async def test_a_revoked_grant_takes_the_name_off_the_bookings(opened_at: Any, meet: Any) -> None:
-    """The booking's own key was told to this clinic, and would still open it."""
+async def test_a_revoked_grant_takes_the_patient_off_what_has_its_own_key(
+    opened_at: Any, meet: Any
+) -> None:
+    """A booking, a withheld result and a phone's list would still open at this clinic."""
     home, north = await opened_at("clinic"), await opened_at("north", place="shan/north")
     await meet(home, north)
     who = Demographics(patient=home.patients.new_pseudonym(), names=(PatientName(family="Htun"),))
@@ -127,6 +129,25 @@ async def test_a_revoked_grant_takes_the_name_off_the_bookings(opened_at: Any, m
     await north.appointments.offer(north.key, "Ward", north.desk.days.this_day() + 7, at=(540,))
     await north.appointments.book(patient, north.appointments.free().times[0].slot)
     assert [each.name for each in north.appointments.booked().visits] == ["Htun"]
+    await north.visits.record(patient, tests=("HIV test: negative",))
+    lent = await north.phones.lend((patient,), pin="47110815", by="Ma Aye")
+    await north.phones.end_if_revoked(lent.list)
+    assert north.phones.rows.offered(lent.list)
     await home.consent.revoke(patient, north.opener.grants(patient)[0].id)
     await meet(home, north)
     assert [each.name for each in north.appointments.booked().visits] == [""]
+    assert [each.text for each in north.visits.withheld().entries] == ["closed"]
+    await north.phones.end_if_revoked(lent.list)
+    assert not north.phones.rows.offered(lent.list)
+
+
+async def test_an_erasure_ends_a_list_that_no_phone_has(opened_at: Any, ask: Any) -> None:
+    """Its sealed content is deleted with the record."""
+    node = await opened_at("clinic")
+    made = await ask(node, "card.enrol", family="Htun", birth_date="2001-03-12")
+    lent = await node.phones.lend((bytes.fromhex(made["patient"]),), pin="47110815", by="Ma Aye")
+    reason = {"reason": "patient-wish", "for_good": True}
+    await ask(
+        node, "erase.patient", patient=made["patient"], card=made["printed"]["text"], **reason
+    )
+    assert node.phones.rows.lent(lent.list).sealed == b""

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from carrying import PIN, Phone
 
 from tests.medical.patient.closing.test_closing import read, registered
 
@@ -65,6 +66,35 @@ async def test_a_diagnosis_takes_its_copies_along(places: Any, meet: Any) -> Non
     await meet(clinic, north)
     assert "Diabetes" in await read(north, patient)
     assert not (await north.charts.read(patient)).problems.items  # its cure opened too
+
+
+async def test_later_texts_are_closed_by_page_and_command(clinic: Any, ask: Any) -> None:
+    """As the preview says, unless the writer leaves them open. A prescription is left for later."""
+    node = clinic.node
+    patient = await registered(node)
+    await node.visits.record(patient, diagnoses=("Leprosy",), note="Leprosy since May")
+    order = {"days": 3, "because": "Needed"}
+    await node.prescriptions.issue(patient, "Zinc", "1", directions="For leprosy", **order)
+    [diagnosis] = await standing(node, patient, "Condition")
+    closed = await node.closing.close(patient, diagnosis)
+    assert (closed.copies, closed.left_open) == (1, 1)
+
+    asked = {"patient": patient.hex(), "words": "Is leprosy catching?"}
+    for opened, is_closed in (([], True), ([asked["words"]], False)):
+        told = await ask(node, "visits.question", **asked, leave_open=opened)
+        assert node.closing.is_closed(bytes.fromhex(told["id"])) == is_closed
+    await node.appointments.offer(node.key, "Ward", node.desk.days.this_day() + 7, at=(540,))
+    slot = node.appointments.free().times[0].slot.hex()
+    await clinic.post(f"{await clinic.find('Htun')}/book", slot=slot, why="Leprosy ulcer")
+    assert node.closing.is_closed(node.appointments.booked().visits[0].booking, patient)
+
+
+async def test_a_phone_carries_no_closed_illness(places: Any) -> None:
+    """Whoever walks the round may be a neighbour."""
+    clinic, _, patient = places
+    await clinic.visits.record(patient, diagnoses=("Asthma", "HIV disease"))
+    lent = await clinic.phones.lend((patient,), pin=PIN, by="Ma Aye")
+    assert Phone(clinic, PIN, lent.code).list["people"][0]["problems"] == ["Asthma"]
 
 
 async def test_a_copy_of_another_place_is_told(places: Any, meet: Any) -> None:

@@ -1,0 +1,37 @@
+"""Whether a patient has ended this device's access: for what is kept under keys of its own."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from p2pmed.errors import Locked
+from p2pmed.functions.finding import own_place
+from p2pmed.identity.sealing import box_id
+from p2pmed.medical.record.consent import grants, readers
+from p2pmed.medical.record.facilities import current_facility_key
+from p2pmed.medical.record.shredding import is_erased
+from p2pmed.mesh.membership import member
+
+if TYPE_CHECKING:
+    from p2pmed.functions.desk import Desk
+
+
+def has_ended(desk: Desk, patient: bytes) -> bool:
+    """Whether the patient is erased, or revoked a grant of this device and left it no other.
+
+    It is false for a device that never had a grant, and works while the node is locked.
+    """
+    state = desk.state()
+    if not patient or is_erased(state, patient):
+        return bool(patient)
+    revoked = {each.row.grantee for each in grants(state, patient) if each.row.revoked}
+    if not revoked:
+        return False
+    me = member(state, desk.key)
+    public = (me.box_key if me else None, current_facility_key(state, own_place(desk)))
+    own = {box_id(each) for each in public if each}
+    with suppress(Locked):
+        own |= desk.secrets().keys()
+    holding = {each.row.grantee for each in readers(state, patient, desk.now_ms())}
+    return not own.isdisjoint(revoked) and own.isdisjoint(holding)
