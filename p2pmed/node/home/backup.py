@@ -24,7 +24,9 @@ Rules:
 * Attachments go with it that nobody else is known to hold (``backup_files.py``).
 * Loaded forms and pathways go with it (``backup_works.py``), in the row ``library``. That is text,
   which older programs pass over: they can still restore the rest.
-* The copy has schema 1, without journal and runs, so that every release restores it.
+* The copy has schema 1, without journal and runs, so that an earlier release restores it,
+  unless the home has a file that this release does not know and would lose (``_in_order``).
+* The home's own disk may be full: a backup needs no room there.
 * Whole or not there: temporary name, flush, read back from the medium, rename.
 
 Blocking; whoever has an event loop runs it in a thread.
@@ -77,11 +79,12 @@ ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
 
 STAFF: Final = "staff"
 LIBRARY: Final = "library"
+REQUEST: Final = "request.txt"
 SOMETIMES: Final = (
     ENVELOPE,
     TOLD,
     RETIRED_FILE,
-    "request.txt",
+    REQUEST,
     "issuing",  # these three are those of node/laptops
     "village",
     "villages",
@@ -131,11 +134,11 @@ def is_running(home: Path) -> bool:
 def back_up_stopped(home: Path, path: Path, *, force: bool = False) -> dict[str, Any]:
     """Back up a home that no process runs. Raises as ``copy_home``; ``ConfigError`` if in use."""
     with lock_home(home):
-        return copy_home(home, path, force=force)
+        return copy_home(home, path, force=force, stopped=True)
 
 
 def copy_home(
-    home: Path, path: Path, *, force: bool = False, for_store: bool = False
+    home: Path, path: Path, *, force: bool = False, for_store: bool = False, stopped: bool = False
 ) -> dict[str, Any]:
     """Write the home at ``home`` to the new file ``path``; the caller holds the home's lock.
 
@@ -144,6 +147,7 @@ def copy_home(
     ``DiskFull`` or ``StorageError``; nothing of the file is then left.
 
     A copy ``for_store`` has no attachments, and does not count as the last backup yet.
+    ``stopped`` says that nobody has the database open.
     """
 
     refuse_existing(path, force=force)
@@ -152,18 +156,20 @@ def copy_home(
     if not database.exists():
         raise ConfigError(say("{0} has never run: there is nothing to back up", home))
     temporary = temporary_name(path)
+    open_source = partial(_open_home, database, stopped=stopped)
     try:
-        with _sqlite("reading the database"), closing(_open_home(database)) as source:
+        with _sqlite("reading the database"), closing(open_source()) as source:
             chosen = Choice(here={}, elsewhere=0) if for_store else choose_files(home, source)
         _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
         _make_private(temporary)
         with _sqlite("copying the database", temporary):
-            _copy(database, temporary, files, partial(add_files, home, chosen))
+            _copy(open_source, temporary, files, partial(add_files, home, chosen))
         flush_and_compare(temporary, path)
         keep_file(path, force=force)
         size = path.stat().st_size
         if not for_store:
-            replace_file(home / MADE, datetime.now(UTC).strftime(MADE_FORMAT).encode())
+            with suppress(DiskFull):  # the backup is whole; `doctor` will name an older one
+                replace_file(home / MADE, datetime.now(UTC).strftime(MADE_FORMAT).encode())
     except OSError as error:
         raise disk_error(error, path) from error
     finally:
@@ -222,20 +228,34 @@ def _make_private(path: Path) -> None:
     os.close(os.open(path, flags, 0o600))
 
 
-def _open_home(database: Path) -> sqlite3.Connection:
-    connection = sqlite3.connect(f"{database.absolute().as_uri()}?mode=ro", uri=True)
+def _open_home(database: Path, *, stopped: bool) -> sqlite3.Connection:
+    """A stopped database without a log is read as it lies: the WAL's index would need room."""
+    logs = (database.with_name(database.name + end) for end in ("-wal", "-journal"))
+    alone = stopped and not any(log.exists() and log.stat().st_size for log in logs)
+    mode = "mode=ro&immutable=1" if alone else "mode=ro"
+    connection = sqlite3.connect(f"{database.absolute().as_uri()}?{mode}", uri=True)
     connection.execute("PRAGMA query_only = 1")
     return connection
 
 
+def _in_order(files: dict[str, bytes | str]) -> list[tuple[str, bytes | str]]:
+    """The rows of ``home_file``, in the order that lets version 0.1.0 restore what it safely can.
+
+    It reads six rows, passes over text, and refuses a file that it does not know. So it meets
+    every file that must not be lost before the library, and the request, which may, after it.
+    """
+    rank = dict.fromkeys(SOMETIMES, 1) | {LIBRARY: 2, REQUEST: 3}
+    return sorted(files.items(), key=lambda row: (rank.get(row[0], 0), row[0]))
+
+
 def _copy(
-    database: Path,
+    open_source: Callable[[], sqlite3.Connection],
     path: Path,
     files: dict[str, bytes | str],
     add: Callable[[sqlite3.Connection], None],
 ) -> None:
     with (
-        closing(_open_home(database)) as source,
+        closing(open_source()) as source,
         closing(sqlite3.connect(path, isolation_level=None)) as target,
     ):
         source.backup(target, pages=-1)  # one step: a snapshot that no writer can restart
@@ -246,7 +266,7 @@ def _copy(
         target.execute("BEGIN")
         as_first_schema(target)
         target.execute(_TABLE)
-        target.executemany("INSERT INTO home_file VALUES (?, ?)", sorted(files.items()))
+        target.executemany("INSERT INTO home_file VALUES (?, ?)", _in_order(files))
         add(target)
         target.execute("COMMIT")
         _refuse_damaged(target)
