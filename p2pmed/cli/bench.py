@@ -71,6 +71,8 @@ def run(parsed: argparse.Namespace) -> int:
             print(f"measuring {name} ...", file=sys.stderr)
 
     is_goals = parsed.names == ["goals"]
+    if "goals" in parsed.names and not is_goals:
+        raise ConfigError("`goals` chooses its own benches: name no other beside it")
     if is_goals and not Extra.PAGES.is_installed:
         raise Extra.PAGES.missing()  # before anything is measured
     size = _chosen(parsed, OF_GOALS if is_goals else SUITES[parsed.suite])

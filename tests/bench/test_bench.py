@@ -98,6 +98,12 @@ async def test_a_bench_gives_figures_with_names_and_units(name: str, tmp_path: P
     assert not list(tmp_path.iterdir())
 
 
+def test_goals_stand_alone(capsys: pytest.CaptureFixture[str]) -> None:
+    """Beside another name, ``goals`` is not called unknown."""
+    assert main(["bench", "goals", "disk"]) == 1
+    assert "name no other" in capsys.readouterr().err
+
+
 async def test_an_unknown_bench_is_refused_before_anything_is_measured() -> None:
     """The error names what there is."""
     with pytest.raises(ConfigError, match="no bench") as caught:
