@@ -99,14 +99,14 @@ READING: Final[_Table] = (
     (CARE, "outbreaks.cases outbreaks.contacts"),
     (CARE, "monitoring.alarms messages.unsorted"),
     (DESK, "messages.show messages.due"),
-    (CARE, "outcomes.* trials.participants"),
+    (CARE, "outcomes.* trials.participants consult.list"),
     ((*CARE, *ADMINISTRATOR), "reactions.show trials.reports trials.protocol"),
     (ADMINISTRATOR, "feedback.comments"),
     ((*DESK, *ADMINISTRATOR), "roster.preview"),
     (ADMINISTRATOR, "scheme.trial scheme.divide scheme.policies"),
     (ADMINISTRATOR, "supervision.show fraud.*"),
     ((*DESK, *ADMINISTRATOR), "arbitration.*"),
-    (STORE, "vaccines.events"),
+    (STORE, "vaccines.events drugs.patients"),
 )
 """Who may use acts that only read. The rest is for ``CARE`` if it names a patient, else for all."""
 

@@ -309,7 +309,9 @@ class Appointments:
         told = (Category.DEMOGRAPHICS, Category.GENERAL)
         patients = (each.patient for each in found.visits if each.patient)
         await self._node.reads.listed((who, each) for who in patients for each in told)
-        return found
+        if self._desk.reads_records():
+            return found
+        return Visits(tuple(map(_without_secret_service, found.visits)))
 
     def booked(self) -> Visits:
         """As ``show_booked``, without an audit entry."""
@@ -517,6 +519,13 @@ class Appointments:
         desk = self._desk
         seed = self._node.keys.signing_seed
         return print_slip(slip, network=desk.network, seed=seed, signer=desk.key)
+
+
+def _without_secret_service(visit: Visit) -> Visit:
+    """Beside a name, "HIV clinic" is a diagnosis."""
+    if not hints_at(f"{visit.time.service}; {visit.time.bring}"):
+        return visit
+    return replace(visit, time=replace(visit.time, service=say("closed"), bring=""))
 
 
 def free_slots(desk: Desk) -> tuple[list[Slot], list[Slot]]:

@@ -57,7 +57,7 @@ async def clinic(opened_at: Any, meet: Any, ask: Any, monkeypatch: Any) -> tuple
     await node.visits.plan(people["Planned"], day + 1)
     await node.visits.arrive(people["Waiting"])
     await node.prescriptions.issue(people["Prescribed"], "Zinc", "1", days=3, because="Needed")
-    await node.appointments.offer(node.key, "Ward", day + 7, at=(540,), weeks=1)
+    await node.appointments.offer(node.key, "HIV clinic", day + 7, at=(540,), weeks=1)
     await node.appointments.book(people["Booked"], node.appointments.free().times[0].slot)
     return node, people
 
@@ -111,6 +111,8 @@ async def test_reception_is_not_audited_for_what_it_is_not_shown(clinic: Any) ->
             for path in ("", "/arrive", "/book", "/who", "/insurance"):
                 assert (await client.get(page.url.path + path)).status == 200
         with node.tokens.using(node.tokens.create("desk", staff="Ko Min").token):
+            [booked] = (await node.appointments.show_booked()).visits
+            assert (booked.name, booked.time.service) == ("ZqBooked", "closed")
             await node.visits.plan(people["Bystander"], day + 9)
             await node.visits.arrive(people["Bystander"], signs=("Convulsions",))
     every = set().union(*seen(node, people, clerk.person).values())
