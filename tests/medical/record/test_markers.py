@@ -100,6 +100,9 @@ async def at_home(planter: Planter, clinic: Any) -> None:
         [alarm, *_] = (await clinic.monitoring.record(patient, oxygen=low)).alarms
         await drive(clinic, f"monitoring.{act}", reading=alarm.reading.record.hex(), value="95")
     await drive(clinic, "monitoring.upload", table="date,pulse\n2026-03-31,72\n")
+    await clinic.monitoring.upload(patient, "date,pulse\n2026-03-30,73\n")
+    filed = next(e for e in (await clinic.monitoring.show(patient)).readings if e.from_file)
+    await drive(clinic, "monitoring.withdraw", reading=filed.record.hex())
     await clinic.patients.correct(patient, Correction(phone="0005550119"), reason="new-phone")
     await drive(clinic, "messages.agree")
     await clinic.visits.plan(patient, clinic.desk.days.this_day() + 1)

@@ -1,4 +1,8 @@
-"""Who is to be told what today, and who agreed to messages: derived from records, never stored."""
+"""Who is to be told what today, and who agreed to messages: derived from records, never stored.
+
+Rule: each question is asked of the person, under all linked registrations, and of the place, with
+all its computers.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import KEY_BYTES, OUT, Fate
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_same_number
-from p2pmed.medical.care.visits.facts import What
+from p2pmed.medical.care.visits.facts import Fact, What
 from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.supply.drugs.alerts import REACHED
@@ -20,6 +24,7 @@ from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.views import recalled_lots
 from p2pmed.medical.supply.stockbook import is_held, own_place
 from p2pmed.values import Discreet, replace
+from p2pmed.wire.hashing import digest
 from p2pmed.world import Space
 
 if TYPE_CHECKING:
@@ -34,6 +39,9 @@ LOT_DAYS: Final = 365
 """Who got loose goods longer ago is not called after a recall."""
 CLOCKS_MS: Final = 3_600_000
 """So far the network's clock may be behind ours."""
+MUST_SPEAK: Final = (Occasion.RECALL, Occasion.LOT)
+_ASKS_TO_COME: Final = (Occasion.VISIT, Occasion.MISSED, Occasion.READING, Occasion.VACCINE)
+_FURTHEST: Final = (Fate.CALLED, Fate.SENT, Fate.QUEUED, Fate.FAILED, Fate.WITHDRAWN, None)
 
 
 class Due(Discreet):
@@ -43,8 +51,11 @@ class Due(Discreet):
     occasion: Occasion
     key: bytes
     """The same for the same occasion, and tells nothing of it."""
-    same: bytes
-    """As ``key``, and shared by all registrations of the person."""
+    name: str
+    """As ``key``, and the same on every computer; it stands only inside the record."""
+    same: str
+    """As ``name``, and shared by all registrations of the person."""
+    fate: Fate | None
     day: str = ""
     lot: str = ""
 
@@ -75,6 +86,22 @@ class Occasions:
         """All registrations of a person."""
         return sorted({patient, *self._node.linking.person(patient)})
 
+    def facts(self, patient: bytes) -> list[Fact]:
+        """The visits, plans and calls of a person."""
+        found = self._node.visits.agenda.facts(self.names(patient))
+        return [each for some in found.values() for each in some]
+
+    def planned(self, patient: bytes) -> Due | None:
+        """The reminder of the visit that was planned last."""
+        plan = last_plan(self.facts(patient))
+        return self._of_visit(patient, plan.day) if plan else None
+
+    def recorded(self, name: str) -> Fate | None:
+        """What the record says of a reminder, whichever computer of this place wrote it."""
+        rows = self._node.views.query(TEXTED, "SELECT fate FROM text_told WHERE name = ?", [name])
+        found = {fate for (fate,) in rows}
+        return next((e for e in (Fate.CALLED, Fate.FAILED, Fate.SENT) if e in found), None)
+
     def agreed(self, patient: bytes) -> Agreed | None:
         """The last word of a person at this place, under any registration."""
         sql = (
@@ -101,10 +128,10 @@ class Occasions:
 
     def allowed(self, patient: bytes) -> Agreed | None:
         """The consent, if it holds: the patient lives, has that number, and it is not wrong."""
-        agreed, names = self.agreed(patient), self.names(patient)
+        agreed = self.agreed(patient)
         if agreed is None or not agreed.number:
             return None
-        facts = [e for some in self._node.visits.agenda.facts(names).values() for e in some]
+        facts = self.facts(patient)
         calls = (e.code for e in facts if e.what is What.CALLED and e.told > agreed.written_ms)
         if any(e.what is What.DIED for e in facts) or not {"wrong", "died"}.isdisjoint(calls):
             return None
@@ -113,7 +140,7 @@ class Occasions:
     def is_doubted(self, patient: bytes, sender: str, sent_ms: int) -> bool:
         """Whether a patient's number may have been somebody else's when a message was sent."""
         names, agreed = self.names(patient), self.agreed(patient)
-        facts = [e for some in self._node.visits.agenda.facts(names).values() for e in some]
+        facts = self.facts(patient)
         checked = agreed.written_ms if agreed and agreed.number else 0
         calls = (e.code for e in facts if e.what is What.CALLED and e.told > checked)
         if "wrong" in calls or self.is_wrong(patient):
@@ -135,12 +162,33 @@ class Occasions:
         """Every reminder of today, whether it was given or not; the most urgent first."""
         found = [each async for each in self._of_others()] + [*self._of_visits(), *self._own()]
         found += [*self._cancelled(), *self._of_lots()]
-        once = {each.key: each for each in found}.values()
-        return sorted(once, key=lambda each: (list(Occasion).index(each.occasion), each.day))
+        once = filter(self._is_wanted, {each.same: each for each in reversed(found)}.values())
+        return sorted(once, key=lambda e: (list(Occasion).index(e.occasion), e.day, e.patient))
+
+    def _is_wanted(self, due: Due) -> bool:
+        """Not for the dead, nor for somebody who is said to have died or moved away."""
+        facts = self.facts(due.patient)
+        if any(each.what is What.DIED for each in facts):
+            return False
+        seen = (e for e in facts if e.what in (What.VISIT, What.PLANNED) and e.mine)
+        last = max((*seen, *(e for e in facts if e.what is What.CALLED)), key=_told, default=None)
+        said = last.code if last and last.what is What.CALLED else ""
+        if said == "died":
+            return due.occasion in MUST_SPEAK
+        return not (said == "moved" and due.occasion in _ASKS_TO_COME)
 
     def _due(self, patient: bytes, occasion: Occasion, which: object, day: str = "") -> Due:
-        key, same = (self.key(e, occasion.value, which) for e in (patient, self.names(patient)[0]))
-        return Due(patient, occasion, key, same, day)
+        """Under the registration with which it got furthest."""
+        names, found = self.names(patient), []
+        for each in dict.fromkeys((patient, *names)):
+            key = self.key(each, occasion.value, which)
+            name, same = (_name(e, occasion, which) for e in (each, names[0]))
+            row = self._node.desk.disk.get(Space.LOCAL, OUT + each + key)
+            fate = self.recorded(name)
+            if row and fate is not Fate.CALLED:  # the computer with the modem knows best
+                fate = Fate(row[0])
+            found.append(Due(each, occasion, key, name, same, fate, day))
+        return min(found, key=lambda each: _FURTHEST.index(each.fate))
 
     async def _of_others(self) -> AsyncIterator[Due]:
         node = self._node
@@ -154,8 +202,7 @@ class Occasions:
             for got in (await node.drugs.patients(gtin, name)).patients:
                 if got.patient and got.outcome not in reached:
                     yield self._due(got.patient, Occasion.RECALL, lot)
-        agenda = node.visits.agenda
-        listed = await agenda.rows(today)
+        listed = await node.visits.agenda.rows(today)
         here = {  # nobody in the waiting room is asked to come
             name
             for patient, rows in listed.items()
@@ -164,8 +211,7 @@ class Occasions:
         }
         for patient, rows in listed.items():
             if patient not in here and any(row.on is DayList.MISSED for row in rows):
-                facts = [e for some in agenda.facts(self.names(patient)).values() for e in some]
-                for row in rows_of(facts, today):
+                for row in rows_of(self.facts(patient), today):
                     if row.on is DayList.MISSED and row.late <= LATE_DAYS:
                         yield self._due(patient, Occasion.MISSED, row.day, day_text(row.day))
         for late in (await node.monitoring.alarms()).late:
@@ -174,7 +220,14 @@ class Occasions:
         if node.vaccines.schedule:
             for child in (await node.vaccines.due(late=True, limit=CHILDREN_MAX)).people:
                 if child.patient not in here:
-                    yield self._due(child.patient, Occasion.VACCINE, today // LATE_DAYS)
+                    yield self._due(child.patient, Occasion.VACCINE, self._rounds(child.patient))
+
+    def _rounds(self, child: bytes) -> int:
+        """How many reminders of a vaccine are over ``LATE_DAYS`` old: each allows another."""
+        sql = """SELECT name FROM text_told WHERE patient = ? AND occasion = 'vaccine'
+            GROUP BY name HAVING max(written) < ?"""
+        query, since = self._node.views.query, self._node.desk.now_ms() - LATE_DAYS * DAY_MS
+        return max(len(query(TEXTED, sql, [each, since])) for each in self.names(child))
 
     def _of_lots(self) -> Iterator[Due]:
         """Who was handed loose goods here, of a lot that is recalled."""
@@ -187,18 +240,12 @@ class Occasions:
                 for (patient,) in query(TEXTED, got, [code, lot, since]):
                     yield replace(self._due(patient, Occasion.LOT, (code, lot)), lot=lot)
 
-    def of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:
+    def _of_visit(self, patient: bytes, day: int, occasion: Occasion = Occasion.VISIT) -> Due:
         """A visit's reminder or cancellation; a day that is planned again gets new ones."""
         which: object = day
-        while self._was_told(self._due(patient, Occasion.CANCELLED, which)):
+        while _was_told(self._due(patient, Occasion.CANCELLED, which)):
             which = (which,)
         return self._due(patient, occasion, which, day_text(day))
-
-    def _was_told(self, due: Due) -> bool:
-        if row := self._node.desk.disk.get(Space.LOCAL, OUT + due.patient + due.key):
-            return row[0] in (Fate.SENT, Fate.CALLED)
-        sql = "SELECT 1 FROM text_told WHERE name = ?"  # after a restore
-        return bool(self._node.views.query(TEXTED, sql, [due.key.hex()]))
 
     def _cancelled(self) -> Iterator[Due]:
         """Who expects a day that no longer holds, and has heard of no other since."""
@@ -207,25 +254,25 @@ class Occasions:
             WHERE occasion = 'visit' AND written > ? GROUP BY patient"""
         since = node.desk.now_ms() - (AHEAD_DAYS + 1) * DAY_MS
         for patient, written in node.views.query(TEXTED, sql, [since]):
-            facts = node.visits.agenda.facts(self.names(patient)).values()
-            planned = [plan.day for some in facts if (plan := last_plan(some))]
-            if any(
-                e.what is What.VISIT and e.mine and e.told > written for some in facts for e in some
-            ) or any(
-                today < day <= today + AHEAD_DAYS or self._was_told(self.of_visit(patient, day))
-                for day in planned
+            facts = self.facts(patient)
+            planned = plan.day if (plan := last_plan(facts)) else 0
+            if (
+                _has_come(facts, written)
+                or today < planned <= today + AHEAD_DAYS
+                or _was_told(self._of_visit(patient, planned))
             ):
                 continue
             for day in range(today, today + AHEAD_DAYS + 1):
-                if day not in planned and self._was_told(self.of_visit(patient, day)):
-                    yield self.of_visit(patient, day, Occasion.CANCELLED)
+                if day != planned and _was_told(self._of_visit(patient, day)):
+                    yield self._of_visit(patient, day, Occasion.CANCELLED)
 
     def _of_visits(self) -> Iterator[Due]:
         node = self._node
         today = node.desk.days.this_day()
         for day in range(today + 1, today + AHEAD_DAYS + 1):
             for patient in node.visits.agenda.expected(day):
-                yield self.of_visit(patient, day)
+                if (due := self.planned(patient)) and due.day == day_text(day):
+                    yield due
         for visit in node.appointments.booked().visits:
             start = local_time(visit.time.start)[:16].replace("T", " ")
             if visit.patient and visit.tell:
@@ -235,10 +282,31 @@ class Occasions:
 
     def _own(self) -> Iterator[Due]:
         query, since = self._node.views.query, self._node.desk.now_ms() - LATE_DAYS * DAY_MS
-        sql = """SELECT a.patient, a.question FROM text_answer a
+        sql = """SELECT a.patient, a.question, a.written FROM text_answer a
             JOIN text_came c ON c.name = a.question WHERE a.written > ?"""
-        for patient, question in query(TEXTED, sql, [since]):
-            yield self._due(patient, Occasion.ANSWER, question)
-        sql = "SELECT patient, number FROM text_consent WHERE number != '' AND written > ?"
-        for patient, number in query(TEXTED, sql, [since]):
-            yield self._due(patient, Occasion.WELCOME, number)
+        for patient, question, written in query(TEXTED, sql, [since]):
+            if not _has_come(self.facts(patient), written):
+                yield self._due(patient, Occasion.ANSWER, question)
+        sql = "SELECT DISTINCT patient FROM text_consent WHERE number != '' AND written > ?"
+        ends = "SELECT record FROM text_consent WHERE patient = ? AND number = ''"
+        for (patient,) in query(TEXTED, sql, [since]):
+            if (agreed := self.agreed(patient)) and agreed.number:
+                stops = len(query(TEXTED, ends, [agreed.patient]))
+                which = agreed.number, agreed.language.value, stops
+                yield self._due(agreed.patient, Occasion.WELCOME, which)
+
+
+def _name(patient: bytes, occasion: Occasion, which: object) -> str:
+    return digest("reminder", repr((patient, occasion.value, which)).encode())[:KEY_BYTES].hex()
+
+
+def _told(fact: Fact) -> int:
+    return fact.told
+
+
+def _was_told(due: Due) -> bool:
+    return due.fate in (Fate.SENT, Fate.CALLED)
+
+
+def _has_come(facts: list[Fact], since_ms: int) -> bool:
+    return any(each.what is What.VISIT and each.mine and each.told > since_ms for each in facts)

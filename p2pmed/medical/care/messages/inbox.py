@@ -25,7 +25,7 @@ from p2pmed.medical.care.messages.understanding import dialled, is_same_number, 
 from p2pmed.medical.care.monitoring.service import Line
 from p2pmed.medical.care.visits.agenda import DAYS
 from p2pmed.medical.care.visits.facts import KEPT, What
-from p2pmed.medical.care.visits.lists import DayList, last_plan, rows_of
+from p2pmed.medical.care.visits.lists import DayList, rows_of
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.access.writing import Together
@@ -138,9 +138,11 @@ class Inbox:
                 if said.wrong_number:
                     await self._suspend(key, message)
                 if said.stop and senders:
-                    await self._stop(key, senders)
-                    filed += 1
-                    continue
+                    await self._stop(senders)
+                    if said.is_whole:
+                        await self.drop(key)
+                        filed += 1
+                        continue
                 if len(senders) == 1 and (said.wrong_number or not await self.is_doubted(message)):
                     await self.file(key, message, senders[0])
                     filed += 1
@@ -184,25 +186,25 @@ class Inbox:
         node.desk.disk.stage(Space.LOCAL, HEEDED + key, b"\1")
         await node.desk.flush()
 
-    async def _stop(self, key: bytes, patients: list[bytes]) -> None:
+    async def _stop(self, patients: list[bytes]) -> None:
         """Whoever has the telephone ends the messages of all who share it."""
         now = local_time(self._node.desk.now_ms())
         for patient in patients:
             if (agreed := self._occasions.agreed(patient)) and agreed.number:
-                written = Together(self._node, patient)
-                written.add(
-                    fhir.consent(About(patient=patient, visit="", at=now), "", agreed.language)
-                )
+                about = About(patient=agreed.patient, visit="", at=now)
+                written = Together(self._node, agreed.patient)  # it holds if a link is undone
+                written.add(fhir.consent(about, "", agreed.language))
                 await written.write()
-        await self._node.views.refresh(TEXTED, patients=patients)
-        await self.drop(key)
+                await self._node.views.refresh(TEXTED, patients=[agreed.patient])
 
     async def file(self, key: bytes, message: Arrived, patient: bytes) -> None:
         """Put a message into a patient's record. Raises ``ConfigError`` or ``Denied``."""
         node, said, at_ms = self._node, understand(message.text), self.sent_ms(message)
         if said.stop:
-            await self._stop(key, [patient])
-            return
+            await self._stop([patient])
+            if said.is_whole:
+                await self.drop(key)
+                return
         if not message.text.strip():
             raise ConfigError("words: nothing is written", hint="call the sender, and drop it")
         understood = said.is_whole and (not said.yes or await self._confirms(patient, at_ms))
@@ -234,17 +236,16 @@ class Inbox:
 
     async def _confirms(self, patient: bytes, at_ms: int) -> bool:
         """Whether a yes answers the reminder of a visit that is still planned for that day."""
-        sql = """SELECT written, name, patient FROM text_told
+        sql = """SELECT written, name FROM text_told
             WHERE patient = ? AND occasion = 'visit' AND written > ?"""
         node, since = self._node, at_ms - (AHEAD_DAYS + 1) * DAY_MS
         names = self._occasions.names(patient)
         told = [row for each in names for row in node.views.query(TEXTED, sql, [each, since])]
         if not told:
             return False
-        _, name, owner = max(told)
-        plan = last_plan(await node.visits.agenda.of(owner))
-        key = self._occasions.of_visit(owner, plan.day).key if plan else b""
-        return bool(key.hex() == name)
+        await node.views.refresh(DAYS, patients=names)
+        due = self._occasions.planned(patient)
+        return due is not None and due.name == max(told)[1]
 
     def sent_ms(self, message: Arrived) -> int:
         """By the network's clock, if that can be; else when it came."""

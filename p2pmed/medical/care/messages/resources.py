@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from p2pmed.functions.views import OpenedRecord, View
+from p2pmed.medical.care.messages.rows import Fate
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled
 from p2pmed.medical.care.visits.facts import NEEDS_NO_ANSWER
@@ -41,14 +42,15 @@ def consent(about: About, number: str, language: Tongue, *, wrong: bool = False)
     )
 
 
-def reminder(about: About, occasion: Occasion, key: bytes, text: str, medium: Coding) -> bytes:
-    """What the patient was told."""
+def reminder(about: About, occasion: Occasion, name: str, text: str, fate: Fate) -> bytes:
+    """What the patient was told by a call or a message, or that the message did not leave."""
+    has_failed = fate is Fate.FAILED
     return fhir_json(
         resourceType="Communication",
-        identifier=[{"system": f"{MESSAGES}:{occasion}", "value": key.hex()}],
-        status="completed",
+        identifier=[{"system": f"{MESSAGES}:{occasion}", "value": name}],
+        status="not-done" if has_failed else "completed",
         category=[{**concept(NEEDS_NO_ANSWER), "text": "Reminder"}],
-        medium=[concept(medium)],
+        medium=[concept(BY_PHONE if fate is Fate.CALLED else BY_TEXT)],
         subject=reference(about.patient),
         recipient=[reference(about.patient)],
         sent=about.at,
@@ -111,24 +113,26 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
             if members.get("status") == "inactive":
                 yield "text_wrong", record.id.hex()
     else:
+        media = [code for each in objects(members.get("medium")) for code in codes_in(each)]
+        fate = Fate.CALLED if BY_PHONE.code in media else Fate.SENT
+        fate = Fate.FAILED if members.get("status") == "not-done" else fate
         for occasion in Occasion:
             if key := named.get(f"{MESSAGES}:{occasion}"):
-                yield "text_told", key, occasion.value, record.written_ms
+                yield "text_told", key, occasion.value, record.written_ms, fate.value
         for each in objects(members.get("inResponseTo")):
             for name in objects([each.get("identifier")]):
                 yield "text_answer", plain(name.get("value")), record.written_ms
-        media = (code for each in objects(members.get("medium")) for code in codes_in(each))
         if BY_TEXT.code in media and "sender" in members:
             yield "text_came", record.id.hex()
 
 
 TEXTED: Final = View(
     name="texted",
-    version=2,
+    version=3,
     tables={
         "text_phone": "tail TEXT, number TEXT, died INT, since INT",
         "text_consent": "number TEXT, language TEXT, written INT",
-        "text_told": "name TEXT, occasion TEXT, written INT",
+        "text_told": "name TEXT, occasion TEXT, written INT, fate INT",
         "text_answer": "question TEXT, written INT",
         "text_came": "name TEXT",
         "text_wrong": "name TEXT",

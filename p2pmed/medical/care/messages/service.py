@@ -28,7 +28,7 @@ from p2pmed.medical.care.messages.answers import (
     UnsortedMessage,
     WhyCall,
 )
-from p2pmed.medical.care.messages.due import Agreed, Due, Occasions
+from p2pmed.medical.care.messages.due import MUST_SPEAK, Agreed, Due, Occasions
 from p2pmed.medical.care.messages.inbox import Inbox
 from p2pmed.medical.care.messages.resources import TEXTED
 from p2pmed.medical.care.messages.rows import Fate, Modem, fate_row, fates, modem_of
@@ -62,7 +62,6 @@ GRACE_MS: Final = 15 * 60_000
 SHOWN_MS: Final = 3 * DAY_MS
 KEPT_MS: Final = 400 * DAY_MS
 PATIENCE_S: Final = 2.0
-MUST_SPEAK: Final = (Occasion.RECALL, Occasion.LOT)
 TELLS: Final = {
     Occasion.VACCINE: Category.IMMUNIZATION,
     **dict.fromkeys(MUST_SPEAK, Category.MEDICATION),
@@ -178,7 +177,7 @@ class Messages:
         node.desk.days.must_be_sure()
         with node.sessions.unattended():
             async with self._working:
-                pending, _ = await self._pending()
+                pending = await self._pending()
                 going = []
                 for each in pending:
                     if agreed := self._occasions.allowed(each.patient):
@@ -186,10 +185,9 @@ class Messages:
                     await node.sessions.give_way()
                 spool = Spool(modem.folder)
                 await self._settle(spool, keep={each.key for each, _ in going})
-                known = {key for _, key, _, _ in fates(node.desk.disk)}
+                await self._note_failures(pending)
                 if self._is_time_to_send():
-                    for due, agreed in going:
-                        count += due.key not in known and await self._send(spool, due, agreed)
+                    count = await self._send_all(spool, going)
                 await self._settle(spool)
         return Exchanged(filed=filed, handed_over=count, modem=self.status())
 
@@ -215,10 +213,31 @@ class Messages:
                 await self._withdraw_stopped()
         return filed
 
-    async def _send(self, spool: Spool, due: Due, agreed: Agreed) -> bool:
+    async def _note_failures(self, pending: list[Due]) -> None:
+        """So that the timeline says so, and the other computers of this place list them."""
+        for due in pending:
+            has_failed = due.fate in (Fate.FAILED, Fate.WITHDRAWN)
+            if has_failed and self._occasions.recorded(due.name) is Fate.SENT:
+                with contextlib.suppress(Denied, InvalidTransaction):
+                    await self._entry(due, Fate.FAILED, self._text(due, Tongue.EN)).write()
+                    await self._node.views.refresh(TEXTED, patients=[due.patient])
+
+    async def _send_all(self, spool: Spool, going: list[tuple[Due, Agreed]]) -> int:
+        """Several occasions with the same words make one message; how many were staged."""
+        staged: set[tuple[bytes, str]] = set()
+        for due, agreed in going:
+            if due.fate is None:
+                text = self._text(due, agreed.language)
+                if (agreed.patient, text) in staged:
+                    with contextlib.suppress(Denied, InvalidTransaction):
+                        await self._note(due, Fate.SENT, text)
+                elif await self._send(spool, due, agreed.number, text):
+                    staged.add((agreed.patient, text))
+        return len(staged)
+
+    async def _send(self, spool: Spool, due: Due, number: str, text: str) -> bool:
         """Stage it, then note it durably; ``_settle`` hands it over."""
-        text = self._text(due, agreed.language)
-        await asyncio.to_thread(spool.stage, due.key, agreed.number, text)
+        await asyncio.to_thread(spool.stage, due.key, number, text)
         try:
             await self._note(due, Fate.QUEUED, text)
         except (Denied, InvalidTransaction):  # the record has closed: it stays on the list to call
@@ -290,40 +309,25 @@ class Messages:
         if due.occasion in NAMELESS:
             await self._set(key, row)
             return
-        medium = fhir.BY_PHONE if fate is Fate.CALLED else fhir.BY_TEXT
-        written = Together(self._node, due.patient)
-        written.add(fhir.reminder(self._now(due.patient), due.occasion, due.key, text, medium))
+        written = self._entry(due, fate, text)
         written.local.append((key, row))
         await written.write()
 
+    def _entry(self, due: Due, fate: Fate, text: str) -> Together:
+        written = Together(self._node, due.patient)
+        written.add(fhir.reminder(self._now(due.patient), due.occasion, due.name, text, fate))
+        return written
+
     # --- the list to call -------------------------------------------------------------------
 
-    async def _pending(
-        self, *, stays: tuple[Occasion, ...] = ()
-    ) -> tuple[list[Due], dict[bytes, Fate]]:
-        """Reminders of which the patient has not been told, and the fates of all."""
+    async def _pending(self, *, stays: tuple[Occasion, ...] = ()) -> list[Due]:
+        """Reminders of which the patient has not been told."""
         node = self._node
         await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
         with node.reads.unseen():
             every = await self._occasions.all()
-        known = {key: fate for _, key, fate, _ in fates(node.desk.disk)}
-        told = "SELECT 1 FROM text_told WHERE name = ?"
-        for each in every:  # after a restore the records know more than this device's rows
-            if each.key not in known and node.views.query(TEXTED, told, [each.key.hex()]):
-                known[each.key] = Fate.SENT
         done = (Fate.SENT, Fate.CALLED)
-        best = (Fate.CALLED, Fate.SENT, Fate.QUEUED, Fate.FAILED, Fate.WITHDRAWN, None)
-        once: dict[bytes, Due] = {}  # of linked registrations, the one that got furthest
-        for each in every:
-            other = once.setdefault(each.same, each)
-            if best.index(known.get(each.key)) < best.index(known.get(other.key)):
-                once[each.same] = each
-        found = [
-            each
-            for each in once.values()
-            if known.get(each.key) not in ((Fate.CALLED,) if each.occasion in stays else done)
-        ]
-        return found, known
+        return [e for e in every if e.fate not in ((Fate.CALLED,) if e.occasion in stays else done)]
 
     @act(words=words.reminders)
     async def due(self) -> Reminders:
@@ -331,7 +335,7 @@ class Messages:
         node = self._node
         unread = await node.views.refresh(TEXTED, patience_s=PATIENCE_S)
         unread = max(unread, await node.visits.agenda.refresh())
-        pending, known = await self._pending(stays=MUST_SPEAK)
+        pending = await self._pending(stays=MUST_SPEAK)
         with node.reads.unseen():
             people = await node.visits.people(each.patient for each in pending)
         found = [
@@ -341,7 +345,7 @@ class Messages:
                 phone=person.phone,
                 occasion=each.occasion,
                 day=each.day,
-                why=self._why(each, known.get(each.key)),
+                why=self._why(each),
                 lot=each.lot,
             )
             for each in pending
@@ -352,7 +356,7 @@ class Messages:
         await node.reads.listed((e.patient, TELLS.get(e.occasion, Category.GENERAL)) for e in found)
         return Reminders(people=tuple(found), unread=unread)
 
-    def _why(self, due: Due, fate: Fate | None) -> WhyCall:
+    def _why(self, due: Due) -> WhyCall:
         if self._modem() is None:
             return WhyCall.NO_MODEM
         if self._occasions.is_wrong(due.patient):
@@ -361,7 +365,7 @@ class Messages:
             return WhyCall.MUST_SPEAK
         if self._occasions.allowed(due.patient) is None:
             return WhyCall.NO_CONSENT
-        return WhyCall.FAILED if fate in (Fate.FAILED, Fate.WITHDRAWN) else WhyCall.WILL_BE_SENT
+        return WhyCall.FAILED if due.fate in (Fate.FAILED, Fate.WITHDRAWN) else WhyCall.WILL_BE_SENT
 
     @act(example="3f2a visit", words=words.reminders, does="Save")
     async def called(self, patient: Patient, occasion: Occasion) -> Reminders:
@@ -370,7 +374,7 @@ class Messages:
             raise ConfigError("a call after a recall is noted there", hint="`p2pmed drugs called`")
         await self._node.visits.agenda.refresh()
         async with self._working:
-            pending, _ = await self._pending(stays=MUST_SPEAK)
+            pending = await self._pending(stays=MUST_SPEAK)
             names = self._occasions.names(patient)
             theirs = [e for e in pending if e.patient in names and e.occasion == occasion]
             if not theirs:

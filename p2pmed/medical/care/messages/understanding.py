@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from typing import Final
 from unicodedata import category, decimal, normalize
 
+from p2pmed.medical.care.visits.units import NEVER_GUESSED, OTHERS, OURS
 from p2pmed.values import Discreet, field
 
 CHARS_MAX: Final = 2_000
@@ -23,6 +24,8 @@ _STOP: Final = re.compile(
     "(?:please )?stop (?:sending(?: me)? (?:these )?(?:messages|texts|sms)|texting(?: me)?)|"
     "请?(?:不要|别)再发(?:短信)?了?"
 )
+_ALSO_A_VALUE: Final = ("alto", "baja")
+"""Spanish for "stop", and for "high" and "low": a person reads these too."""
 _WRONG: Final = re.compile(
     r"(?:wrong|incorrect) (?:(?:tele)?phone )?(?:num(?:ber)?\b|no\b|nbr|person|#)|"
     "not (?:my|his|her|their) (?:number|phone)|"
@@ -43,7 +46,11 @@ _CALLED: Final = {
     "temperature": "temp[eé]rature|temperatura|temp|体温|الحرارة|حرارة|ကိုယ်အပူချိန်",
     "breaths": "breaths|呼吸|تنفس|respirations?",
 }
-_UNIT: Final = "mmhg|mmol/l|mmol|mg/dl|mg%|mg|g/l|bpm|/min|%|kg|公斤|斤|lbs?|°?[cf]"
+_UNITS: Final = [
+    unit for name in _CALLED for e in (OURS, OTHERS, NEVER_GUESSED) for unit in e.get(name, ())
+]
+_UNIT: Final = "|".join(map(re.escape, sorted(dict.fromkeys(_UNITS), key=len, reverse=True)))
+"""The patterns here only cut a message into pieces; the reader of visits reads each value."""
 _VALUE: Final = (
     rf"\d{{1,5}}(?: ?/ ?\d{{1,4}}|[.,٫]\d{{1,3}})?(?![\d/.,٫]?\d)(?: ?(?:{_UNIT})(?![a-z]))?"
 )
@@ -149,7 +156,7 @@ def understand(text: str, *, spoken: bool = False) -> Understood:
     word = plain.strip(" .!。؟။")
     if _STOP.fullmatch(word) or _YES.fullmatch(word):
         is_stop = bool(_STOP.fullmatch(word))
-        return Understood(stop=is_stop, yes=not is_stop, is_whole=True)
+        return Understood(stop=is_stop, yes=not is_stop, is_whole=word not in _ALSO_A_VALUE)
     if _PRESSURE.fullmatch(word):
         return Understood(numbers={"upper": word}, is_whole=True)
     has_meal = any(each["meal"] for each in _BESIDE.finditer(plain))
@@ -196,17 +203,26 @@ def _named(reading: re.Match[str]) -> tuple[str, str]:
 
 
 def _lacks_a_part(reading: re.Match[str]) -> bool:
-    """Half a pressure, or a weight in Chinese without its unit: people say it in jin as in kg."""
+    """Half a pressure, or no unit where people use two whose numbers overlap.
+
+    Beside kg, Chinese has jin and Burmese pounds; beside mmol/L, French has g/L.
+    """
     if reading["upper"]:
         return "/" not in reading["value"]
-    return reading["weight"] == "体重" and reading["value"][-1].isdecimal()
+    has_two = reading["weight"] in ("体重", "ကိုယ်အလေးချိန်") or (reading["sugar"] or "").startswith(
+        "glyc"
+    )
+    return has_two and reading["value"][-1].isdecimal()
 
 
 def dialled(number: str) -> str:
     """A telephone number as a modem dials it; empty if it is none."""
-    digits = "".join(str(decimal(each)) for each in number if each.isdecimal())
-    is_number = DIGITS_MIN <= len(digits) <= 15 and not any(map(str.isalpha, number))
-    return ("+" if number.strip().startswith("+") else "") + digits if is_number else ""
+    plain = "".join(each for each in normalize("NFKC", number) if category(each) != "Cf").strip()
+    plain = plain.replace("(0)", "") if plain.startswith("+") else plain
+    digits = "".join(str(decimal(each)) for each in plain if each.isdecimal())
+    is_one = not any(each.isalpha() or each in "/,;、#*" for each in plain)
+    is_number = is_one and DIGITS_MIN <= len(digits) <= 15
+    return ("+" if plain.lstrip("(").startswith("+") else "") + digits if is_number else ""
 
 
 def distinct(numbers: Iterable[str]) -> list[str]:

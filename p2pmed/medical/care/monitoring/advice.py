@@ -6,13 +6,17 @@ advice unsafe, the line says whom to ask instead.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
+from datetime import date, timedelta
 from typing import Final
 
 from p2pmed.medical.care.monitoring.answers import AdviceLine
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, Illness
+from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import names_any
-from p2pmed.medical.patient.chart import Chart
+from p2pmed.medical.patient.chart import Chart, Source
+from p2pmed.medical.supply.medicines.known import known_of
 from p2pmed.sentences import say
 from p2pmed.values import Value
 
@@ -23,19 +27,37 @@ SMALL: Final = "WHO, Guidelines on physical activity and sleep for children unde
 RESTED: Final = "US Centers for Disease Control and Prevention, About sleep"
 OWN_RULE: Final = say("The patient’s chart")
 ADULT: Final = 18 * 12
+OPERATED_DAYS: Final = 42
+FILTRATION: Final = 60
+"""A lower kidney value counts as kidney disease, though nobody has written that down."""
 
 OWN_DIET: Final = Illness(
-    ("N17", "N18", "N19", "I12", "I13", "Z99.2", "E87.5", "E87.1", "E4", "K74", "K90", "R64"),
+    (
+        "N17",
+        "N18",
+        "N19",
+        "I12",
+        "I13",
+        "Z99.2",
+        "E87.5",
+        "E87.1",
+        "E4",
+        "K74",
+        "K90",
+        "R64",
+        *(f"E1{e}.2" for e in range(5)),
+    ),
     ("709044004", "431855005", "431856006", "433144002", "431857002", "46177005"),
-    "kidney,renal,ckd,dialysis,malnutrition,wasting,kwashiorkor,marasmus,cirrhosis,coeliac,celiac,"
+    "kidney,renal,nephro*,ckd,dialysis,malnutrition,wasting,kwashiorkor,marasmus,cirrhosis,coeliac,celiac,"
     "肾,营养不良,肝硬化,الكلى,كلوي,سوء التغذية,renale",
 )
 """More fruit, less salt or less energy can harm these."""
 HEART: Final = Illness(
-    ("I2", "I35", "I42", "I48", "I6", "O1", "O2", "O4", "O6"),
+    ("I2", "I35", "I42", "I48", "I27", "I6", "I71", "O1", "O2", "O4", "O6"),
     ("53741008", "22298006", "414545008", "49436004", "230690007"),
     "angina,heart attack,infarct*,coronary,heart disease,stroke,chest pain,fracture,broken,"
-    "preeclampsia,eclampsia,冠心病,心梗,中风,骨折,ذبحة,جلطة",
+    "pulmonary hypertension,aneurysm,aortic stenosis,cardiomyopath*,placenta pr*,"
+    "preeclampsia,pre eclampsia,eclampsia,冠心病,心梗,中风,骨折,ذبحة,جلطة",
 )
 """Effort is agreed with a clinician first."""
 FRAIL: Final = Illness(
@@ -65,10 +87,18 @@ HYPERTENSION: Final = Illness(
     ("38341003", "59621000"),
     "hypertensi*,hipertension,high blood pressure,高血压,ضغط الدم",
 )
+_PLAIN: Final = re.compile(
+    r"(?:(?:essential|primary|type [12]) )?"
+    r"(?:hypertension|high blood pressure|diabetes(?: mellitus)?)"
+    r"(?:,? type [12])?|(?:原发性)?高血压病?|(?:[12]型)?糖尿病|hipertensi[oó]n|diabète|السكري",
+    re.IGNORECASE,
+)
+"""The whole name counts: the advice knows neither pulmonary hypertension nor a diabetic's eyes."""
 DIET_MEDICINES: Final = "warfarin,acenocoumarol,spironolactone,amiloride,lithium,华法林,螺内酯"
 """With these, a change of vegetables, potassium or salt changes their effect."""
 LOWER_SUGAR: Final = (
-    "insulin*,glibenclamide,glyburide,gliclazide,glimepiride,glipizide,胰岛素,格列本脲,格列齐特,"
+    "insulin*,mixtard,actrapid,lantus,humulin,novolin,"
+    "glibenclamide,glyburide,gliclazide,glimepiride,glipizide,胰岛素,格列本脲,格列齐特,"
     "格列美脲,格列吡嗪"
 )
 """With these, less food or more effort can make the sugar too low."""
@@ -131,8 +161,17 @@ _BY_AGE: Final = (
 )
 
 
+def needs_asking(chart: Chart, records: Sequence[Source], today: date) -> bool:
+    """Whether something other than a diagnosis speaks against the general advice."""
+    kidneys = known_of(chart, records, today, closed=False).filtration
+    since = str(today - timedelta(days=OPERATED_DAYS))
+    done = (e for _, e in records if e.get("resourceType") == "Procedure")
+    is_operated = any(e.get("status") == "completed" and occurred_day(e) >= since for e in done)
+    return is_operated or (kidneys is not None and kidneys.value < FILTRATION)
+
+
 def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
-    """By topic. ``alarmed``: a reading waits for somebody today."""
+    """By topic. ``alarmed``: a reading waits for somebody today, or ``needs_asking``."""
     if chart.died:
         return
     age = chart.age
@@ -155,11 +194,10 @@ def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
 
 def unchecked(chart: Chart) -> tuple[str, ...]:
     """The patient's illnesses of which the advice knows nothing: it may not fit them."""
-    known = (OWN_DIET, HEART, HEART_FAILURE, FRAIL, GUT, EATING, DIABETES, HYPERTENSION)
+    known = (OWN_DIET, HEART, HEART_FAILURE, FRAIL, GUT, EATING)
     items = () if chart.died else chart.problems.items
-    return tuple(
-        dict.fromkeys(e.name for e in items if not any(i.is_in(e.resource) for i in known))
-    )
+    others = (e.name for e in items if not any(i.is_in(e.resource) for i in known))
+    return tuple(dict.fromkeys(each for each in others if not _PLAIN.fullmatch(each)))
 
 
 def _has(chart: Chart, *illnesses: Illness) -> bool:
@@ -174,7 +212,8 @@ def _food(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[t
     if alarmed or _takes(chart, DIET_MEDICINES) or _has(chart, OWN_DIET, GUT, EATING):
         return [(say("Ask your clinician before you change what you eat or drink."), OWN_RULE)]
     found = list(general)
-    if not chart.age.may_be(0, ADULT) and _has(chart, HYPERTENSION, HEART_FAILURE):
+    is_grown = not (chart.age.may_be(0, ADULT) or chart.pregnancy.is_likely)
+    if is_grown and _has(chart, HYPERTENSION, HEART_FAILURE):
         found.append((say("Less salt helps to keep your blood pressure down."), DIET))
     if not chart.age.may_be(0, 24) and _has(chart, DIABETES):
         found.append((say("Honey, syrup and fruit juice count as sugar."), DIET))
@@ -187,7 +226,8 @@ def _food(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[t
 
 
 def _movement(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[tuple[str, str]]:
-    if alarmed or _has(chart, HEART, HEART_FAILURE, FRAIL, EATING):
+    at_risk = chart.pregnancy.after or (chart.pregnancy.is_likely and _has(chart, HYPERTENSION))
+    if alarmed or at_risk or _has(chart, HEART, HEART_FAILURE, FRAIL, EATING):
         return [(say("Ask your clinician how much effort is safe for you."), OWN_RULE)]
     if chart.pregnancy.is_likely:
         text = say("Move gently for 150 minutes a week, unless your midwife advises against it.")

@@ -37,6 +37,9 @@ class HomeReading(Discreet, kw_only=True):
     device: str
     time_given: str = ""
     """A time that came with it and cannot be right: ``2026-12-26 23:30``, or a day."""
+    note: str = ""
+    """What a file or a device said beside it."""
+    from_file: bool = False
 
 
 class HomeAlarm(Discreet, kw_only=True):
@@ -55,6 +58,8 @@ class HomeAlarm(Discreet, kw_only=True):
     """Further readings that it stands for."""
     question: str = ""
     """What may have been meant, if the reading is in doubt."""
+    notes: tuple[str, ...] = ()
+    """What was said beside its readings, as others may see it on a list."""
 
 
 class DueReading(Discreet, kw_only=True):

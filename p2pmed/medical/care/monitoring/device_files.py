@@ -1,7 +1,8 @@
 """Reads the table that a meter's program exports, or that a family filled in. Pure.
 
 Rule: a column is left out only if it is known not to change what a line's numbers mean. Any other
-word in a line refuses the file, since it may name a unit, another test or another person.
+word in a line refuses the file, since it may name a unit, another test or another person. Notes are
+kept with their line, for a person to read.
 """
 
 from __future__ import annotations
@@ -15,9 +16,11 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.functions.table_files import Table, find_table, lines_of
 from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.care.monitoring.resources import NAMES
+from p2pmed.medical.care.monitoring.facts import NOTE_MAX
+from p2pmed.medical.care.monitoring.resources import MEAL, NAMES
 from p2pmed.medical.care.visits.units import NEVER_GUESSED, OTHERS, OURS
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 CHARS_MAX: Final = 200_000
 LINES_MAX: Final = 1_000
@@ -52,9 +55,7 @@ _ABOUT: Final = {
 }
 """Columns that say what a line's numbers mean, and whose they are; and a pressure in one cell."""
 _ANOTHER: Final = re.compile(
-    rf"(?:{'|'.join(_CALLED[each] for each in NAMES)}|bp|血压)[ _#.]*\d|"
-    "(?:before|after|pre|post)[ _-]?(?:meal|food|breakfast|lunch|dinner)|"
-    "fasting|bedtime|morning|evening|空腹|[早午晚]?餐[前后]|睡前",
+    rf"(?:{'|'.join(_CALLED[each] for each in NAMES)}|bp|血压)[ _#.]*\d|{MEAL.pattern}",
     re.IGNORECASE,
 )
 """Columns in which a number is a further reading of the same line."""
@@ -62,8 +63,7 @@ _OF_UNITS: Final = re.compile(r"(?<![a-z])(?:unit[sé]?|unidad)(?![a-z])|单位|
 _CONTROL: Final = re.compile("control[ _](?:solution|test)|质控", re.IGNORECASE)
 _TYPES: Final = re.compile(
     "|".join(_CALLED[each] for each in NAMES) + "|(?:blood )?pressure|b[pg]|glu|血压|blood|manual|"
-    "auto(?:matic)?|fasting|random|bedtime|(?:before|after|pre|post)[ -]?(?:meal|food)|"
-    "空腹|餐[前后]",
+    f"auto(?:matic)?|{MEAL.pattern}",
     re.IGNORECASE,
 )
 """What a line may say of itself. Any other word may name another test, such as ketones."""
@@ -73,13 +73,16 @@ _DASH: Final = re.compile(r"(?<=\d{4}) - (?=\d\d?:\d\d)")
 """Between a date and its hour."""
 _WITH_DECIMALS: Final = ("sugar", "weight", "temperature")
 _OF_WORDS: Final = re.compile("not[ea]|comment|remar|memo|备注|ملاحظ", re.IGNORECASE)
+_TOLD: Final = re.compile(f"{_OF_WORDS.pattern}|symptom|症状|^tags?$", re.IGNORECASE)
+_WARNING: Final = re.compile("irregular|arrhythm|afib|^ihb$|心律|房颤", re.IGNORECASE)
+_NO: Final = ("0", "false", "no", "none", "not detected", "normal", "否", "无")
 _HARMLESS: Final = re.compile(
-    "device|model|serial|source|^id$|[ _]id$|uuid|irregular|movement|cuff|posit|posture|^arm$|"
-    "truread|^mode$|measurement mode|categor|classif|level|colou?r|medic|insulin|drug|^tags?$|"
-    "symptom|mood|weekday|^day$|设备|型号|来源|用药|星期",
+    "device|model|serial|source|^id$|[ _]id$|uuid|movement|cuff|posit|posture|^arm$|"
+    "truread|^mode$|measurement mode|categor|classif|level|colou?r|medic|insulin|drug|"
+    "mood|weekday|^day$|设备|型号|来源|用药|星期",
     re.IGNORECASE,
 )
-"""Columns whose words, like those of a note, are about something else than the numbers."""
+"""Columns whose words are about something else than the numbers."""
 _FIGURE: Final = re.compile(r"[-–\d.,]*\s?(?:%|kg|lbs?|kcal|cm|g|mmhg)?|true|false|yes|no|是|否")
 """Another measurement of the same meter, or a flag."""
 _CHANGING: Final = re.compile(
@@ -116,7 +119,8 @@ def read_device_file(text: str) -> Table:
     for name, pattern in _HEADS.items():
         if found := pattern.search(lines[at]):
             lines[at] = lines[at][: found.start()] + name + lines[at][found.end() :]
-            units[name] = found[1] or found[2] or ""
+            unit = found[1] or found[2] or ""
+            units[name] = "" if MEAL.fullmatch(unit) else unit
     lines[at] = _PULSE_PRESSURE.sub("PP", lines[at])  # no slip for "pulse"
     text = "".join(lines) + text[HEAD_CHARS:]
     text = _DASH.sub(" ", text)
@@ -153,7 +157,29 @@ def read_device_file(text: str) -> Table:
             elif meanings and not unit:
                 row[name] = f"{row[name]} {_unit(name, row, units.get(name, ''))}".strip()
         _take_pair(row, units.get("pressure", ""), where)
-    return table
+    return _with_notes(table)
+
+
+def _with_notes(table: Table) -> Table:
+    """Each row gets a ``note``: its words, and the names of the meter's warnings that are set."""
+    names = table.left_out.columns
+    read = [at for at, name in enumerate(names) if _TOLD.search(name) or _WARNING.search(name)]
+    for (where, row), cells in zip(table.rows, table.unread, strict=True):
+        said = [(names[at], " ".join(cells[at].split())) for at in read]
+        row["note"] = "; ".join(
+            f"{name}: {cell}" if _WARNING.search(name) else cell
+            for name, cell in said
+            if cell.strip("-– ").casefold() not in (*_NOTHING, *_NO)
+        )
+        if len(row["note"]) > NOTE_MAX:
+            raise ConfigError(say("{0}: a cell is too long for a reading", where))
+        if row["note"] and not any(row[name] for name in NAMES):
+            raise ConfigError(
+                say("{0}: a note without a reading", where),
+                hint="read it, and delete the line in a copy",
+            )
+    unread = tuple(name for at, name in enumerate(names) if at not in read)
+    return replace(table, left_out=replace(table.left_out, columns=unread), unread=())
 
 
 def _take_pair(row: dict[str, str], of_column: str, where: str) -> None:
@@ -199,7 +225,7 @@ def _refuse_unknown_words(table: Table) -> None:
     """Columns that are not read, and may change what the others mean."""
     for at, name in enumerate(table.left_out.columns):
         is_changing = bool(_CHANGING.search(name))
-        if not is_changing and (_OF_WORDS.search(name) or _HARMLESS.search(name)):
+        if not is_changing and any(e.search(name) for e in (_TOLD, _WARNING, _HARMLESS)):
             continue
         for (where, _), cells in zip(table.rows, table.unread, strict=True):
             cell = cells[at].casefold()[:CELL_MAX]

@@ -2,35 +2,62 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from datetime import date
 from decimal import Decimal
+from functools import cache
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.kinds.fields import DAY_MS
-from p2pmed.medical.care.monitoring.resources import NAMES, SYSTEM, Measure, rounded
+from p2pmed.medical.care.monitoring.resources import (
+    AT_HOME,
+    FILE,
+    NAMES,
+    SYSTEM,
+    TIME_GIVEN,
+    Measure,
+    Origin,
+    rounded,
+)
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE
 from p2pmed.medical.care.visits.facts import SAME, is_from_home
-from p2pmed.medical.care.visits.numbers import METER_WORDS, shown
+from p2pmed.medical.care.visits.numbers import METER_WORDS, PRESSURES, shown
 from p2pmed.medical.care.visits.units import OURS, in_our_unit
 from p2pmed.medical.care.visits.usual import usual
+from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
-from p2pmed.medical.fhir.display.values import quantity_text
+from p2pmed.medical.fhir.display.values import choice_text, quantity_text
 from p2pmed.medical.fhir.json import Number, spelled
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
 from p2pmed.values import Discreet
 
 Members: TypeAlias = Mapping[str, Any]
-_SUGARS: Final = "2339-0 2340-8 2345-7 14749-6 15074-8 32016-8 1558-6 14771-0 99504-3 105272-9"
-"""LOINC: in blood or plasma, also fasting; the last two are of a sensor under the skin."""
-_SAME: Final = {**SAME, **dict.fromkeys(_SUGARS.split(), "14743-9")}
-_UCUM: Final = {"[degf]": "f", "[lb_av]": "lb", "mm[hg]": "mmhg", "{beats}/min": "/min"}
+NOTE_MAX: Final = 500
+AHEAD_MS: Final = 10 * 60_000
+"""A meter's clock may be so far ahead of ours."""
+OLDEST_DAYS: Final = 3_653
+"""An older date is that of a meter whose clock began again with a new battery."""
+_OTHER_CODES: Final = {
+    "upper": "8459-0 8460-8 8461-6",
+    "lower": "8453-3 8454-1 8455-8",
+    "pulse": "8889-8 40443-4",
+    "oxygen": "20564-1 59410-1 59417-6",
+    "weight": "3142-7",
+    "temperature": "75539-7",
+    "sugar": "2339-0 2340-8 2341-6 2345-7 14749-6 15074-8 32016-8 51596-5 1558-6 14770-2 14771-0 "
+    "41604-0 1521-4 6689-4 14760-3 14761-1 99504-3 105272-9",
+}
+"""LOINC: the same by posture, method or meal; the last two are of a sensor under the skin."""
+_PANELS: Final = frozenset({"85354-9", "55284-4", "35094-2"})
+"""LOINC: a blood pressure as a whole."""
+_UCUM: Final = {"[degf]": "f", "[lb_av]": "lb", "mm[hg]": "mmhg"}
 METER: Final = {"Lo": Decimal(0), "Hi": Decimal(100)}
 """Where a meter's words sort among values. These numbers are never shown."""
 
@@ -47,16 +74,28 @@ class Taken(Discreet, kw_only=True, tag=1):
     """In our units. What cannot be true is not among them."""
     text: str
     doubted: bool
-    device: str
+    origin: Origin
     mine: bool
+    when: int
+    """The time that came with it, right or not: in milliseconds, or in days without an hour."""
+    is_whole: bool
+    """Whether each of its numbers is a value."""
+    is_read: bool
+    """Whether it passed ``read_typed`` when it was written; one that came over FHIR has not."""
     misdated: bool = False
     """Its own time is missing or cannot be, so ``day`` and ``at`` say when it came."""
 
     @property
     def identity(self) -> tuple[object, ...]:
-        """What it has in common with its copy; a time that cannot be stands with the device."""
-        when = self.device if self.device.endswith("?)") else (self.day, self.at)
-        return self.measure, when, self.text
+        """What it has in common with its copy."""
+        return self.measure, self.when, self.text
+
+    @property
+    def typed(self) -> dict[str, str]:
+        """As one would type it."""
+        if self.text in METER or not self.is_whole:
+            return {self.measure.first: self.text[:40]}
+        return {name: shown(value) for name, value in self.values.items()}
 
 
 class Dealt(Discreet, tag=2):
@@ -98,7 +137,14 @@ class Diagnosed(Discreet, tag=6):
     raw: bytes
 
 
-Fact: TypeAlias = Taken | Dealt | Plan | Born | Bearing | Diagnosed
+class Weighed(Discreet, tag=7):
+    """A weight in kilograms that nobody doubts."""
+
+    day: int
+    value: Decimal
+
+
+Fact: TypeAlias = Taken | Dealt | Plan | Born | Bearing | Diagnosed | Weighed
 
 
 def facts_of(record: bytes, members: Members, *, written_ms: int, mine: bool) -> Iterator[Fact]:
@@ -118,6 +164,10 @@ def facts_of(record: bytes, members: Members, *, written_ms: int, mine: bool) ->
             yield Diagnosed(record, spelled(dict(members)))
         elif kind == "Observation" and is_from_home(members):
             yield from _taken(record, members, written_ms, mine)
+        elif kind == "Observation" and members.get("status") != "preliminary":
+            is_weight = "weight" in map(_names().get, codes_in(members.get("code")))
+            if is_weight and (value := _value("weight", members)[0]):
+                yield Weighed(day_of(shown_day(members)), value)
 
 
 def day_of(text: Any) -> int:
@@ -147,37 +197,66 @@ def _plan(record: bytes, members: Members, mine: bool) -> Iterator[Plan]:
         )
 
 
+@cache
+def _names() -> dict[str, str]:
+    """What a visit calls a measurement, by each of its codes."""
+    own = {each.code: each.name for each in usual().measurements if each.name in NAMES}
+    same = {code: own[ours] for code, ours in SAME.items() if ours in own}
+    return own | same | {code: name for name, e in _OTHER_CODES.items() for code in e.split()}
+
+
 def _taken(record: bytes, members: Members, written_ms: int, mine: bool) -> Iterator[Taken]:
-    by_code = {each.code: each.name for each in usual().measurements if each.name in NAMES}
     found: dict[Measure, dict[str, tuple[Decimal | None, str]]] = {}
     for part in (members, *objects(members.get("component"))):
-        for code in codes_in(part.get("code")):
-            if name := by_code.get(_SAME.get(code, code)):
-                found.setdefault(Measure.of(name), {})[name] = _value(name, part)
-    day, written = day_of(shown_day(members)), written_ms // DAY_MS
-    is_dated, device = 0 < day <= written + 1, plain(_inner(members, "device", "display"))
+        for name in filter(None, map(_names().get, codes_in(part.get("code")))):
+            found.setdefault(Measure.of(name), {})[name] = _value(name, part)
+    if not _PANELS.isdisjoint(codes_in(members.get("code"))):  # its parts may not be understood
+        found.setdefault(Measure.PRESSURE, {"upper": (None, choice_text(members, "value") or "?")})
+    is_read, written = _inner(members, "method", "text") == AT_HOME, written_ms // DAY_MS
+    time = members.get("effectiveDateTime") or members.get("effectiveInstant")
+    time = plain(time or _inner(members, "effectivePeriod", "start"))
+    day, at = day_of(shown_day(members)), _moment(time)
+    is_dated = 0 < day <= written + 1
+    is_dated &= is_read or (at <= written_ms + AHEAD_MS and day >= written - OLDEST_DAYS)
+    origin = _origin(members, "" if is_dated else time, is_read=is_read)
+    if not is_dated:
+        day, at = day_of(local_time(written_ms)), written_ms
     for measure, parts in found.items():
         values = {name: value for name, (value, _) in parts.items() if value is not None}
-        texts = [parts[name][1] for name in sorted(parts, reverse=True)]
+        is_whole, is_misdated = len(values) == len(parts), bool(origin.time_given) or not is_dated
+        names = PRESSURES if measure is Measure.PRESSURE and values else tuple(parts)
+        texts = [parts[e][1] if e in parts else "?" for e in sorted(names, reverse=True)]
         unit = usual().measurement(measure.first).shown
-        has_unit = len(values) == len(parts) and texts[0] not in METER
-        is_sure = members.get("status") != "preliminary" and len(values) == len(parts)
         yield Taken(
             record=record,
             measure=measure,
-            day=day if is_dated else written,
-            at=_moment(members) if is_dated else written_ms,
+            day=day,
+            at=at,
             values=values,
-            text="/".join(texts) + (f" {unit}" if has_unit else ""),
-            doubted=not (is_sure and is_dated),
-            device=device,
+            text="/".join(texts) + (f" {unit}" if is_whole and texts[0] not in METER else ""),
+            doubted=members.get("status") == "preliminary" or is_misdated or not is_whole,
+            origin=origin,
             mine=mine,
-            misdated=not is_dated or (not is_sure and device.endswith("?)")),
+            when=_moment(origin.time_given) or day_of(origin.time_given) or at or day,
+            is_whole=is_whole,
+            is_read=is_read,
+            misdated=is_misdated,
         )
 
 
-def _moment(members: Members) -> int:
-    text = plain(members.get("effectiveDateTime") or members.get("effectiveInstant"))
+def _origin(members: Members, time_given: str, *, is_read: bool) -> Origin:
+    """Of our own notes, only that with an author came with the reading."""
+    more = {plain(each.get("url")): each for each in objects(members.get("extension"))}
+    notes = (e for e in objects(members.get("note")) if not is_read or "authorReference" in e)
+    return Origin(
+        device=plain(_inner(members, "device", "display")),
+        file=plain(_inner(more.get(FILE), "valueString")),
+        note="; ".join(plain(each.get("text")) for each in notes)[:NOTE_MAX],
+        time_given=plain(_inner(more.get(TIME_GIVEN), "valueDateTime")) or time_given,
+    )
+
+
+def _moment(text: str) -> int:
     try:
         return occurred_ms(text, "time") if "T" in text else 0
     except InvalidTransaction:
@@ -191,9 +270,10 @@ def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
         return METER[meter], meter
     number = _inner(quantity, "value")
     if not isinstance(number, Number):
-        return None, word or concept_text(part.get("dataAbsentReason")).removeprefix("typed: ")
+        absent = concept_text(part.get("dataAbsentReason")).removeprefix("typed: ")
+        return None, choice_text(part, "value") or absent
     unit = plain(_inner(quantity, "code") or _inner(quantity, "unit")).casefold()
-    unit, value = _UCUM.get(unit, unit), Decimal(str(number))
+    unit, value = _UCUM.get(unit, re.sub(r"^(?:\{[^}]*\}|1)/", "/", unit)), Decimal(str(number))
     if unit not in OURS[name] or not 0 <= value < 100_000:
         other = in_our_unit(name, f"{number} {unit}")
         value = Decimal(-1) if other is None else round(other, 2 if name == "weight" else 1)

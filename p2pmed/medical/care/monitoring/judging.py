@@ -26,12 +26,13 @@ from p2pmed.medical.care.monitoring.facts import (
     Fact,
     Plan,
     Taken,
+    Weighed,
     facts_of,
 )
-from p2pmed.medical.care.monitoring.resources import Measure
+from p2pmed.medical.care.monitoring.resources import Measure, needs_reading
 from p2pmed.medical.care.monitoring.thresholds import THRESHOLDS, Threshold, Urgency
 from p2pmed.medical.care.visits.danger import ADULT_MONTHS, BABY_MONTHS, find_danger
-from p2pmed.medical.care.visits.numbers import Reading
+from p2pmed.medical.care.visits.numbers import PULSE_PRESSURE, WEIGHT_DAYS, Before, Reading
 from p2pmed.medical.care.visits.units import in_our_unit
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.fhir.json import parse
@@ -43,6 +44,8 @@ from p2pmed.values import Discreet, replace
 
 FACT: Final[msgspec.msgpack.Decoder[Fact]] = msgspec.msgpack.Decoder(Fact)
 ASK: Final = say("This reading may be wrong: ask, and correct it")
+NOTES_MAX: Final = 10
+"""One alarm shows so many different notes."""
 _READ: Final = frozenset({*TOLD_IN, "Patient", "Task", "CarePlan", "Condition", "Observation"})
 
 
@@ -59,6 +62,8 @@ class Raised(Discreet, kw_only=True):
     """All readings that it stands for."""
     median: str = ""
     """Of a trend."""
+    notes: tuple[str, ...] = ()
+    """Those that came with its reading; of readings in doubt, with each of them."""
 
 
 def rank(urgency: Urgency) -> int:
@@ -79,7 +84,36 @@ class History:
         self._dealt = {name for each in every if isinstance(each, Dealt) for name in each.records}
         self.died = any(each.died for each in born)
         self.plans = [each for each in every if isinstance(each, Plan)]
-        self.readings = self._once(each for each in every if isinstance(each, Taken))
+        self._ages: dict[int, Age] = {}
+        self.copies: dict[bytes, list[bytes]] = {}
+        """By the record that counts, the others with the same reading."""
+        self.readings = self._once(
+            replace(each, doubted=True) if not each.is_read and self._is_unusual(each) else each
+            for each in every
+            if isinstance(each, Taken)
+        )
+        self._weights = {each.day: each.value for each in every if isinstance(each, Weighed)}
+        for each in self.readings:
+            self.learn(each)
+
+    def learn(self, reading: Taken) -> None:
+        """Keep a confirmed weight, to compare others with."""
+        if not reading.doubted and "weight" in reading.values:
+            self._weights[reading.day] = reading.values["weight"]
+
+    def weighed(self, day: int) -> Before | None:
+        """The confirmed weight that is nearest to a day, from home or from a clinic."""
+        days = (each for away in range(WEIGHT_DAYS + 1) for each in (day - away, day + away))
+        near = next((each for each in days if each in self._weights), None)
+        return None if near is None else Before(value=self._weights[near], days=abs(day - near))
+
+    def _is_unusual(self, reading: Taken) -> bool:
+        """Whether a visit would ask about one of its values, for the age or beside the other."""
+        age, values = self.age(reading.day), {} if reading.text in METER else reading.values
+        limits = {name: usual().limits(name, age) for name in values}
+        gap = values["upper"] - values["lower"] if len(values) > 1 else PULSE_PRESSURE[0]
+        fits = PULSE_PRESSURE[0] <= gap <= PULSE_PRESSURE[1]
+        return not (fits and all(limits[e][1] <= values[e] <= limits[e][2] for e in values))
 
     def _once(self, readings: Iterable[Taken]) -> list[Taken]:
         """The oldest first. Copies count once, by whichever way, place or registration they came.
@@ -90,6 +124,8 @@ class History:
         for each in sorted(readings, key=lambda each: (each.day, each.at, each.record)):
             key = (each.identity, each.doubted, b"" if each.at else each.record)
             first = found.setdefault(key, each)
+            if first.record != each.record:
+                self.copies.setdefault(first.record, []).append(each.record)
             if self.is_dealt_with(each):
                 self._dealt.add(first.record[:8].hex())
             if each.mine and not first.mine:
@@ -98,15 +134,17 @@ class History:
 
     def age(self, day: int) -> Age:
         """On a day."""
-        return age_of(self._birth_date, EPOCH + timedelta(days=day))
+        if day not in self._ages:
+            self._ages[day] = age_of(self._birth_date, EPOCH + timedelta(days=day))
+        return self._ages[day]
 
     def is_dealt_with(self, reading: Taken) -> bool:
         """Whether somebody closed an alarm that stood for it."""
         return reading.record[:8].hex() in self._dealt
 
     def valid(self, measure: Measure) -> list[Taken]:
-        """The readings that have a value, the oldest first."""
-        return [each for each in self.readings if each.measure is measure and each.values]
+        """The readings that have a value and a time, the oldest first."""
+        return [e for e in self.readings if e.measure is measure and e.values and not e.misdated]
 
     def due(self, plan: Plan, measured: int = 0) -> int:
         """The day on which the next reading is due; ``measured``: the last day at a clinic."""
@@ -114,7 +152,7 @@ class History:
         return max(plan.since, measured, *days) + plan.every
 
     def alarms(self) -> list[Raised]:
-        """One for each topic, and one for each other reading in doubt; the most urgent first."""
+        """One for each topic, and those of other readings in doubt; the most urgent first."""
         if self.died:
             return []
         new = [each for each in self.readings if not self.is_dealt_with(each)]
@@ -128,21 +166,36 @@ class History:
             replace(some[0], covers=tuple(dict.fromkeys(r for hit in some for r in hit.covers)))
             for some in topics.values()
         ]
-        shown = {each.reading.record for each in found}
-        for each in new:
-            if each.doubted and each.record not in shown:
-                is_grave = _may_be_low_sugar(each) or _is_off_the_scale(each)
-                urgency = Urgency.NOW if is_grave else Urgency.TODAY
-                doubt = Threshold(topic="", urgency=urgency, action=ASK, source="")
-                found.append(_raised(doubt, each))
+        shown = {(each.reading.record, each.reading.measure) for each in found}
+        found += self._doubts(e for e in new if e.doubted and (e.record, e.measure) not in shown)
         return sorted(found, key=lambda each: rank(each.urgency))
+
+    def _doubts(self, readings: Iterable[Taken]) -> Iterator[Raised]:
+        """Readings with the same doubt make one alarm, so that a file cannot flood the list."""
+        groups: dict[object, list[Taken]] = {}
+        notes: dict[str, int] = {}
+        for each in readings:
+            key: object = each.measure
+            if not each.is_whole or _may_be_grave(each):
+                key = each.record, each.measure
+            elif needs_reading(each.origin.note):
+                key = notes.setdefault(each.origin.note, len(notes)) // NOTES_MAX
+            elif each.misdated:
+                key = "time"
+            groups.setdefault(key, []).append(each)
+        for some in groups.values():
+            first = max(reversed(some), key=self._is_unusual)
+            urgency = Urgency.NOW if _may_be_grave(first) else Urgency.TODAY
+            yield replace(
+                _raised(Threshold(topic="", urgency=urgency, action=ASK, source=""), first),
+                covers=tuple(dict.fromkeys(each.record for each in some)),
+                notes=tuple(dict.fromkeys(each.origin.note for each in some)),
+            )
 
     def is_alarming(self, reading: Taken) -> bool:
         """Whether it crosses a threshold by itself, or may do so."""
-        may_be_grave = reading.doubted and (
-            _may_be_low_sugar(reading) or _is_off_the_scale(reading)
-        )
-        return may_be_grave or any(self._single(reading))
+        is_odd = reading.measure is not Measure.WEIGHT and self._is_unusual(reading)
+        return is_odd or (reading.doubted and _may_be_grave(reading)) or any(self._single(reading))
 
     def is_frail(self, day: int) -> bool:
         """Whether the patient is pregnant, has just given birth, or is a young baby."""
@@ -197,9 +250,10 @@ class History:
         for line in (each for each in THRESHOLDS if each.of == "gain"):
             first = 0
             for number, each in enumerate(weights):
-                while weights[first].day < each.day - table.GAIN_DAYS:
+                while weights[first].day < each.day - line.days:
                     first += 1
-                least = min(one.values["weight"] for one in weights[first : number + 1])
+                before = (one for one in weights[first:number] if not one.doubted)
+                least = min(one.values["weight"] for one in (each, *before))
                 is_crossed = line.is_crossed("weight", each.values["weight"] - least)
                 if is_crossed and not self.is_dealt_with(each) and self._holds(line.who, each.day):
                     yield _raised(line, each)
@@ -213,8 +267,9 @@ class History:
             is_plain = line.urgency is Urgency.TODAY and all(_crosses(line, e.values) for e in last)
             if len(last) < table.TREND_READINGS and not is_plain:
                 continue
-            recent = (each for each in readings if each.day > last[0].day - table.QUIET_DAYS)
-            is_quiet = any(self.is_dealt_with(e) and _crosses(line, e.values) for e in recent)
+            closed = _last_of_two_days([each for each in readings if self.is_dealt_with(each)])
+            is_recent = bool(closed) and closed[0].day > last[0].day - table.QUIET_DAYS
+            is_quiet = is_recent and _crosses(line, medians(closed))  # a worse trend is news
             if not is_quiet and self._holds(line.who, last[0].day):
                 covers = tuple(each.record for each in last)
                 yield replace(_raised(line, last[0]), covers=covers, median=median_text(last))
@@ -222,6 +277,10 @@ class History:
 
 def _crosses(line: Threshold, values: Mapping[str, Decimal]) -> bool:
     return any(line.is_crossed(name, value) for name, value in values.items())
+
+
+def _may_be_grave(reading: Taken) -> bool:
+    return _may_be_low_sugar(reading) or _is_off_the_scale(reading)
 
 
 def _may_be_low_sugar(reading: Taken) -> bool:
@@ -246,6 +305,7 @@ def _raised(line: Threshold, reading: Taken) -> Raised:
         action=line.action,
         source=line.source,
         covers=(reading.record,),
+        notes=(reading.origin.note,),
     )
 
 
@@ -296,7 +356,7 @@ def _summary(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 HOME: Final = View(
     name="home",
-    version=4,
+    version=5,
     tables={"home_fact": "fact BLOB", "home_listed": "day INT"},
     record=_facts,
     summary=_summary,

@@ -65,6 +65,8 @@ async def _decide(site: Site, typed: Mapping[str, str]) -> None:
     reading, monitoring = site.handles.patient(typed.get("reading", "")), site.node.monitoring
     if "done" in typed:
         await monitoring.close(reading, choice(Done, typed["done"]), note=typed.get("note", ""))
+    elif "withdraw" in typed:
+        await monitoring.withdraw(reading, reason="wrong-file")
     else:
         at = picked_moment(typed.get("at", ""))
         await monitoring.correct(reading, typed.get("value", "")[:40], at=at)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from enum import StrEnum
@@ -10,16 +11,33 @@ from typing import Any, Final
 import msgspec
 
 from p2pmed.functions.typed_numbers import measured
-from p2pmed.medical.care.visits.numbers import Question, Reading, read_numbers, shown
+from p2pmed.medical.care.visits.numbers import (
+    PRESSURES,
+    Before,
+    Question,
+    Reading,
+    read_numbers,
+    shown,
+)
 from p2pmed.medical.care.visits.resources import About, numbers
 from p2pmed.medical.care.visits.units import OURS, in_our_unit
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.record.typed_fields import fhir_json, reference
-from p2pmed.values import replace
+from p2pmed.values import Discreet, replace
 
 SYSTEM: Final = "urn:p2pmed:monitoring"
 AT_HOME: Final = "Measured at home"
+TIME_GIVEN: Final = f"{SYSTEM}:time-given"
+"""An extension: the time that came with a reading, and cannot be right."""
+FILE: Final = f"{SYSTEM}:file"
+"""An extension that all readings of one upload share."""
+MEAL: Final = re.compile(
+    "fasting|random|bedtime|morning|evening|空腹|[早午晚]?[餐饭][前后]|睡前|"
+    "(?:before|after|pre|post)[ _-]?(?:meals?|food|breakfast|lunch|dinner)",
+    re.IGNORECASE,
+)
+"""Words beside a reading that change neither whose it is nor what was measured."""
 _EXACT: Final = msgspec.json.Decoder(float_hook=Decimal)
 
 
@@ -71,6 +89,20 @@ DONE_WORDS: Final = {
 }
 
 
+class Origin(Discreet, kw_only=True):
+    """What came with some readings."""
+
+    device: str = ""
+    file: str = ""
+    note: str = ""
+    time_given: str = ""
+
+
+def needs_reading(note: str) -> bool:
+    """Whether a person must read a note: it may say "my wife's" or "chest pain"."""
+    return bool(note) and not MEAL.fullmatch(note)
+
+
 def rounded(name: str, value: Decimal) -> Decimal:
     """Without the digits that a program's arithmetic adds: two decimals, a baby's weight three."""
     return round(value, 3 if name == "weight" and value < 10 else 2)
@@ -88,39 +120,56 @@ def _converted(name: str, text: str) -> Decimal | None:
 
 
 def read_typed(
-    typed: Mapping[str, str], age: Age, *, sure: bool = False, doubted: bool = False
+    typed: Mapping[str, str],
+    age: Age,
+    *,
+    sure: bool = False,
+    doubted: bool = False,
+    weighed: Before | None = None,
 ) -> list[Reading]:
     """As a visit reads them, but a number that names another unit is converted.
 
-    ``doubted``: none of them counts as confirmed.
+    ``doubted``: none of them counts as confirmed. ``weighed``: a weight to compare with.
     """
     converted = {
         name: shown(value)
         for name, text in typed.items()
         if (value := _converted(name, text)) is not None
     }
-    found = []
-    for each in read_numbers({**typed, **converted}, months=age, last={}, sure=sure):
+    found, last = [], {"weight": weighed} if weighed else {}
+    readings = read_numbers({**typed, **converted}, months=age, last=last, sure=sure)
+    lacking = [name for name in PRESSURES if all(each.name != name for each in readings)]
+    for each in readings:
         if each.name in converted:
             each = replace(each, typed=typed[each.name].strip())
-        if doubted and each.question is None:
-            asked = Question(name=each.name, typed=each.typed, text="", recorded=True)
+        is_half = each.name in PRESSURES and bool(lacking) and not sure
+        if (doubted or is_half) and each.question is None:
+            text = f"{usual().measurement(lacking[0]).label}: a number is needed" if is_half else ""
+            asked = Question(name=each.name, typed=each.typed, text=text, recorded=True)
             each = replace(each, question=asked)
         found.append(each)
     return found
 
 
-def observations(about: About, readings: Sequence[Reading], device: str) -> Iterator[bytes]:
+def observations(about: About, readings: Sequence[Reading], origin: Origin) -> Iterator[bytes]:
     """The Observations of a visit, with the patient as their performer."""
     converted = {e.name: e.typed for e in readings if _converted(e.name, e.typed) is not None}
+    given, told = origin.time_given, list[dict[str, Any]]()
+    extensions = [{"url": FILE, "valueString": origin.file}] if origin.file else []
+    if given:
+        extensions.append({"url": TIME_GIVEN, "valueDateTime": given})
+        told.append({"text": f"time given: {given[:16].replace('T', ' ')}"})
+    if origin.note:
+        told.append({"authorReference": reference(about.patient), "text": origin.note})
     for names, raw in numbers(about, readings):
         notes = [{"text": f"typed: {converted[name]}"} for name in names if name in converted]
         yield fhir_json(
             **_EXACT.decode(raw),
             performer=[reference(about.patient)],
             method={"text": AT_HOME},
-            device={"display": device} if device else None,
-            note=notes,
+            device={"display": origin.device} if origin.device else None,
+            extension=extensions,
+            note=[*notes, *told],
         )
 
 

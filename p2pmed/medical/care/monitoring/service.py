@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied
-from p2pmed.functions.asked import Day, Patient, Record
+from p2pmed.functions.asked import Day, Patient, ReasonCode, Record
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day, day_text, moment_ms
 from p2pmed.functions.function import Says, act
@@ -21,7 +21,7 @@ from p2pmed.functions.typed_dates import read_stamp, zone_s
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring import resources as fhir
 from p2pmed.medical.care.monitoring import words
-from p2pmed.medical.care.monitoring.advice import advice_for, unchecked
+from p2pmed.medical.care.monitoring.advice import advice_for, needs_asking, unchecked
 from p2pmed.medical.care.monitoring.answers import (
     Advice,
     DueReading,
@@ -33,14 +33,23 @@ from p2pmed.medical.care.monitoring.answers import (
     Watchlist,
 )
 from p2pmed.medical.care.monitoring.device_files import CHARS_MAX, read_device_file
-from p2pmed.medical.care.monitoring.facts import Taken, day_of, facts_of
+from p2pmed.medical.care.monitoring.facts import AHEAD_MS, OLDEST_DAYS, Taken, day_of, facts_of
 from p2pmed.medical.care.monitoring.judging import FACT, HOME, History, Raised, median_text, rank
-from p2pmed.medical.care.monitoring.resources import NAMES, Done, Measure, read_typed
+from p2pmed.medical.care.monitoring.resources import (
+    NAMES,
+    Done,
+    Measure,
+    Origin,
+    needs_reading,
+    read_typed,
+)
 from p2pmed.medical.care.monitoring.thresholds import Urgency
 from p2pmed.medical.care.visits.answers import Person
 from p2pmed.medical.care.visits.facts import What
+from p2pmed.medical.care.visits.privacy import IN_THE_RECORD, is_private
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.clinic_time import local_time
+from p2pmed.medical.clinic_time import today as clinic_day
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.by_hand import by_hand
@@ -54,10 +63,6 @@ from p2pmed.values import Discreet, Moment, replace
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
-AHEAD_MS: Final = 10 * 60_000
-"""A meter's clock may be so far ahead of ours."""
-OLDEST_DAYS: Final = 3_653
-"""An older date is that of a meter whose clock began again with a new battery."""
 PATIENCE_S: Final = 2.0
 TREND_DAYS: Final = 14
 AT_ONCE: Final = 16
@@ -68,7 +73,8 @@ WRITTEN_MAX: Final = 250
 READING_BYTES: Final = 40
 """Judging one reading is about as much work as reading so many bytes."""
 ASK_WHEN: Final = say("Its time cannot be right: ask when it was taken")
-_MISDATED: Final = re.compile(r" ?\((\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d)[\d:+-]*)?\?\)$")
+UNREAD_MAX: Final = 10
+"""A file with more cells of one kind that are no values, and few others, lacks its unit."""
 _LISTED: Final = """SELECT min(patient) FROM home_listed JOIN registration USING (patient)
     WHERE day < ? OR person IN (SELECT person FROM registration GROUP BY 1 HAVING count(*) > 1)
     GROUP BY person"""
@@ -97,6 +103,7 @@ class Line(Discreet):
 
     typed: Mapping[str, str]
     at_ms: int | None
+    note: str = ""
 
 
 class Monitoring:
@@ -141,10 +148,27 @@ class Monitoring:
         """Record the readings in a meter's file; those that are there already count once."""
         found, lines = await self._node.desk.by_size(len(table), read_device_file, table), []
         async for where, row in self._node.desk.paced(found.rows, 100):
-            lines.append(Line({name: row[name] for name in NAMES}, self._when(row, where)))
+            typed = {name: row[name] for name in NAMES}
+            lines.append(Line(typed, self._when(row, where), row["note"]))
         written = Together(self._node, patient)
-        saved = await self.save(written, patient, lines, device)
+        file = self._node.desk.entropy.token(8).hex()
+        saved = await self.save(written, patient, lines, device, file=file)
         return replace(saved, left_out=found.left_out)
+
+    @act(example="77c0 --reason wrong-patient", does="Withdraw")
+    async def withdraw(self, reading: Record, *, reason: ReasonCode) -> Receipt:
+        """Retract a reading together with all others of the same file."""
+        patient, history = await self._of_reading(reading)
+        files = {each.origin.file for each in history.readings if each.record == reading} - {""}
+        if not files:
+            raise ConfigError("there is no reading in it", hint="`p2pmed monitoring show`")
+        records = [each.record for each in history.readings if each.origin.file in files]
+        records.sort(key=lambda each: each == reading)  # last, so that it can be named again
+        for at in range(0, len(records), WRITTEN_MAX):
+            some = records[at : at + WRITTEN_MAX]
+            receipt = await self._node.patients.take_back_all(patient, some, reason=reason)
+            await self._node.views.refresh(HOME, patients=[patient])
+        return receipt
 
     def _when(self, row: Mapping[str, str], where: str) -> int:
         """A line's time. No part of its date is made up, and its zone counts."""
@@ -168,11 +192,13 @@ class Monitoring:
         device: str,
         *,
         again: bool = False,
+        file: str = "",
     ) -> ReadingsSaved:
         """Write readings together with what ``written`` has already: all or nothing.
 
         Beyond ``WRITTEN_MAX`` they are written in parts, once every line has passed.
         """
+        origin = Origin(device=device, file=file)
         async with self._writing:  # the same file twice at once
             person, history = await self._living(patient), await self._history(patient)
             is_timed = any(each.at_ms is not None for each in lines)
@@ -181,13 +207,11 @@ class Monitoring:
             dropped = {e.record for e in gone} - {e.record for e in history.readings}
             new, known, parts = list[Taken](), list[bytes](), [written]
             for number, line in enumerate(lines, 1):
-                for raw, taken in self._observations(patient, line, history, device):
-                    # Its time may have been still to come when it was first sent.
-                    early = replace(taken, device=_misdated(device, self._time(line.at_ms or 0)))
-                    copies = [there[e.identity] for e in (taken, early) if e.identity in there]
-                    if line.at_ms is not None and copies:
-                        known.append(copies[0])
+                for raw, taken in self._observations(patient, line, history, origin):
+                    if line.at_ms is not None and taken.identity in there:
+                        known.append(there[taken.identity])
                         continue
+                    history.learn(taken)
                     there[taken.identity] = b""
                     if new and len(new) % WRITTEN_MAX == 0:
                         parts.append(Together(self._node, patient))
@@ -197,6 +221,7 @@ class Monitoring:
                     await asyncio.sleep(0)
             if not (new or known):
                 raise ConfigError("there is no reading in it", hint="give at least one number")
+            _refuse_a_missing_unit(new, history)
             receipts = []
             for each in filter(None, parts):
                 receipts += await each.write()
@@ -233,12 +258,12 @@ class Monitoring:
         history = History(())
         with contextlib.suppress(Denied):
             history = await self._history(patient) if patient else history
-        made = (each for line in lines for each in self._observations(bytes(16), line, history, ""))
+        made = (e for line in lines for e in self._observations(bytes(16), line, history, Origin()))
         would_alarm = any(history.is_alarming(taken) for _, taken in made)
         return would_alarm, history.is_frail(self._node.desk.days.this_day())
 
     def _observations(
-        self, patient: bytes, line: Line, history: History, device: str, *, sure: bool = False
+        self, patient: bytes, line: Line, history: History, origin: Origin, *, sure: bool = False
     ) -> Iterator[tuple[bytes, Taken]]:
         """One with a time that cannot be is dated when it came, and in doubt."""
         now = self._node.desk.now_ms()
@@ -246,10 +271,14 @@ class Monitoring:
         age, today = history.age(day_of(at)), history.age(self._node.desk.days.this_day())
         is_misdated = (line.at_ms or 0) > now + AHEAD_MS or (today.is_known and not age.is_known)
         is_reset = not sure and day_of(at) < self._node.desk.days.this_day() - OLDEST_DAYS
+        given = ""
         if is_misdated or is_reset or day_of(at) <= 0:
-            is_misdated, device, at, age = True, _misdated(device, at), self._time(now), today
-        readings = read_typed(line.typed, age, sure=sure, doubted=is_misdated)
-        for raw in fhir.observations(About(patient=patient, visit="", at=at), readings, device):
+            given, at, age = at, self._time(now), today
+        weighed = history.weighed(day_of(at)) if line.typed.get("weight") else None
+        doubted = bool(given) or needs_reading(line.note)
+        readings = read_typed(line.typed, age, sure=sure, doubted=doubted, weighed=weighed)
+        origin = replace(origin, note=line.note, time_given=given)
+        for raw in fhir.observations(About(patient=patient, visit="", at=at), readings, origin):
             facts = facts_of(b"", parse(raw, "record"), written_ms=now, mine=True)
             yield raw, next(each for each in facts if isinstance(each, Taken))
 
@@ -268,15 +297,18 @@ class Monitoring:
         if old.misdated and at is None:
             raise ConfigError(ASK_WHEN, hint="correct its time too, or close the alarm")
         at_ms = (old.at or self._whole(old.day)) if at is None else at
-        device, sure = _MISDATED.sub("", old.device), bool(value.strip()) or not old.doubted
-        line = Line({old.measure.first: value.strip() or old.text}, at_ms)
-        [(raw, taken)] = self._observations(patient, line, history, device, sure=sure)
+        sure, note = bool(value.strip()) or not old.doubted, old.origin.note
+        typed = {old.measure.first: value.strip()} if value.strip() else old.typed
+        line = Line(typed, at_ms, "" if needs_reading(note) else note)
+        [(raw, taken)] = self._observations(patient, line, history, old.origin, sure=sure)
         if taken.doubted:
             raise ConfigError(_question(taken, history) or "a number is needed")
         written = Together(self._node, patient)
         written.add(raw, instead=reading, reason="asked-again")
-        others = Line({each.measure.first: each.text for each in parts if each is not old}, at_ms)
-        for raw, _ in self._observations(patient, others, history, device):
+        for copy in dict.fromkeys(history.copies.get(reading, ())):  # else it takes its place
+            written.withdraw(copy, self._owner(copy), reason="asked-again")
+        others = Line({k: v for e in parts if e is not old for k, v in e.typed.items()}, at_ms)
+        for raw, _ in self._observations(patient, others, history, old.origin):
             written.add(raw, about=reading)
         receipt = (await written.write())[-1]
         alarms = _alarms(await self._person(patient), await self._history(patient))
@@ -410,6 +442,7 @@ class Monitoring:
         """The advice for a record that is open already."""
         alarmed = any(e.topic and e.urgency is not Urgency.SOON for e in history.alarms())
         chart = self._node.charts.of(opened)
+        alarmed = alarmed or needs_asking(chart, opened.records, clinic_day(self._node))
         lines = tuple(advice_for(chart, alarmed=alarmed))
         return Advice(lines=lines, closed=opened.closed, unchecked=unchecked(chart))
 
@@ -475,13 +508,19 @@ class Monitoring:
         return WholeDay(self._node.desk.days.begins_ms(day))
 
 
-def _misdated(device: str, at: str) -> str:
-    """A time that cannot be is kept behind the device's name."""
-    return f"{device} ({at}?)".strip()
+def _refuse_a_missing_unit(readings: Sequence[Taken], history: History) -> None:
+    """Else each line of a file in mg/dL would be an alarm to correct by hand."""
+    for measure in Measure:
+        every = [each for each in readings if each.measure is measure]
+        unread = [each for each in every if not each.values]
+        if len(unread) > max(UNREAD_MAX, len(every) // 2):
+            raise ConfigError(
+                say("{0}: {1}", measure.label, _question(unread[0], history)),
+                hint="write each unit in its column’s name, as in Glucose (mg/dL)",
+            )
 
 
 def _reading(each: Taken) -> HomeReading:
-    given = _MISDATED.search(each.device)
     return HomeReading(
         record=each.record,
         measure=each.measure,
@@ -490,8 +529,10 @@ def _reading(each: Taken) -> HomeReading:
         day=day_text(each.day),
         at=Moment(each.at) if each.at else None,
         doubted=each.doubted,
-        device=_MISDATED.sub("", each.device),
-        time_given=" ".join(filter(None, given.groups())) if given else "",
+        device=each.origin.device,
+        time_given=each.origin.time_given[:16].replace("T", " "),
+        note=each.origin.note,
+        from_file=bool(each.origin.file),
     )
 
 
@@ -499,7 +540,7 @@ def _question(reading: Taken, history: History) -> str:
     """Why it is in doubt; mostly what a visit would ask about this number."""
     if reading.text.startswith(tuple("<>≤≥")):
         return say("The meter gave a limit, and no value: measure again")
-    read = read_typed({reading.measure.first: reading.text[:40]}, history.age(reading.day))
+    read = read_typed(reading.typed, history.age(reading.day), weighed=history.weighed(reading.day))
     asked = next((each.question for each in read if each.question), None)
     if asked is None:
         return ASK_WHEN if reading.misdated else ""
@@ -513,13 +554,14 @@ def _alarms(person: Person, history: History) -> tuple[HomeAlarm, ...]:
             patient=person.patient,
             name=person.name,
             phone=person.phone,
-            reading=_reading(each.reading),
+            reading=replace(_reading(each.reading), note=""),
             urgency=each.urgency,
             action=each.action,
             source=each.source,
             median=each.median,
             more=len(each.covers) - 1,
             question=_question(each.reading, history) if each.reading.doubted else "",
+            notes=tuple(IN_THE_RECORD if is_private(e) else e for e in each.notes if e),
         )
 
     return tuple(map(told, history.alarms()))

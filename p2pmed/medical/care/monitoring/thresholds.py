@@ -21,7 +21,6 @@ TREND_READINGS: Final = 3
 TREND_DAYS: Final = 30
 QUIET_DAYS: Final = 14
 """After somebody dealt with an alarm, the same measurement raises no trend for so long."""
-GAIN_DAYS: Final = 3
 
 
 class Urgency(StrEnum):
@@ -49,7 +48,8 @@ class Illness(Value):
 HEART_FAILURE: Final = Illness(
     ("I50", "I11.0", "I13.0", "I13.2"),
     ("84114007", "42343007", "88805009"),
-    "heart failure,cardiac failure,chf,ccf,心力衰竭,心衰,قصور القلب,فشل القلب,"
+    "heart failure,cardiac failure,chf,ccf,hfref,hfpef,心力衰竭,心衰,心功能不全,"
+    "قصور القلب,فشل القلب,"
     "insuffisance cardiaque,insuficiencia cardiaca",
 )
 
@@ -66,6 +66,8 @@ class Threshold(Value, kw_only=True):
     under: dict[str, Decimal] = field(default_factory=dict)
     of: Literal["one", "median", "gain"] = "one"
     who: Literal["all", "adult", "pregnant", "heart failure"] = "all"
+    days: int = 0
+    """Within which a gain counts."""
 
     def is_crossed(self, name: str, value: Decimal) -> bool:
         """Whether this value of a measurement raises the alarm."""
@@ -130,6 +132,7 @@ THRESHOLDS: Final = (
     Threshold(
         topic="pulse",
         at_least={"pulse": Decimal(130)},
+        under={"pulse": Decimal(40)},
         who="adult",
         urgency=Urgency.TODAY,
         action=SEE_TODAY,
@@ -174,6 +177,7 @@ THRESHOLDS: Final = (
     Threshold(
         topic="temperature",
         at_least={"temperature": Decimal("39.5")},
+        under={"temperature": Decimal(35)},
         urgency=Urgency.TODAY,
         action=SEE_TODAY,
         source=USUAL,
@@ -198,9 +202,20 @@ THRESHOLDS: Final = (
         topic="weight",
         at_least={"weight": Decimal(2)},
         of="gain",
+        days=3,
         who="heart failure",
         urgency=Urgency.TODAY,
         action=say("The weight rose quickly: call today"),
         source="European Society of Cardiology, heart failure guidelines",
+    ),
+    Threshold(
+        topic="weight",
+        at_least={"weight": Decimal("2.5")},
+        of="gain",
+        days=7,
+        who="heart failure",
+        urgency=Urgency.TODAY,
+        action=say("The weight rose quickly: call today"),
+        source=USUAL,
     ),
 )

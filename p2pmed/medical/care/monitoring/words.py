@@ -26,7 +26,9 @@ def _reading(each: Answer) -> str:
     at = datetime.fromisoformat(each["at"]).astimezone() if each.get("at") else None
     when = f"{at:%Y-%m-%d %H:%M}" if at else each["day"]
     given = say("{0}: {1}", say("Time given"), each["time_given"]) if each.get("time_given") else ""
-    return _line(each["record"][:8], when, say(each["label"]), each["text"], doubt, given)
+    return _line(
+        each["record"][:8], when, say(each["label"]), each["text"], doubt, given, each.get("note")
+    )
 
 
 def _alarms(answer: Answer) -> Iterator[str]:
@@ -37,6 +39,9 @@ def _alarms(answer: Answer) -> Iterator[str]:
         median = say("median {0}", each["median"]) if each["median"] else ""
         source = say("Source: {0}", say(each["source"])) if each["source"] else ""
         yield say("  {0}", _line(median, say(each["action"]), each["question"], source))
+        if not each["median"] and each["more"]:
+            yield say("  {0}", say("and {0} more", each["more"]))
+        yield from (say("  {0}", say("{0}: {1}", say("Note"), e)) for e in each.get("notes", ()))
 
 
 def _due(each: Answer) -> str:

@@ -12,13 +12,13 @@ from typing import Final
 from p2pmed.functions.typed_numbers import measured
 
 OURS: Final[Mapping[str, tuple[str, ...]]] = {
-    "upper": ("mmhg",),
-    "lower": ("mmhg",),
-    "pulse": ("/min", "bpm", "a minute"),
-    "breaths": ("/min", "a minute"),
-    "temperature": ("c", "°c", "°", "cel", "celsius"),
+    "upper": ("mmhg", "mm hg", "毫米汞柱"),
+    "lower": ("mmhg", "mm hg", "毫米汞柱"),
+    "pulse": ("/min", "bpm", "a minute", "beats/min", "次/分", "次/分钟"),
+    "breaths": ("/min", "a minute", "breaths/min", "次/分", "次/分钟"),
+    "temperature": ("c", "°c", "°", "cel", "celsius", "℃", "度"),
     "oxygen": ("%",),
-    "weight": ("kg", "kgs", "kilo", "kilos", "公斤"),
+    "weight": ("kg", "kgs", "kilo", "kilos", "公斤", "千克"),
     "height": ("cm", "厘米"),
     "arm": ("cm", "厘米"),
     "sugar": ("mmol/l", "mmol"),

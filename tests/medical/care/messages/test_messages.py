@@ -17,6 +17,7 @@ from p2pmed.medical.care.messages.spool import FOLDERS, Spool
 from p2pmed.medical.care.messages.texts import Occasion, Tongue, text_for
 from p2pmed.medical.care.messages.understanding import dialled, distinct, is_same_number, understand
 from p2pmed.medical.care.monitoring.resources import Measure
+from p2pmed.medical.care.visits.asked import CallResult
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.record.category_keys import Category
@@ -77,6 +78,9 @@ def leave(spool, to="sent"):
         ("bp 150 25/12", {"upper": "150"}, False),
         ("bp 150 10:30", {"upper": "150"}, False),
         ("glycémie 0,45 g/l", {"sugar": "0,45 g/l"}, True),
+        ("glycémie 4,5", {"sugar": "4,5"}, False),
+        ("心率72次/分，体温38度", {"pulse": "72次/分", "temperature": "38度"}, True),
+        ("weight 3200 g", {"weight": "3200 g"}, True),
         ("sugar 45 mg%", {"sugar": "45 mg%"}, True),
         ("sugar <2.2", {"sugar": "<2.2"}, True),
         ("mother bp 190/100", {"upper": "190/100"}, False),
@@ -155,7 +159,8 @@ def test_numbers_are_the_same_with_and_without_the_countrys_code():
     assert not is_same_number("+869555011922", "+959555011922")
     assert not is_same_number("5550119", "0945550119")
     assert distinct(["09 555-0119 22", "+959555011922", "MPT"]) == ["+959555011922"]
-    assert dialled("MPT") == dialled("106") == ""
+    assert dialled("MPT") == dialled("106") == dialled("5550119/5550120") == ""
+    assert dialled("(+95) 9555011922") == dialled("＋95 (0)9 555011922") == "+959555011922"
 
 
 async def test_a_reminder_leaves_once_by_consent_and_else_is_on_the_list(opened_at, tmp_path):
@@ -546,3 +551,69 @@ def test_a_character_that_is_cut_between_two_parts_is_joined(tmp_path):
         path = tmp_path / "inbox" / f"IN20000101_000000_00_1_{number:02}.txt"
         path.write_bytes(text.encode("utf-16", "surrogatepass"))
     assert [each.text for each, _ in Spool(str(tmp_path)).arrived(0)] == ["help \U0001f62d"]
+
+
+async def test_the_computers_of_one_clinic_share_the_list(opened_at, meet, tmp_path):
+    """A call at the desk saves the message, a message saves the call, and a failed one does not."""
+    node, desk = await opened_at("clinic"), await opened_at("desk")
+    await meet(node, desk)
+    people = [await expected(node, name, f"000555013{n}", "en") for n, name in enumerate("ABC")]
+    for each in people:
+        await node.consent.grant(each, desk.keys.box_public)
+    await meet(node, desk)
+    await desk.messages.called(people[0], Occasion.VISIT)
+    await meet(node, desk)
+    spool = await with_modem(node, tmp_path / "spool")
+    assert (await node.messages.exchange()).handed_over == 3 + 2
+    for path in list((spool / "outbox").glob("*0005550132*")):
+        path.rename(spool / "error" / path.name)
+    leave(spool)
+    await node.messages.exchange()
+    await meet(node, desk)
+    assert [each.name for each in (await desk.messages.due()).people] == ["C"]
+    await desk.messages.called(people[2], Occasion.VISIT)
+    await meet(node, desk)
+    assert not (await node.messages.due()).people
+
+
+async def test_reminders_follow_what_is_known_of_the_person(opened_at, tmp_path):
+    """The last plan of linked registrations, a death or a move that a call told of, a new yes."""
+    node = await opened_at("clinic")
+    texts, today = node.messages, node.desk.days.this_day()
+    mei, twin = await expected(node, "Mei", NUMBER, "es"), await person(node, "May")
+    await node.visits.plan(twin, today + 30)
+    await node.linking.link(mei, twin, reason="same")
+    for result in ("died", "moved"):
+        await node.visits.call(gone := await expected(node, result, ""), CallResult(result))
+    assert not (await texts.due()).people
+    await node.visits.plan(gone, today + 1)
+    assert [each.name for each in (await texts.due()).people] == ["moved"]
+    spool = await with_modem(node, tmp_path / "spool")
+    await texts.exchange()
+    leave(spool)
+    for text in ("hola", "Alto"):
+        comes(spool, text)
+    await texts.receive()
+    assert not (await texts.show(mei)).number
+    asked = (await node.visits.today()).asked
+    assert {each.text for each in asked} == {"hola", "Alto"}
+    for each in asked:
+        await node.visits.answer(each.record, "Seen")
+    await texts.agree(mei, Tongue.ES)
+    await texts.exchange()
+    assert sorted("STOP" in each for each in leave(spool)) == [False, True], "one for two answers"
+    assert (await texts.exchange()).handed_over == 0
+
+
+async def test_a_late_vaccine_is_reminded_of_30_days_after_the_last_time(opened_at, monkeypatch):
+    """Whichever day of the month that was."""
+    node = await opened_at("clinic", ("clinic", "county"))
+    today, wall_ms = node.desk.days.this_day(), node.desk.clock.wall_ms
+    await node.vaccines.publish(since=0)
+    child = await person(node, "Zaw", born=day_text(today - 200))
+    await node.vaccines.give(child, "penta", lot="L1", on=today - 150)
+    await node.messages.called(child, Occasion.VACCINE)
+    for days, listed in ((29, 0), (31, 1)):
+        ahead = days * 86_400_000
+        monkeypatch.setattr(type(node.desk.clock), "wall_ms", lambda _, by=ahead: wall_ms() + by)
+        assert len((await node.messages.due()).people) == listed

@@ -11,18 +11,27 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical import Correction, Demographics, PatientName
-from p2pmed.medical.care.monitoring.advice import advice_for, unchecked
+from p2pmed.medical.care.monitoring.advice import advice_for, needs_asking, unchecked
 from p2pmed.medical.care.monitoring.device_files import read_device_file
 from p2pmed.medical.care.monitoring.facts import Born, Dealt, Diagnosed, Plan, Taken, facts_of
 from p2pmed.medical.care.monitoring.judging import History, median_text
-from p2pmed.medical.care.monitoring.resources import NAMES, Done, Measure, observations, read_typed
+from p2pmed.medical.care.monitoring.resources import (
+    NAMES,
+    Done,
+    Measure,
+    Origin,
+    observations,
+    read_typed,
+)
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import Age, chart_of
+from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.values import replace
 
 DAY = 20_800
+WRITTEN_MS = (DAY + 99) * 86_400_000
 ADULT = Born(birth_date="1960-01-01", gender="female", died=False)
 
 
@@ -46,8 +55,8 @@ def taken(name, *texts, step=1):
     found = []
     for number, text in enumerate(texts):
         about = About(patient=bytes(16), visit="", at=day_text(DAY + step * number))
-        [raw] = observations(about, read_typed({name: text}, Age()), "")
-        found += facts_of(bytes([number]) * 32, parse(raw, "x"), written_ms=2**42, mine=True)
+        [raw] = observations(about, read_typed({name: text}, Age()), Origin())
+        found += facts_of(bytes([number]) * 32, parse(raw, "x"), written_ms=WRITTEN_MS, mine=True)
     return found
 
 
@@ -72,6 +81,11 @@ def condition(text):
         ("upper", ["90/60"], []),
         ("upper", ["85/50"], [("low pressure", "today")]),
         ("pulse", ["129"], []),
+        ("pulse", ["39"], [("pulse", "today")]),
+        ("pulse", ["42", "43"], [("", "today")]),
+        ("pulse", ["72 次/分"], []),
+        ("upper", ["130"], [("", "today")]),
+        ("temperature", ["34.9"], [("temperature", "today")]),
         ("pulse", ["130"], [("pulse", "today")]),
         ("upper", ["1300/80"], [("", "today")]),
         ("upper", ["80/130"], [("", "today")]),
@@ -123,7 +137,7 @@ def test_a_sensors_low_sugar_raises_an_alarm(code):
         "effectiveDateTime": day_text(DAY),
         "valueQuantity": {"value": 45, "code": "mg/dL"},
     }
-    facts = facts_of(b"r", parse(json.dumps(sent).encode(), "x"), written_ms=2**42, mine=True)
+    facts = facts_of(b"r", parse(json.dumps(sent).encode(), "x"), written_ms=WRITTEN_MS, mine=True)
     assert [each.topic for each in History([ADULT, *facts]).alarms()] == ["low sugar"]
 
 
@@ -150,7 +164,7 @@ def test_a_trend_needs_two_days_and_rests_after_somebody_dealt_with_it():
     """Else a patient who measures daily is on the list daily."""
     assert not History([ADULT, *taken("upper", *["150/95"] * 5, step=0)]).alarms()
     readings = taken("upper", *["150/95"] * 17)
-    dealt = Dealt((readings[2].record[:8].hex(),))
+    dealt = Dealt(tuple(each.record[:8].hex() for each in readings[:3]))
     assert not History([ADULT, dealt, *readings[:-1]]).alarms()
     assert History([ADULT, dealt, *readings]).alarms()[0].median == "150/95 mmHg"
 
@@ -189,7 +203,7 @@ def test_a_devices_observation_is_converted_or_doubted(quantity, text, doubted):
         "effectiveDateTime": "2026-12-01T07:00:00Z",
         "valueQuantity": quantity,
     }
-    [found] = facts_of(b"", parse(json.dumps(sent).encode(), "x"), written_ms=2**42, mine=True)
+    [found] = facts_of(b"", parse(json.dumps(sent).encode(), "x"), written_ms=WRITTEN_MS, mine=True)
     assert isinstance(found, Taken)
     assert (found.text, found.doubted) == (text, doubted)
 
@@ -197,12 +211,12 @@ def test_a_devices_observation_is_converted_or_doubted(quantity, text, doubted):
 def test_a_meters_file_is_read_by_its_own_names_and_units():
     """A column that is not read is named."""
     text = (
-        'Date;Time;"Systolic (mmHg)";DIA;Glucose [mg/dL];Notes\n31/03/2026;7:30 AM;150;95;126;x\n'
+        'Date;Time;"Systolic (mmHg)";DIA;Glucose [mg/dL];Model\n31/03/2026;7:30 AM;150;95;126;x\n'
     )
     table = read_device_file(text + "01/04/2026;08:00;-;-;99;\n")
     rows = [[row[name] for name in ("upper", "lower", "sugar")] for _, row in table.rows]
     assert rows == [["150 mmHg", "95", "126 mg/dL"], ["", "", "99 mg/dL"]]
-    assert (table.rows[1][1]["date"], table.left_out.columns) == ("2026-04-01", ("Notes",))
+    assert (table.rows[1][1]["date"], table.left_out.columns) == ("2026-04-01", ("Model",))
     [(_, row)] = read_device_file("Date-Time;Puls\n16.12.2022 - 14:33;83 bpm\n").rows
     assert " - " not in row["date"]
 
@@ -247,6 +261,7 @@ def test_a_unit_in_its_own_column_belongs_to_its_number(head, line, read):
         ("date,sys,sys 2\n2026-03-31,130,195\n", "'sys 2' has a further"),
         ("date,sugar,after meal\n2026-03-31,5.5,22.1\n", "a further reading"),
         ("date,sys,dia,BP\n2026-03-31,130,80,195/125\n", "a further reading"),
+        ("date,sys,note\n2026-03-31,,chest pain\n", "line 2: a note without"),
         ("date,temp,note\n2026-03-31,39,8\n", "line 2: a comma"),
     ],
 )
@@ -275,6 +290,7 @@ async def test_the_time_in_a_file_is_read_whole_or_doubted(opened_at):
     [
         ("1960", "High blood pressure", "Less salt", "Ask your"),
         ("1960", "Chronic kidney disease", "before you change what you eat", "fruit"),
+        ("1960", "Diabetic nephropathy", "before you change what you eat", "fruit"),
         ("1960", "Heart failure", "how much effort", "150 to 300"),
         ("1998", "Anorexia nervosa", "how much effort", "little sugar"),
         ("1960", "Paraplegia", "how much effort", "150 to 300"),
@@ -421,7 +437,7 @@ async def test_a_pregnancy_lowers_the_threshold_of_fever_and_insulin_adds_a_warn
 def test_copies_of_a_reading_count_once_and_are_closed_together():
     """As from a gateway that sends again, or under two registrations; not without an hour."""
     [day_only] = taken("sugar", "2.5")
-    one = replace(day_only, at=DAY * 86_400_000 + 1)
+    one = replace(day_only, at=DAY * 86_400_000 + 1, when=DAY * 86_400_000 + 1)
     copy = replace(one, record=b"c" * 32)
     assert len(History([one, copy]).readings) == 1
     assert not History([one, copy, Dealt((copy.record[:8].hex(),))]).alarms()
@@ -433,15 +449,16 @@ def test_long_decimals_are_rounded_and_a_babys_grams_are_not():
     texts = [each.text for each in taken("weight", "69,61451247", "3.255", "70.10000001 kg")]
     assert texts == ["69.61 kg", "3.255 kg", "70.1 kg"]
     about = About(patient=bytes(16), visit="", at=day_text(DAY))
-    [raw] = observations(about, read_typed({"sugar": "5.5507"}, Age()), "")
+    [raw] = observations(about, read_typed({"sugar": "5.5507"}, Age()), Origin())
     assert b"5.55," in raw
     assert b"typed: 5.5507" in raw
 
 
 def test_advice_names_the_illnesses_that_it_does_not_know():
     """Unknown is not harmless."""
-    ill = [(text.encode(), condition(text)) for text in ("Gout", "Diabetes")]
-    assert unchecked(chart_of({"birthDate": "1960"}, ill, date(2026, 12, 20))) == ("Gout",)
+    ill = [(text.encode(), condition(text)) for text in ("Gout", "Diabetes", "Diabetes insipidus")]
+    found = unchecked(chart_of({"birthDate": "1960"}, ill, date(2026, 12, 20)))
+    assert sorted(found) == ["Diabetes insipidus", "Gout"]
 
 
 async def test_a_file_keeps_its_zone_and_brings_back_nothing_that_was_put_right(opened_at):
@@ -513,12 +530,12 @@ async def test_midnight_is_an_hour_and_a_time_in_doubt_can_be_corrected(opened_a
 def test_a_reading_in_utc_is_of_the_clinics_day(monkeypatch):
     """At +06:30, 19:00 in UTC is the next morning."""
     about = About(patient=bytes(16), visit="", at="2026-12-24T19:00:00Z")
-    [raw] = observations(about, read_typed({"sugar": "5"}, Age()), "")
+    [raw] = observations(about, read_typed({"sugar": "5"}, Age()), Origin())
     try:
         with monkeypatch.context() as patch:
             patch.setenv("TZ", "MMT-6:30")
             time.tzset()
-            [found] = facts_of(b"", parse(raw, "x"), written_ms=2**42, mine=True)
+            [found] = facts_of(b"", parse(raw, "x"), written_ms=WRITTEN_MS, mine=True)
     finally:
         time.tzset()
     assert isinstance(found, Taken)
@@ -557,3 +574,102 @@ async def test_lists_are_audited_with_what_they_show(opened_at):
         await node.monitoring.alarms()
         await node.visits.today()
         assert seen() == ["demographics", "laboratory", "general"]
+
+
+def from_a_device(time, **values):
+    """An Observation as a gateway writes it, at noon of ``DAY``; its codes begin with ``c``."""
+    parts = [
+        {
+            "code": {"coding": [{"code": code[1:].replace("_", "-")}]},
+            "valueQuantity": {"value": value, "code": unit},
+        }
+        for code, (value, unit) in values.items()
+    ]
+    sent = {"resourceType": "Observation", "status": "final", "effectiveDateTime": time}
+    sent |= {"performer": [{"reference": "Patient/1"}], "component": parts}
+    members, noon = parse(json.dumps(sent).encode(), "x"), DAY * 86_400_000 + 43_200_000
+    return list(facts_of(b"r" * 32, members, written_ms=noon, mine=True))
+
+
+@pytest.mark.parametrize(
+    ("time", "values", "alarms"),
+    [
+        ("T08:00:00Z", {"c8889_8": (72, "{beat}/min")}, []),
+        ("T08:00:00Z", {"c8889_8": (42, "/min")}, ["42 a minute"]),
+        ("T08:00:00Z", {"c8459_0": (100, "mm[Hg]"), "c8453_3": (105, "mm[Hg]")}, ["100/105 mmHg"]),
+        ("T08:00:00Z", {"c8462_4": (115, "mm[Hg]")}, ["?/115 mmHg"]),
+        ("T08:00:00Z", {"c2708_6": (91, "%"), "c8867_4": (720, "/min")}, ["91 %", "720 /min"]),
+        ("T20:00:00Z", {"c8867_4": (72, "/min")}, ["72 a minute"]),
+    ],
+)
+def test_a_devices_reading_is_doubted_as_a_typed_one(time, values, alarms):
+    """Unusual, the wrong way round or still to come; and no alarm hides another's doubt."""
+    history = History([ADULT, *from_a_device(day_text(DAY) + time, **values)])
+    assert [each.reading.text for each in history.alarms()] == alarms
+
+
+def test_a_time_in_doubt_makes_no_trend_and_closes_no_task():
+    """It is kept beside the reading."""
+    [old] = from_a_device("2000-01-01T00:05:00Z", c8867_4=(72, "/min"))
+    assert (old.doubted, old.origin.time_given[:4]) == (True, "2000")
+    assert not History([ADULT, old]).valid(Measure.PULSE)
+
+
+def test_a_closed_trend_does_not_silence_a_worse_one():
+    """Though one of its readings was as high."""
+    readings = taken("upper", "140/88", "140/88", "165/100", "175/105", "172/104")
+    dealt = Dealt(tuple(each.record[:8].hex() for each in readings[:3]))
+    assert [each.urgency for each in History([ADULT, dealt, *readings]).alarms()] == ["today"]
+
+
+def test_a_weekly_weight_shows_a_gain():
+    """Three days never lie between two such readings."""
+    ill = Diagnosed(b"c", json.dumps(condition("Heart failure")).encode())
+    assert History([ADULT, ill, *taken("weight", "70", "72.5", step=7)]).alarms()
+
+
+def test_an_operation_or_a_kidney_value_withholds_the_advice():
+    """No diagnosis needs to say so."""
+    today = date(2026, 12, 20)
+    chart = chart_of({"birthDate": "1960"}, [], today)
+    cut = {"resourceType": "Procedure", "status": "completed", "performedDateTime": "2026-12-01"}
+    value = {"resourceType": "Observation", "code": {"coding": [{"code": "62238-1"}]}}
+    value["valueQuantity"] = {"value": 25}
+    for record, asks in ((cut, True), (value, True), (cut | {"performedDateTime": "2025"}, False)):
+        assert needs_asking(chart, [(b"r", record)], today) is asks
+
+
+async def test_a_files_notes_reach_a_person_and_a_wrong_file_is_taken_back(clinic):
+    """A file without its unit is refused, and a weight is compared with the clinic's."""
+    node = clinic.node
+    mei, watch, today = await person(node), node.monitoring, node.desk.days.this_day()
+    days = [day_text(today - number) for number in range(1, 13)]
+    with pytest.raises(ConfigError, match="mg/dl"):
+        await watch.upload(mei, "date,sugar\n" + "".join(f"{each},126\n" for each in days))
+    await node.visits.record(mei, weight="68")
+    [alarm] = (await watch.record(mei, weight="150")).alarms
+    assert alarm.reading.doubted
+    await watch.correct(alarm.reading.record, "150 lb")
+    notes = ("my wife,0", "after lunch,0", ",1", "after HIV pills,0", "-,no")
+    lines = "".join(f"{day},120/80,{note}\n" for day, note in zip(days, notes, strict=False))
+    saved = await watch.upload(mei, f"date,BP,Notes,Irregular\n{lines}")
+    [alarm] = saved.alarms
+    assert (saved.saved, saved.doubted, saved.left_out.columns) == (5, 3, ())
+    assert set(alarm.notes) == {"my wife", "Irregular: 1", "Read it in the record"}
+    page = await clinic.get("/today")
+    assert ("my wife" in page, "HIV" in page) == (True, False)
+    closed = [e for e in await node.timelines.of(mei) if b"HIV" in e.resource]
+    assert [node.patients.category_of(node.find(each.id)) for each in closed] == [Category.HIV_STI]
+    await watch.withdraw(alarm.reading.record, reason="wrong-patient")
+    shown = await watch.show(mei)
+    assert ([each.text for each in shown.readings], shown.alarms) == (["68.04 kg"], ())
+
+
+def test_a_pressure_whose_parts_are_not_understood_reaches_a_person():
+    """Some gateways send it as one string."""
+    sent = {"resourceType": "Observation", "performer": [{"reference": "Patient/1"}]}
+    sent |= {"code": {"coding": [{"code": "85354-9"}]}, "valueString": "190/120"}
+    facts = facts_of(
+        b"r", sent | {"effectiveDateTime": day_text(DAY)}, written_ms=WRITTEN_MS, mine=True
+    )
+    assert [each.reading.text for each in History(facts).alarms()] == ["190/120"]
