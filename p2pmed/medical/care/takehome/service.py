@@ -17,7 +17,7 @@ from p2pmed.medical.care.monitoring.words import advice as advice_lines
 from p2pmed.medical.care.takehome import words
 from p2pmed.medical.care.takehome.answers import SealedCopy
 from p2pmed.medical.care.takehome.sealing import new_code, seal
-from p2pmed.medical.care.visits.facts import NEEDS_NO_ANSWER
+from p2pmed.medical.care.visits.facts import NEEDS_NO_ANSWER, What
 from p2pmed.medical.care.visits.lists import last_plan
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.secrecy import hints_at
@@ -127,9 +127,14 @@ class TakeHome:
         """Without their reasons."""
         node, days = self._node, self._node.desk.days
         names = dict.fromkeys((patient, *node.linking.person(patient)))
-        plan = last_plan([fact for each in names for fact in await node.visits.agenda.of(each)])
-        if plan is not None and plan.day >= days.this_day():
-            yield calendar_day(day_text(plan.day), days.calendar)
+        facts = [fact for each in names for fact in await node.visits.agenda.of(each)]
+        elsewhere = (each for each in facts if each.what is What.PLANNED and not each.mine)
+        other = max(elsewhere, key=lambda each: each.told, default=None)
+        for plan in filter(None, (last_plan(facts), other)):
+            came = (e for e in facts if e.what is What.VISIT and e.mine == plan.mine)
+            if plan.day >= days.this_day() and not any(e.day == plan.day for e in came):
+                when = calendar_day(day_text(plan.day), days.calendar)
+                yield when if plan.mine else say("{0}: {1}", say("At another place"), when)
         for visit in node.appointments.booked().visits:
             if visit.patient in names and not visit.tell:
                 start = local_time(visit.time.start)

@@ -95,3 +95,14 @@ async def test_a_phone_fetches_it_without_tls_or_signing_in(clinic, tmp_path):
 def free_port():
     with socket.create_server(("127.0.0.1", 0)) as free:
         return free.getsockname()[1]
+
+
+async def test_the_copy_has_the_date_that_another_place_planned(opened_at, meet, tmp_path):
+    """Else it says that no visit is planned."""
+    node, other = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(node, other)
+    mei, day = await patient_of(node)
+    await node.consent.grant(mei, other.keys.box_public)
+    await meet(node, other)
+    made = await other.takehome.seal(mei, tmp_path / "copy.pdf")
+    assert f"At another place: {day}" in read(tmp_path / "copy.pdf", made.code)
