@@ -14,8 +14,8 @@ from aiohttp import web
 from p2pmed.errors import P2pmedError
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.medical.care.traditional.answers import FormulaCheck
-from p2pmed.medical.care.traditional.typed import herb_key, read_ingredients
-from p2pmed.medical.supply.medicines.alike import plainly
+from p2pmed.medical.care.traditional.typed import read_ingredients
+from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.storeroom import Form, second_person, staff_of
 from p2pmed.wire.hashing import digest
@@ -48,7 +48,7 @@ def add_traditional(site: Site) -> None:
 async def _pressed(site: Site, patient: bytes, typed: dict[str, str], told: dict[str, Any]) -> None:
     """Fills ``told`` as far as it gets. What stands in the box of ingredients is all of them."""
     traditional, name = site.node.traditional, typed["formula"]
-    book = (e for e in traditional.book().formulas if plainly(e.name) == plainly(name))
+    book = (e for e in traditional.book().formulas if herb_key(e.name) == herb_key(name))
     usual = next((each.ingredients for each in book), ())
     typed["ingredients"] = typed["ingredients"] or "\n".join(usual)
     lines = (typed["ingredients"],)

@@ -5,6 +5,7 @@ Rule: a formula passes the gate whole or not at all, since without one ingredien
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
@@ -38,7 +39,7 @@ from p2pmed.medical.care.traditional.typed import (
 )
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.record.access.by_hand import by_hand
-from p2pmed.medical.supply.medicines.alike import plainly
+from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.gate import Against, Judged, quoted
 from p2pmed.medical.supply.medicines.wishes import Wish
@@ -73,6 +74,7 @@ class Traditional:
 
     def __init__(self, node: Records) -> None:
         self._node = node
+        self._giving = asyncio.Lock()
 
     @act(name="list", words=words.book)
     def book(self) -> FormulaBook:
@@ -154,9 +156,6 @@ class Traditional:
         name, parts = self._composed(formula, ingredients, without, days)
         found = [read_diagnosis(each, system) for each in dict.fromkeys(diagnoses) if each.strip()]
         unchecked, wishes = await self._unchecked(found), _wishes(name, parts, days)
-        judged = await visits.preview(patient, wishes, words=diagnoses, weight=weight)
-        if not (happened or (at is not None and calendar.begun(at) < calendar.this_day())):
-            _must_pass(judged, because, seconded=bool(second))
         if not parts:  # needles or massage: no formula carries the directions
             told = (note.strip(), how.strip(), f"days: {days}" if days else "")
             note = "; ".join(filter(None, told))
@@ -166,17 +165,21 @@ class Traditional:
             if parts:
                 yield resources.formula(about, name, parts, days, how.strip())
 
-        saved = await visits.record(
-            patient,
-            note=note,
-            wishes=wishes,
-            more=more,
-            because=because,
-            second=second,
-            happened=happened,
-            at=at,
-            weight=weight,
-        )
+        async with self._giving:  # the same treatment twice at once
+            judged = await visits.preview(patient, wishes, words=diagnoses, weight=weight)
+            if not (happened or (at is not None and calendar.begun(at) < calendar.this_day())):
+                _must_pass(judged, because, seconded=bool(second))
+            saved = await visits.record(
+                patient,
+                note=note,
+                wishes=wishes,
+                more=more,
+                because=because,
+                second=second,
+                happened=happened,
+                at=at,
+                weight=weight,
+            )
         return Treated(
             receipt=saved.receipt,
             check=_told(name, judged),
@@ -188,7 +191,7 @@ class Traditional:
 
     def _in_book(self, name: str) -> FormulaSet | None:
         book = formulas_of(self._node.state(), own_place(self._node.desk))
-        return next((each for each in book if plainly(each.name) == plainly(name)), None)
+        return next((each for each in book if herb_key(each.name) == herb_key(name)), None)
 
     def _composed(
         self, name: str, typed: Sequence[str], without: Sequence[str], days: int

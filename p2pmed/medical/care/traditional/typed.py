@@ -14,7 +14,7 @@ from typing import Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.medical.care.traditional.rules import INGREDIENTS_MAX, NAME_MAX, Ingredient
-from p2pmed.medical.supply.medicines.alike import plainly
+from p2pmed.medical.supply.medicines.alike import herb_key, plainly
 from p2pmed.medical.supply.medicines.quantities import exact
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
@@ -94,11 +94,6 @@ def amount_of(ingredient: Ingredient) -> str:
 def line_of(ingredient: Ingredient) -> str:
     """Its name and its amount."""
     return f"{ingredient.name} {amount_of(ingredient)}"
-
-
-def herb_key(name: str) -> str:
-    """The same for ``Ma Huang``, ``má huáng`` and ``Mahuang``."""
-    return plainly(name).replace(" ", "")
 
 
 def _bare(name: str) -> str:

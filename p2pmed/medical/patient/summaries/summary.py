@@ -48,6 +48,7 @@ PAST: Final = "past"
 STOPPED: Final = "a medicine of this visit was stopped: ask before taking more"
 """Marks a traditional formula, whose ingredients are medicines of the same visit."""
 CONFLICTS: Final = "a medicine of this visit conflicts with an allergy: ask before taking more"
+FOLLOWED: Final = "another formula was given since: ask which to take"
 OVER: Final = "this course is over"
 """Marks a formula and its ingredients after its last day."""
 FORMULA_CHARS_MAX: Final = 8_000
@@ -137,6 +138,14 @@ def _has_ended(formula: Kept, day: date) -> bool:
     return "" < next(ends, "") < str(day - timedelta(days=1))
 
 
+def _is_followed(formula: Kept, others: Sequence[Kept]) -> bool:
+    """Whether a later formula began before its last day. ``others`` are in causal order."""
+    periods = [next(iter(objects([e.members.get("period")])), {}) for e in others]
+    spans = [(plain(e.get("start")), n, plain(e.get("end"))) for n, e in enumerate(periods)]
+    own = spans[[each.record for each in others].index(formula.record)]
+    return any(other > own and other[0] < own[2] for other in spans)
+
+
 class _Document(Mutable):
     """One summary being put together."""
 
@@ -158,7 +167,8 @@ class _Document(Mutable):
         past = {each.record for each in chart.problems.past}
         stopped = [e.resource.get("context") for e in chart.medicines.past if e.ended]
         barred = [e.resource.get("context") for e in medicines if e.state is State.CONFLICT]
-        ended = [each for each in self.kept if _is_formula(each) and _has_ended(each, day)]
+        formulas = [each for each in self.kept if _is_formula(each)]
+        ended = [each for each in formulas if _has_ended(each, day)]
         visits = [each.members["encounter"] for each in ended if "encounter" in each.members]
         over = {each.record for each in ended}
         over |= {e.record for e in chart.medicines.past if e.resource.get("context") in visits}
@@ -174,6 +184,8 @@ class _Document(Mutable):
                 each = replace(each, marks=(*each.marks, STOPPED))
             elif _is_formula(each) and each.members.get("encounter", {}) in barred:
                 each = replace(each, marks=(*each.marks, CONFLICTS))
+            elif _is_formula(each) and each.record not in over and _is_followed(each, formulas):
+                each = replace(each, marks=(*each.marks, FOLLOWED))
             if each.record in over:
                 each = replace(each, marks=(*each.marks, OVER))
             placed.setdefault(section, []).append(each)

@@ -72,3 +72,8 @@ def _same(one: str, other: str) -> bool:
     if short == long:
         return len(short) >= (HAN_MIN if han else WHOLE_MIN)
     return len(short) >= (HAN_MIN if han else PART_MIN) and short in long
+
+
+def herb_key(name: str) -> str:
+    """The same for ``Ma Huang``, ``má huáng`` and ``Mahuang``."""
+    return plainly(name).replace(" ", "")

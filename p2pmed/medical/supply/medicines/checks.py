@@ -14,7 +14,12 @@ from functools import lru_cache
 from typing import Final
 
 from p2pmed.medical.supply.medicines import starter
-from p2pmed.medical.supply.medicines.alike import plainly, share_a_word, share_only_a_syllable
+from p2pmed.medical.supply.medicines.alike import (
+    herb_key,
+    plainly,
+    share_a_word,
+    share_only_a_syllable,
+)
 from p2pmed.medical.supply.medicines.known import CHILD_MONTHS, Allergy, Known, Taken
 from p2pmed.medical.supply.medicines.quantities import spelled
 from p2pmed.medical.supply.medicines.tables import Dose, Level, Substance
@@ -107,7 +112,7 @@ def check(order: Order, known: Known, tables: Mapping[str, Substance]) -> Checke
         if order.is_direct and not known.asked:
             unchecked.insert(0, f"allergies: nobody has asked. {ASK}")
         same_name = (taken for taken in known.taken if not taken.never and _like(order, taken))
-        found += [_twice(taken, asks=order.is_new) for taken in same_name]
+        found += [_twice(e, asks=order.is_new or _is_doubled(order, e)) for e in same_name]
         found += [again] if order.daily and (again := _weigh_first(known)) else []
         return Checked(found=_gravest_first(found), checked=(), unchecked=tuple(unchecked))
     if not starter.antigens().isdisjoint(each.code for each in own):
@@ -150,7 +155,7 @@ def _beside(
             continue
         theirs, ours = ({each.code for each in some} for some in (same, own))
         if theirs & ours:
-            yield _twice(taken, asks=order.is_new or theirs != ours)
+            yield _twice(taken, asks=order.is_new or theirs != ours or _overlaps(order, taken))
         yield from _together(own, same)
 
 
@@ -211,10 +216,20 @@ def _spellings(code: str, names: tuple[str, ...]) -> tuple[str, ...]:
 def _like(order: Order, taken: Taken) -> bool:
     """Whether two names begin alike, where no table knows them."""
     if order.is_ingredient:
-        own, theirs = plainly(order.medicine), plainly(taken.words[0])
+        own, theirs = herb_key(order.medicine), herb_key(taken.words[0])
         return own in theirs or theirs in own
     first, other = (plainly(name).partition(" ")[0] for name in (order.medicine, taken.words[0]))
     return first == other
+
+
+def _overlaps(order: Order, taken: Taken) -> bool:
+    """A formula is taken from today on, so its ingredient comes on top of an earlier course."""
+    return order.is_ingredient and bool(taken.days) and not taken.is_beside
+
+
+def _is_doubled(order: Order, taken: Taken) -> bool:
+    own, theirs = (herb_key(e.partition("(")[0]) for e in (order.medicine, taken.words[0]))
+    return own == theirs and _overlaps(order, taken)
 
 
 def _twice(taken: Taken, *, asks: bool) -> Finding:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from math import ceil
 
-from p2pmed.medical.supply.medicines.alike import plainly
+from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.checks import Checked, Order
 from p2pmed.medical.supply.medicines.gate import Judged
 from p2pmed.medical.supply.medicines.listing import names_of
@@ -22,8 +22,8 @@ def planned_ingredient(wish: Wish, rows: Iterable[Medicine]) -> tuple[Judged, Or
     """Of a wish whose dose is ``9 g`` or ``4 pieces``; nothing is checked yet."""
     number, _, word = wish.dose.rpartition(" ")
     unit, much = Unit.GRAM if word == "g" else Unit.PIECE, exact(number, "dose")
-    name = plainly(wish.medicine)
-    found = [e for e in rows if e.unit is unit and name in map(plainly, (e.code, *names_of(e)))]
+    name = herb_key(wish.medicine)
+    found = [e for e in rows if e.unit is unit and name in map(herb_key, (e.code, *names_of(e)))]
     row = found[0] if len(found) == 1 else None
     daily = much * 1_000_000 if unit is Unit.GRAM else None
     nothing = Checked(found=(), checked=(), unchecked=())

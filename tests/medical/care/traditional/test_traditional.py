@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from typing import Any
 
@@ -238,3 +239,19 @@ async def test_a_treatment_without_herbs_keeps_its_directions(opened_at: Any) ->
     patient = await patient_of(node)
     await node.traditional.record(patient, how="needles at ST36", days=5)
     assert any(b"needles at ST36; days: 5" in e.resource for e in await node.timelines.of(patient))
+
+
+async def test_a_herb_of_a_running_course_is_asked_about(opened_at: Any) -> None:
+    """So a treatment that is sent twice is stored once; with a reason, the older is marked."""
+    node = await opened_at("clinic")
+    patient, record = await patient_of(node), node.traditional.record
+    await node.traditional.formula("Our tea", ingredients=("Gan Cao 3 g", "Zhi Gan Cao 3 g"))
+    twice = (record(patient, name, days=5) for name in ("Our tea", "ourtea"))
+    done = await asyncio.gather(*twice, return_exceptions=True)
+    assert [isinstance(each, Against) for each in done] == [False, True]
+    with pytest.raises(Against, match="on top"):
+        await record(patient, "New tea", ingredients=("Gancao 6 g",), days=5)
+    await record(patient, "New tea", ingredients=("Gancao 6 g",), days=5, because="instead")
+    lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
+    [marked] = [each for each in lines if "ask which to take" in each]
+    assert "Our tea" in marked
