@@ -2,7 +2,7 @@
 
 ``packets.py`` has commitments, the escrow key and the revealed file, ``rules.py`` the transactions,
 and ``tally.py`` what follows from them in public. ``in_records.py`` finds a patient's entries, and
-``site.py`` writes them. ``views.py`` finds safety reports, and ``service.py`` is ``node.trials``.
+``site.py`` writes them. ``outline.py`` finds safety reports; ``service.py`` is ``node.trials``.
 """
 
 from __future__ import annotations
@@ -25,7 +25,6 @@ FUNCTION: Final = Function(
     on_demand=True,
     staff=("prescriber", "administrator"),
     kinds=("p2pmed.medical.public_health.trials.rules",),
-    views=("p2pmed.medical.public_health.trials.views:OUTLINE",),
     timeline="p2pmed.medical.public_health.trials.in_records:TIMELINE",
     pages=("p2pmed.medical.public_health.trials.pages:add_trials",),
     menu=(Link("/trials", "Trials", act="trials.approve"),),

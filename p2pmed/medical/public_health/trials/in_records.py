@@ -18,7 +18,8 @@ from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import meta_of
-from p2pmed.medical.public_health.trials import packets, views
+from p2pmed.medical.public_health.trials import packets
+from p2pmed.medical.public_health.trials.outline import outline
 from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialEntry, TrialRow, What
 from p2pmed.medical.public_health.trials.tally import Board
 from p2pmed.medical.record.access.case_texts import Islands
@@ -73,7 +74,7 @@ async def grades(node: Records, patient: bytes, reports: Iterable[bytes]) -> lis
 def _board_of(node: Records, row: TrialRow, name: bytes) -> Board:
     """A trial with one participant's steps, so that opening a record reads nobody else's."""
     own = (STEPS.get(node.state(), row.id, each.id) for each in node.desk.logs.about(name))
-    general = (each for each in views.outline(node.desk, row.id) if not each.name)
+    general = (each for each in outline(node.state(), row.id) if not each.name)
     return Board(row, [*general, *filter(None, own)], ())
 
 

@@ -5,7 +5,6 @@ Implements ``spec/trials.md``, clauses 1 to 3.
 
 from __future__ import annotations
 
-import json
 from codecs import BOM_UTF8
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -27,11 +26,13 @@ HOLDERS: Final = 5
 THRESHOLD: Final = 3
 CONTENT_BYTES_MAX: Final = 30_000
 FILE_BYTES_MAX: Final = 64 * 1024 * 1024
+_PIECE_BYTES: Final = 256 * 1024
 _NONCE: Final = bytes(sealing.NONCE_BYTES)
 """Each key seals one content."""
 
 Wrapped = Annotated[bytes, msgspec.Meta(max_length=sealing.KEY_BYTES + sealing.WRAP_BYTES)]
 _Hex = Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
+_Long = Annotated[str, msgspec.Meta(min_length=64)]
 Secret = bytes | sealing.BoxSecret
 
 
@@ -62,6 +63,23 @@ class Revealed(Discreet):
 
     trial: _Hex
     items: tuple[Item, ...]
+
+
+class _SkimmedItem(Discreet, gc=False):
+    """An item whose content is not decoded yet."""
+
+    id: _Long
+    salt: _Long
+    content: msgspec.Raw
+
+    def read(self) -> Item:
+        content = msgspec.json.decode(self.content, type=str)
+        return msgspec.convert({"id": self.id, "salt": self.salt, "content": content}, Item)
+
+
+class _SkimmedFile(Discreet):
+    trial: _Hex
+    items: tuple[_SkimmedItem, ...]
 
 
 def salted(content: str, entropy: Entropy) -> Item:
@@ -143,22 +161,30 @@ def _clamped(value: int) -> int:
 
 def file_of(trial: bytes, items: Iterable[Item]) -> bytes:
     """The file that reveals ``items``."""
-    return msgspec.json.format(msgspec.json.encode(Revealed(trial.hex(), tuple(items))))
+    parts = [b'{\n  "trial": "%s",\n  "items": [' % trial.hex().encode()]
+    for each in items:  # one call for all would keep the interpreter's lock from the loop
+        lines = b"\n" + msgspec.json.format(msgspec.json.encode(each))
+        parts.append(b"," * (len(parts) > 1) + lines.replace(b"\n", b"\n    "))
+    return b"".join([*parts, b"\n  ]\n}" if len(parts) > 1 else b"]\n}"])
 
 
 def read_file(raw: bytes) -> Revealed:
     """Inverse of ``file_of``. Raises ``ConfigError``."""
-    try:
+    with suppress(msgspec.DecodeError, ValueError, RecursionError):
         if len(raw) <= FILE_BYTES_MAX:
-            found = msgspec.json.decode(raw.removeprefix(BOM_UTF8), type=Revealed)
-            json.loads(raw, object_pairs_hook=_only_checked)
-            return found
-    except (msgspec.DecodeError, ValueError, RecursionError):
-        pass
+            start = len(BOM_UTF8) if raw.startswith(BOM_UTF8) else 0
+            found = msgspec.json.decode(memoryview(raw)[start:], type=_SkimmedFile)
+            # A further or a doubled member would pass as checked, though no commitment covers it.
+            if _strings_in(raw) == 3 + 6 * len(found.items):
+                return Revealed(found.trial, tuple(each.read() for each in found.items))
     raise ConfigError("this is not the file that reveals a trial")
 
 
-def _only_checked(members: list[tuple[str, object]]) -> None:
-    """A further or a doubled member would pass as checked, though no commitment covers it."""
-    if sorted(name for name, _ in members) not in (["items", "trial"], ["content", "id", "salt"]):
-        raise ValueError
+def _strings_in(raw: bytes) -> int:
+    """Count the names and strings in valid JSON, without building anything of it."""
+    quotes, piece = 0, b""
+    for at in range(0, len(raw), _PIECE_BYTES):
+        begun = b"\\" if piece.endswith(b"\\") else b""
+        piece = (begun + raw[at : at + _PIECE_BYTES]).replace(b"\\\\", b"")
+        quotes += piece.count(b'"') - piece.count(b'\\"')
+    return quotes // 2

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from typing import Any
 
@@ -187,7 +186,7 @@ async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:
     seen, reason = frozenset(map(str, fields.getall("seen", []))), str(fields.get("reason", ""))
     answers = answers_of(fields)
     if another := str(fields.get("another", "")):
-        add_time(answers, json.loads(another))
+        add_time(answers, another)
     filled = await trials.filled(person.patient, trial, answers, seen, visit=visit)
     more = bool(seen) and any(is_news(each, seen) for each in filled.every())
     if seen and not (more or another or filled.faults()) and filled.response()["item"]:

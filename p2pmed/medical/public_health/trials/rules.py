@@ -171,8 +171,11 @@ class TrialRow(Newest):
     terms: Terms
 
 
-class Step(Newest, kw_only=True):
-    """All that is public of a step."""
+class Step(Newest, kw_only=True, gc=False):
+    """All that is public of a step.
+
+    The garbage collector skips it: it is in no cycle, and a board keeps tens of thousands.
+    """
 
     device: Bytes32
     place: Text
@@ -191,6 +194,11 @@ class Step(Newest, kw_only=True):
 TRIALS: Final = Table("trial", TrialRow, b"Tr")
 STEPS: Final = Table("trial_step", Step, b"Ts")
 """Key: trial + id."""
+OUTLINE: Final = Table("trial_outline", Newest, b"To")
+"""All steps but forms and missing forms. Key: trial + participant's name or ``NAMELESS`` + id."""
+REPORTED: Final = Table("trial_reported", Newest, b"Tp")
+"""Safety reports. Key: trial + participant's name + id."""
+NAMELESS: Final = bytes(NAME_BYTES)
 
 
 def _check(act: Act[Any], view: View) -> Checked:
@@ -231,7 +239,12 @@ def _apply(act: Act[Any], view: View) -> None:
         TRIALS.put(view, TrialRow(hlc, entry.id, entry.author, body.terms), entry.id)
     who = {"device": entry.author, "place": act.member.place, "name": entry.envelope.subject}
     step = Step(hlc, entry.id, **who, **_public(body))  # type: ignore[arg-type]
-    STEPS.put(view, step, entry.id if is_new else body.trial, entry.id)
+    trial = entry.id if is_new else body.trial
+    STEPS.put(view, step, trial, entry.id)
+    if step.what not in (What.FORM, What.MISSING):
+        OUTLINE.put(view, Newest(hlc, entry.id), trial, step.name or NAMELESS, entry.id)
+    if step.what == What.SAFETY:
+        REPORTED.put(view, Newest(hlc, entry.id), trial, step.name, entry.id)
 
 
 def _kind(name: str, body: type[Wire], rules: str, **more: Any) -> Kind[Any]:

@@ -17,7 +17,7 @@ from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.care.forms.filling import Filled
 from p2pmed.medical.care.forms.questionnaire import Questionnaire
 from p2pmed.medical.care.forms.service import checked_form
-from p2pmed.medical.public_health.trials import packets, rules, showing, views, words
+from p2pmed.medical.public_health.trials import packets, rules, showing, words
 from p2pmed.medical.public_health.trials.answers import (
     SafetyReports,
     Trial,
@@ -28,6 +28,7 @@ from p2pmed.medical.public_health.trials.answers import (
     TrialProtocol,
     TrialRevealed,
 )
+from p2pmed.medical.public_health.trials.outline import outline
 from p2pmed.medical.public_health.trials.packets import HOLDERS, THRESHOLD, Item, Packet
 from p2pmed.medical.public_health.trials.rules import STEPS, TRIALS, TrialRow
 from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, TrialSite
@@ -42,6 +43,7 @@ from p2pmed.wire.hashing import hash_bytes
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
+OPENED_AT_ONCE: Final = 500
 STEP_BYTES: Final = 20
 """Sorting one step into its board is about as much work as reading so many bytes."""
 
@@ -226,9 +228,13 @@ class Trials:
         secrets = (
             list(desk.secrets().values()) if desk.key == board.sponsor else self._escrow(board)
         )
-        sealed = [each async for each in self._packets(board)]
-        items = await asyncio.to_thread(lambda: [_opened(*each, secrets) for each in sealed])
-        return await asyncio.to_thread(packets.file_of, trial, filter(None, items))
+        items, steps = list[Item](), board.committed
+        # In parts: the garbage collector stops the loop to look through all that is kept at once.
+        for at in range(0, len(steps), OPENED_AT_ONCE):
+            sealed = [each async for each in self._packets(steps[at : at + OPENED_AT_ONCE])]
+            opened = filter(None, (_opened(*each, secrets) for each in sealed))
+            await asyncio.to_thread(items.extend, opened)
+        return await asyncio.to_thread(packets.file_of, trial, items)
 
     async def announce(self, raw: bytes) -> TrialRevealed:
         """Write a file's hash into the ledger, with the entries that it lists."""
@@ -280,9 +286,7 @@ class Trials:
 
     async def owed(self) -> list[TrialParticipant]:
         """This site's participants who need a safety report, the oldest event first."""
-        if rows := self._rows():
-            await self._desk.views.refresh(views.OUTLINE)
-        ids = [e.id for e in rows if own_place(self._desk) in self._outline(e.id).sites]
+        ids = [e.id for e in self._rows() if own_place(self._desk) in self._outline(e.id).sites]
         ours = [await self.board(each) for each in ids]
         every = [one for each in ours for one in await TrialSite(self._node, each).participants()]
         return sorted((e for e in every if e.must_report), key=lambda each: each.report_since)
@@ -419,7 +423,7 @@ class Trials:
     def _outline(self, trial: bytes) -> Board:
         """A trial without its forms, and with only the participants who have a safety report."""
         state, row = self._desk.state(), self._row(trial)
-        steps = list(views.outline(self._desk, trial))
+        steps = list(outline(state, trial))
         names = dict.fromkeys(each.name for each in steps if each.name)
         return Board(row, steps, {name for name in names if is_erased(state, name)})
 
@@ -491,8 +495,8 @@ class Trials:
             )
         return [packets.escrow_secret(parts)]
 
-    async def _packets(self, board: Board) -> AsyncIterator[tuple[bytes, Packet]]:
-        entries = filter(None, (self._desk.find(each.id) for each in board.committed))
+    async def _packets(self, steps: Sequence[rules.Step]) -> AsyncIterator[tuple[bytes, Packet]]:
+        entries = filter(None, (self._desk.find(each.id) for each in steps))
         async for entry in self._desk.paced(entries, 50):
             match None if entry.is_blank else self._desk.body(entry):
                 case rules.TrialEntry(packet=packet):

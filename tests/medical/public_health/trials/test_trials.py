@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+from codecs import BOM_UTF8
 from itertools import combinations
 from types import SimpleNamespace
 
+import msgspec
 import pytest
 
 from p2pmed.errors import ConfigError, Denied
@@ -389,6 +391,16 @@ def test_a_file_has_nothing_that_is_not_checked(more):
     for name in (b'"trial"', b'"salt"'):
         with pytest.raises(ConfigError):
             packets.read_file(raw.replace(name, more.encode() + b"," + name))
+
+
+@pytest.mark.parametrize("count", [0, 1, 3])
+@pytest.mark.parametrize("text", ['"', "\\", '\\"艾'])
+def test_a_file_is_written_and_read_in_pieces(count, text):
+    """A piece may end within an escape."""
+    items = tuple(packets.Item("0" * 64, "0" * 64, "x" * n + text * 140_000) for n in range(count))
+    raw, whole = packets.file_of(bytes(32), items), packets.Revealed("0" * 64, items)
+    assert raw == msgspec.json.format(msgspec.json.encode(whole))
+    assert packets.read_file(raw) == packets.read_file(BOM_UTF8 + raw) == whole
 
 
 async def test_one_person_who_enrolled_twice_leaves_under_both_numbers(net):
