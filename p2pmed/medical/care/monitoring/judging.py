@@ -47,6 +47,15 @@ ASK: Final = say("This reading may be wrong: ask, and correct it")
 NOTES_MAX: Final = 10
 """One alarm shows so many different notes."""
 _READ: Final = frozenset({*TOLD_IN, "Patient", "Task", "CarePlan", "Condition", "Observation"})
+_OF_ONE: Final = {
+    measure: [
+        line
+        for line in THRESHOLDS
+        if line.of == "one" and measure in map(Measure.of, (*line.at_least, *line.under))
+    ]
+    for measure in Measure
+}
+"""The thresholds that a single reading can cross."""
 
 
 class Raised(Discreet, kw_only=True):
@@ -212,9 +221,8 @@ class History:
 
     def _single(self, reading: Taken) -> Iterator[Raised]:
         yield from self._danger(reading)
-        for line in THRESHOLDS:
-            is_crossed = line.of == "one" and _crosses(line, reading.values)
-            if is_crossed and self._holds(line.who, reading.day):
+        for line in _OF_ONE[reading.measure]:
+            if _crosses(line, reading.values) and self._holds(line.who, reading.day):
                 yield _raised(line, reading)
 
     def _danger(self, reading: Taken) -> Iterator[Raised]:

@@ -233,7 +233,7 @@ class Monitoring:
             doubted=sum(each.doubted for each in new),
             known=len(known),
             taken_back=sum(each in dropped for each in known),
-            alarms=_alarms(person, await self._history(patient)),
+            alarms=await self._judged(person, await self._history(patient)),
         )
 
     async def _gone(self, patient: bytes) -> list[Taken]:
@@ -327,9 +327,9 @@ class Monitoring:
             people = await node.visits.people(patient for (patient,) in listed)
         alarms, late = list[HomeAlarm](), list[DueReading]()
         for number, person in enumerate(people.values(), 1):
-            history = self._viewed(person.patient)
+            history = await self._viewed(person.patient)
             if any(e.mine for e in history.plans) or any(e.mine for e in history.readings):
-                alarms += _alarms(person, history)
+                alarms += await self._judged(person, history)
                 late += (each for each in self._plans(person, history) if each.late)
             if number % AT_ONCE == 0:
                 await asyncio.sleep(0)
@@ -427,7 +427,7 @@ class Monitoring:
         return Monitored(
             readings=await desk.by_size(size, tuple, map(_reading, reversed(history.readings))),
             trends=await desk.by_size(size, tuple, _trends(history)),
-            alarms=await desk.by_size(size, _alarms, person, history),
+            alarms=await self._judged(person, history),
             plans=tuple(self._plans(person, history)),
             advice=self.advice_of(opened, history),
         )
@@ -463,13 +463,18 @@ class Monitoring:
         await self._node.views.refresh(HOME, patients=self._names(patient))
         ours = "SELECT 1 FROM registration WHERE patient = ? AND ours"
         if self._node.views.query(HOME, ours, [patient]):
-            return self._viewed(patient)
+            return await self._viewed(patient)
         return await self.history_of(await self._node.charts.open(patient))
 
-    def _viewed(self, patient: bytes) -> History:
+    async def _viewed(self, patient: bytes) -> History:
         sql, query = "SELECT fact FROM home_fact WHERE patient = ?", self._node.views.query
-        rows = (row for each in self._names(patient) for row in query(HOME, sql, [each]))
-        return History(FACT.decode(raw) for (raw,) in rows)
+        rows = [row for each in self._names(patient) for row in query(HOME, sql, [each])]
+        facts = (FACT.decode(raw) for (raw,) in rows)
+        return await self._node.desk.by_size(len(rows) * READING_BYTES, History, facts)
+
+    async def _judged(self, person: Person, history: History) -> tuple[HomeAlarm, ...]:
+        size = len(history.readings) * READING_BYTES
+        return await self._node.desk.by_size(size, _alarms, person, history)
 
     def _names(self, patient: bytes) -> list[bytes]:
         return list(dict.fromkeys((patient, *self._node.linking.person(patient))))
