@@ -31,11 +31,10 @@ from p2pmed.medical.record.keyring import Category, CategoryKey
 from p2pmed.medical.record.names import (
     ALIKE_MIN,
     Name,
-    are_one_name,
+    Spelling,
     birth_variants,
     is_estimated,
     letters,
-    likeness,
     sounds,
     whole_sounds,
 )
@@ -244,20 +243,33 @@ def compare(one: Encoding, other: Encoding) -> tuple[int, tuple[str, ...]]:
     return min(SCORE_MAX, names + birth + sex + numbers), tuple(reasons)
 
 
+class Compared:
+    """A person whose names lie open here, prepared for comparing with many others."""
+
+    def __init__(self, person: Person) -> None:
+        known = replace(person, gender=person.gender.replace("unknown", ""))
+        self._encoding, self._names = encode_person(_OPEN, known), [*map(Spelling, person.names)]
+
+    def likeness(self, other: Compared, score_min: int = 0) -> tuple[int, tuple[str, ...]]:
+        """As ``likeness_of``; 0 also below ``score_min``."""
+        score, reasons = compare(self._encoding, other._encoding)
+        if score < score_min:
+            return 0, ()
+        pairs = [(name, known) for name in self._names for known in other._names]
+        if any(name.likeness(known) >= ALIKE_MIN for name, known in pairs):
+            return score, reasons
+        if any(name.is_part(known) for name, known in pairs):
+            return score, ("name-in-part", *(why for why in reasons if why[:6] != "names-"))
+        return (score, reasons) if "number-shared" in reasons else (0, ())
+
+
 def likeness_of(one: Person, other: Person) -> tuple[int, tuple[str, ...]]:
     """``compare`` for two people whose names lie open here; 0 where these speak against it.
 
     Twins share the family name, the day, the sex and the telephone: without a given name that fits,
     or a number of one's own, these say nothing. Where one has no given name, the reasons say so.
     """
-    people = [replace(each, gender=each.gender.replace("unknown", "")) for each in (one, other)]
-    score, reasons = compare(*(encode_person(_OPEN, each) for each in people))
-    pairs = [(name, known) for name in one.names for known in other.names]
-    if any(likeness(*pair) >= ALIKE_MIN for pair in pairs):
-        return score, reasons
-    if any(are_one_name(*pair) for pair in pairs):
-        return score, ("name-in-part", *(why for why in reasons if why[:6] != "names-"))
-    return (score, reasons) if "number-shared" in reasons else (0, ())
+    return Compared(one).likeness(Compared(other))
 
 
 def _shared(one: tuple[bytes, ...], other: tuple[bytes, ...]) -> tuple[int, str]:

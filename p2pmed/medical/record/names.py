@@ -179,24 +179,42 @@ def _blurred(word: str) -> str:
     return word
 
 
+class Spelling:
+    """A name with all that is compared of it, for comparing it with many others."""
+
+    def __init__(self, name: Name) -> None:
+        self.words, self._letters, self._pairs = frozenset(name), letters(name), _pairs(name)
+        self.length = len(name)
+        self._whole = frozenset(whole_sounds(name))
+        self._sounds = frozenset(code for word in name for code in sounds(word))
+
+    def likeness(self, other: Spelling) -> int:
+        """As the function ``likeness``."""
+        if not self.words or not other.words:
+            return 0
+        if self._letters == other._letters:
+            return 100
+        shared = len(self._sounds & other._sounds)
+        part = 60 * shared // max(1, min(len(self._sounds), len(other._sounds)))
+        heard = 0 if self._whole.isdisjoint(other._whole) else 85
+        return max(_dice(self._pairs, other._pairs), part, heard)
+
+    def is_part(self, other: Spelling) -> bool:
+        """Whether the longer of two names has all words of the shorter one."""
+        return self.words <= other.words if self.length <= other.length else other.is_part(self)
+
+
 def likeness(one: Name, other: Name) -> int:
     """How alike two names are, 0 to 100: equal letters, equal sounds, or shared pairs."""
-    if not one or not other:
-        return 0
-    if letters(one) == letters(other):
+    if one and other and letters(one) == letters(other):
         return 100
-    heard = frozenset(whole_sounds(one)).isdisjoint(whole_sounds(other))
-    words = [frozenset(code for word in name for code in sounds(word)) for name in (one, other)]
-    shared = len(words[0] & words[1])
-    part = 60 * shared // max(1, min(len(words[0]), len(words[1])))
-    pairs = _dice(_pairs(one), _pairs(other))
-    return max(pairs, part, 0 if heard else 85)
+    return Spelling(one).likeness(Spelling(other))
 
 
 def are_one_name(one: Name, other: Name) -> bool:
     """Whether two may be one name written twice, or part of it: *Tun* for *Zaw Tun*."""
-    shorter, longer = sorted((one, other), key=len)
-    return set(shorter) <= set(longer) or likeness(one, other) >= ALIKE_MIN
+    first, second = Spelling(one), Spelling(other)
+    return first.is_part(second) or first.likeness(second) >= ALIKE_MIN
 
 
 def _pairs(words: Name) -> list[str]:

@@ -23,20 +23,22 @@ from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.matching import (
     BLOCK_MAX,
     CANDIDATE_SCORE_MIN,
-    Person,
+    Compared,
     blocks_of,
-    likeness_of,
 )
 from p2pmed.medical.record.terms import person_of_resource
 from p2pmed.sentences import say
 from p2pmed.storage.files import write_new
 from p2pmed.storage.given import local_path
-from p2pmed.values import replace
+from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 AT_ONCE: Final = 32
+COMPARED_AT_ONCE: Final = 64
+SHOWN: Final = 3
+"""Of the people whom a line may be."""
 HEAD: Final = ("name", "sex", "birth_date", "address", "phone", "identifier", "died")
 
 Table: TypeAlias = Annotated[
@@ -60,26 +62,44 @@ class Reading(TypedDict, total=False):
     ]
 
 
+class _Known(Discreet):
+    """A line with all that is compared of it, which is worked out once."""
+
+    line: RosterLine
+    mark: str
+    person: Compared
+    blocks: tuple[str, ...]
+
+    @classmethod
+    def of(cls, line: RosterLine, raw: bytes) -> _Known:
+        person = person_of_resource(raw)
+        return cls(line, lines.mark_of(raw), Compared(person), (*blocks_of(person),))
+
+
 class _Earlier:
     """The lines of this file that are, or would be, registered."""
 
     def __init__(self) -> None:
         self.marks: set[str] = set()
-        self._blocks: dict[object, list[tuple[RosterLine, Person]]] = {}
+        self._blocks: dict[str, list[_Known]] = {}
 
-    def add(self, line: RosterLine, raw: bytes) -> None:
-        self.marks.add(lines.mark_of(raw))
-        person = person_of_resource(raw)
-        for block in blocks_of(person):
-            self._blocks.setdefault(block, []).append((line, person))
+    def add(self, known: _Known) -> None:
+        self.marks.add(known.mark)
+        for block in known.blocks:
+            self._blocks.setdefault(block, []).append(known)
 
-    def alike(self, raw: bytes) -> list[RosterLine]:
-        person = person_of_resource(raw)
-        blocks = (self._blocks.get(block, ()) for block in blocks_of(person))
-        near = {e[0].line: e for some in blocks if len(some) <= BLOCK_MAX for e in some}
-        return [
-            e for e, other in near.values() if likeness_of(person, other)[0] >= CANDIDATE_SCORE_MIN
-        ]
+    async def alike(self, new: _Known) -> list[RosterLine]:
+        """The first ``SHOWN`` lines that may be the same person."""
+        blocks, found = (self._blocks.get(block, ()) for block in new.blocks), list[RosterLine]()
+        near = {e.line.line: e for some in blocks if len(some) <= BLOCK_MAX for e in some}
+        for number, each in enumerate(near.values(), 1):
+            if new.person.likeness(each.person, CANDIDATE_SCORE_MIN)[0]:
+                found.append(each.line)
+                if len(found) == SHOWN:
+                    break
+            if number % COMPARED_AT_ONCE == 0:
+                await asyncio.sleep(0)
+        return found
 
 
 class Roster:
@@ -128,12 +148,13 @@ class Roster:
                     replace(line, birth_date=who.birth_date, gender=who.gender),
                     who.to_fhir(),
                 )
-                line = await self._judged(line, raw, earlier, is_different=where in different)
+                known = _Known.of(line, raw)
+                line = await self._judged(known, raw, earlier, is_different=where in different)
                 if line.state == "new":
                     if writes:
                         await node.patients.register(lines.marked(raw))
                         line = replace(line, state="registered")
-                    earlier.add(line, raw)
+                    earlier.add(known)
             except (ConfigError, InvalidTransaction) as error:
                 line = replace(line, state="refused", why=error.with_hint)
             found.append(line)
@@ -149,18 +170,18 @@ class Roster:
         )
 
     async def _judged(
-        self, line: RosterLine, raw: bytes, earlier: _Earlier, *, is_different: bool
+        self, known: _Known, raw: bytes, earlier: _Earlier, *, is_different: bool
     ) -> RosterLine:
-        mark, sql = lines.mark_of(raw), "SELECT 1 FROM roster_mark WHERE mark = ?"
+        line, mark, sql = known.line, known.mark, "SELECT 1 FROM roster_mark WHERE mark = ?"
         if mark in earlier.marks:
             return replace(line, state="known", why=say("the same as an earlier line"))
         if self._node.views.query(lines.MARKS, sql, (mark,)):
             return replace(line, state="known")
         if is_different:
             return line
-        others = [(each.name, each.birth_date) for each in earlier.alike(raw)]
+        others = [(each.name, each.birth_date) for each in await earlier.alike(known)]
         others = others or [(e.name, e.birth_date) for e in await self._node.search.alike(raw)]
-        why = "; ".join(" ".join(each) for each in others[:3])
+        why = "; ".join(" ".join(each) for each in others[:SHOWN])
         return replace(line, state="alike", why=say("may be {0}", why)) if others else line
 
     async def table(self, report: Progress = None) -> tuple[Cells, int]:
