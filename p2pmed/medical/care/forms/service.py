@@ -48,6 +48,7 @@ from p2pmed.medical.care.terminology import (
     open_package,
     put,
     remove,
+    work_bytes,
     works,
 )
 from p2pmed.medical.fhir.json import spelled, typed
@@ -111,11 +112,13 @@ class Forms:
 
     async def take(self, raw: bytes, name: str) -> LoadedForms:
         """Load forms from the bytes of a file called ``name``."""
-        package = open_package(raw, name)
+        desk, size = self._node.desk, work_bytes(raw)
+        package = await desk.by_size(size, open_package, raw, name)
         forms = [each for each in package.resources if each[0] == QUESTIONNAIRE]
         if not forms:
             raise ConfigError(say("{0}: no Questionnaire is in it", name))
-        made = [checked_form(raw, file) for _, file, raw in forms]
+        checked = (checked_form(raw, file) for _, file, raw in forms)
+        made: tuple[Questionnaire, ...] = await desk.by_size(size, tuple, checked)
         has_codes = any(kind in CODES for kind, _, _ in package.resources)
         loaded = await self._node.codes.put(package) if has_codes else None
         now = self._node.desk.now_ms()

@@ -38,6 +38,7 @@ from p2pmed.medical.care.terminology import (
     open_package,
     put,
     remove,
+    work_bytes,
     works,
 )
 from p2pmed.medical.fhir.display.stored import describe_person
@@ -77,12 +78,14 @@ class Pathways:
 
         The result lists unsupported features of a pathway.
         """
-        name = file.rpartition("/")[2]
-        package = open_package(await self._node.desk.file(file, FILE_BYTES_MAX), name)
+        desk, name = self._node.desk, file.rpartition("/")[2]
+        whole = await desk.file(file, FILE_BYTES_MAX)
+        package = await desk.by_size(work_bytes(whole), open_package, whole, name)
         found = [(inner, raw) for kind, inner, raw in package.resources if kind == PLAN]
         if not found:
             raise ConfigError(say("{0}: no PlanDefinition is in it", name))
-        plans = [(read_plan(raw, inner), raw) for inner, raw in found]
+        read = ((read_plan(raw, inner), raw) for inner, raw in found)
+        plans: tuple[tuple[Plan, bytes], ...] = await desk.by_size(work_bytes(whole), tuple, read)
         now = self._node.desk.now_ms()
 
         def write(rows: Rows) -> None:

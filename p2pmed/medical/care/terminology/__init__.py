@@ -15,7 +15,12 @@ from typing import Final
 
 from p2pmed.functions.function import Function
 from p2pmed.medical.care.terminology.loading import put, remove, works
-from p2pmed.medical.care.terminology.packages import FILE_BYTES_MAX, Package, open_package
+from p2pmed.medical.care.terminology.packages import (
+    FILE_BYTES_MAX,
+    Package,
+    open_package,
+    work_bytes,
+)
 from p2pmed.medical.care.terminology.resources import Coding, Resource
 from p2pmed.medical.care.terminology.rows import Work
 from p2pmed.medical.care.terminology.sets import find_work
@@ -31,6 +36,7 @@ __all__ = [
     "open_package",
     "put",
     "remove",
+    "work_bytes",
     "works",
 ]
 

@@ -27,7 +27,12 @@ from p2pmed.medical.care.terminology.answers import (
 from p2pmed.medical.care.terminology.asking import PAGE_MAX, expand, look_up, translate, validate
 from p2pmed.medical.care.terminology.finding import find_codes
 from p2pmed.medical.care.terminology.loading import put, remove, works
-from p2pmed.medical.care.terminology.packages import FILE_BYTES_MAX, Package, open_package
+from p2pmed.medical.care.terminology.packages import (
+    FILE_BYTES_MAX,
+    Package,
+    open_package,
+    work_bytes,
+)
 from p2pmed.medical.care.terminology.resources import (
     KINDS,
     CodeSystem,
@@ -70,8 +75,8 @@ class Terminology:
         A FHIR package (.tgz), a Bundle or a single resource. The same file again changes nothing;
         other versions stay beside the new one.
         """
-        package = open_package(await self._desk.file(file, FILE_BYTES_MAX), file.rpartition("/")[2])
-        return await self.put(package)
+        raw, name = await self._desk.file(file, FILE_BYTES_MAX), file.rpartition("/")[2]
+        return await self.put(await self._desk.by_size(work_bytes(raw), open_package, raw, name))
 
     async def put(self, package: Package) -> Loaded:
         """Store parsed code systems, value sets and maps.
