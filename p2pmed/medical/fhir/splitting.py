@@ -6,7 +6,6 @@ is named, and the rest is still a bundle.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -33,7 +32,6 @@ FAULTS_MAX: Final = 20
 """Named of one bundle."""
 WHOLE: Final = frozenset({"document", "history", "message"})
 """Types of bundles that say something else if a part is missing."""
-_NAME: Final = re.compile(r'(,?)\s*"resource"\s*:\s*\Z')
 
 
 class _BundleJson(msgspec.Struct):
@@ -127,7 +125,9 @@ def closed(before: str, after: str) -> str:
     """The JSON around a resource that is left out, without the name of that member; an entry that
     had no other goes with it.
     """
-    before = _NAME.sub("", before).rstrip()
+    before = before.rstrip()
+    if before.endswith(":") and (named := before[:-1].rstrip()).endswith('"resource"'):
+        before = named.removesuffix('"resource"').rstrip().removesuffix(",").rstrip()
     if before.endswith("{"):
         after = after.lstrip().removeprefix(",")
         if after.lstrip().startswith("}"):

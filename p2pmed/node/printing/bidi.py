@@ -19,7 +19,7 @@ belongs to a number, such as % or °."""
 SEPARATORS: Final = ".,:/-\u066b\u066c"
 """Inside a number; their kind is ``S``."""
 STRETCH: Final = re.compile(r"R(?:[^L]*(?:[RM]|NT*))?")
-PIECE: Final = re.compile(r"T*N+(?:SN+)*T*|.")
+PIECE: Final = re.compile(r"T{0,32}N+(?:SN+)*T*|.")
 """What is turned as a whole: a number with its signs, or one character."""
 LETTER: Final = re.compile("\u0644[\u0622\u0623\u0625\u0627]|.", re.DOTALL)
 """Lam and alef are written as one."""

@@ -56,7 +56,7 @@ MARKS_LAST: Final = re.compile(r"(.+) \[([a-z ]+)\]", re.DOTALL)
 """The same with how it stands."""
 WHOLE: Final = re.compile(
     r"(?<![\w.-])(?:\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d)?|\+\d[\d ]{6,18}\d"
-    r"|\d[\d.,]* (?:[mµ]?g|kg|ml|mmHg|[A-Z]{3}))(?![\w-])"
+    r"|\d[\d.,]{0,32} (?:[mµ]?g|kg|ml|mmHg|[A-Z]{3}))(?![\w-])"
 )
 """What is read wrongly if it is broken over two lines: a moment, a telephone, a dose, a sum."""
 SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z0-9])")

@@ -7,16 +7,16 @@ when the device locked is there again after signing in.
 
 from __future__ import annotations
 
-import json
 from hashlib import sha256
 from typing import Any, Final
 from urllib.parse import quote, unquote
 
+import msgspec
 from aiohttp import web
 from multidict import MultiDict, MultiMapping
 
 from p2pmed.errors import ConfigError
-from p2pmed.medical.care.forms.filling import Asked, Filled
+from p2pmed.medical.care.forms.filling import ASKED_MAX, Asked, Filled
 from p2pmed.medical.care.forms.reading import shown
 from p2pmed.sentences import say
 from p2pmed.web.pages.site import Site
@@ -88,23 +88,35 @@ def _mark(url: str) -> bytes:
     return sha256(url.encode()).digest()[:8]
 
 
+def _not_ours() -> ConfigError:
+    return ConfigError("that page is not ours", hint="open the form again")
+
+
+def _path(name: str) -> tuple[list[tuple[str, int]], str]:
+    """A field's name (``Asked.name``): the groups around it, each with its time, and its linkId."""
+    try:
+        *groups, link = msgspec.json.decode(name, type=list[str | int])
+        pairs = list(zip(groups[::2], groups[1::2], strict=True))
+        return msgspec.convert(pairs, list[tuple[str, int]]), msgspec.convert(link, str)
+    except (msgspec.DecodeError, ValueError):
+        raise _not_ours() from None
+
+
 def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
-    """What a page sent, by linkId. A field is named by its path (``Asked.name``)."""
-    answers: dict[str, Any] = {}
+    """What a page sent, by linkId. Raises ``ConfigError`` for what no page of a form sends."""
+    answers, room = dict[str, Any](), ASKED_MAX
     for name in dict.fromkeys(fields):
         if not name.startswith("["):
             continue
-        try:
-            *groups, link = json.loads(name)
-        except ValueError:
-            raise ConfigError("that page is not ours", hint="open the form again") from None
-        here = answers
-        for group, number in zip(groups[::2], groups[1::2], strict=False):
-            if not isinstance(number, int) or not 0 <= number < TIMES_MAX:
+        (groups, link), here = _path(name), answers
+        for group, number in groups:
+            if not 0 <= number < TIMES_MAX:
                 raise ConfigError(say("at most {0} of these", TIMES_MAX))
             times = here.setdefault(group, [])
+            room -= max(0, number + 1 - len(times))
             times += [{} for _ in range(number + 1 - len(times))]
-            here = times[number]
+            if room < 0 or not isinstance(here := times[number], dict):
+                raise _not_ours()
         unit = str(fields.get(f"unit {name}", ""))
         texts = (str(each).strip() for each in fields.getall(name))
         here[link] = [f"{text} {unit}".strip() for text in texts if text]
@@ -146,7 +158,7 @@ async def _answered(site: Site, request: web.Request) -> web.StreamResponse:
     fields = await request.post()
     answers, seen = answers_of(fields), frozenset(map(str, fields.getall("seen", [])))
     if another := str(fields.get("another", "")):
-        add_time(answers, json.loads(another))
+        add_time(answers, another)
         return await _show(site, request, await _filled(site, request, answers, seen))
     filled = await _filled(site, request, answers, seen)
     more = [each for each in filled.every() if is_news(each, seen)]
@@ -166,9 +178,12 @@ def is_news(asked: Asked, seen: frozenset[str]) -> bool:
     return visible and asked.mark not in seen and has_news
 
 
-def add_time(answers: dict[str, Any], path: list[Any]) -> None:
-    """One more time of a group that repeats."""
-    here: Any = answers
-    for group, number in zip(path[:-1:2], path[1:-1:2], strict=True):
-        here = here[group][number]
-    here.setdefault(path[-1], []).append({})
+def add_time(answers: dict[str, Any], name: str) -> None:
+    """One more time of the group that repeats and has this name. Raises ``ConfigError``."""
+    (groups, link), here = _path(name), answers
+    try:
+        for group, number in groups:
+            here = here[group][number]
+        here.setdefault(link, []).append({})
+    except (LookupError, TypeError, AttributeError):
+        raise _not_ours() from None

@@ -15,10 +15,11 @@ import threading
 import zipfile
 import zlib
 from collections.abc import Generator, Iterator
+from itertools import islice
 from pathlib import Path
 from typing import IO, Final, cast
 
-from p2pmed.errors import ConfigError, InvalidTransaction
+from p2pmed.errors import ConfigError, InvalidTransaction, P2pmedError
 from p2pmed.medical.fhir.lines import is_lines
 from p2pmed.medical.fhir.schema import is_resource_type
 from p2pmed.medical.fhir.splitting import BUNDLE_BYTES_MAX, ENTRIES_MAX
@@ -37,6 +38,8 @@ NOISE: Final = ("._", ".DS_Store", "Thumbs.db", "desktop.ini")
 _OF_ONE_TYPE: Final = re.compile(
     r"([0-9]+[._-])?(?P<type>[A-Z][A-Za-z]+).*\.(ndjson|jsonl)", re.ASCII
 )
+_DAMAGED: Final = (zipfile.BadZipFile, RuntimeError, KeyError, ValueError)
+"""What ``zipfile`` raises for a damaged archive, besides errors of reading and unpacking."""
 LONGER: Final = "split it into smaller bundles"
 
 
@@ -144,8 +147,10 @@ def _files(path: Path, name: str, passed_over: list[str]) -> Iterator[FoundFile]
     """The file, or those in it if it is a ZIP file that can be read."""
     members: list[tuple[str, ...]] = []
     if name.lower().endswith(ZIP):
-        with contextlib.suppress(OSError, zipfile.BadZipFile), zipfile.ZipFile(path) as opened:
-            members = list(_members(opened))
+        with contextlib.suppress(OSError, *_DAMAGED), zipfile.ZipFile(path) as opened:
+            members = list(islice(_members(opened), FILES_MAX + 1))
+    if len(members) + len(passed_over) > FILES_MAX:
+        raise ConfigError(say("more than {0} files", FILES_MAX), hint="import folder by folder")
     if not members:
         yield FoundFile(path, name)
     for member in sorted(members):
@@ -163,11 +168,11 @@ def _members(archive: zipfile.ZipFile, *above: str) -> Iterator[tuple[str, ...]]
         found: list[tuple[str, ...]] = []
         if one.filename.lower().endswith(ZIP) and len(above) < ZIPS_MAX:
             with (
-                contextlib.suppress(OSError, zipfile.BadZipFile, RuntimeError, NotImplementedError),
+                contextlib.suppress(OSError, EOFError, zlib.error, *_DAMAGED),
                 archive.open(one) as inner,
                 zipfile.ZipFile(inner) as opened,
             ):
-                found = list(_members(opened, *above, one.filename))
+                found = list(islice(_members(opened, *above, one.filename), FILES_MAX + 1))
         if not one.is_dir():
             yield from found or [(*above, one.filename)]
 
@@ -228,7 +233,9 @@ def _pieces(file: FoundFile) -> Generator[tuple[bytes, bool], None, None]:
         raise InvalidTransaction("the gzip file is cut short", hint="copy it again") from None
     except (gzip.BadGzipFile, zlib.error):
         raise InvalidTransaction("not a gzip file, or a damaged one") from None
-    except (zipfile.BadZipFile, RuntimeError, NotImplementedError):
+    except P2pmedError:
+        raise
+    except _DAMAGED:
         raise InvalidTransaction(
             "a ZIP file that is damaged or has a password", hint="unpack it first"
         ) from None

@@ -28,7 +28,7 @@ CODES: Final = {
     507: "no-store",
 }
 """The code of an issue (R4, valueset-issue-type), by the HTTP status that it comes with."""
-_PLACE: Final = re.compile(r"((?:[A-Za-z_][\w:.-]*(?:\[\d+\])?\.?)+): ")
+_PLACE: Final = re.compile(r"([A-Za-z_][\w:.-]*(?:\[\d+\]\.?[A-Za-z_][\w:.-]*)*(?:\[\d+\]\.?)?): ")
 
 
 class RestError(LocalProtocolError):

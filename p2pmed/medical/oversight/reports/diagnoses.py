@@ -58,7 +58,8 @@ _NOT_NOW: Final = re.compile(
 """Beside these, a part of a diagnosis need not be an illness that the patient has."""
 _DENIAL: Final = re.compile(
     r"^(?:no|not|pas de|sin)\s+|^已排除"
-    r"|(?<!not)(?<!not be)(?<!to be)[\s,:]+(?:ruled out|excluded|negative|exclue?|descartad[oa])$"
+    r"|(?<!not)(?<!not be)(?<!to be)[\s,:]{1,16}"
+    r"(?:ruled out|excluded|negative|exclue?|descartad[oa])$"
 )
 
 

@@ -47,7 +47,7 @@ def must_not_have(records: Iterable[Source], *, closed: bool) -> Listed:
 def suspects_of(event: Mapping[str, Any]) -> list[str]:
     """The names of the medicines and vaccines that an AdverseEvent suspects."""
     named = [name for _, name, _ in suspected(event) if name]
-    return named or _AFTER.findall(concept_text(event.get("event")))
+    return named or _AFTER.findall(concept_text(event.get("event"))[-2_000:])
 
 
 def suspected(event: Mapping[str, Any]) -> Iterator[tuple[Mapping[str, Any], str, str]]:

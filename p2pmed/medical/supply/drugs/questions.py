@@ -39,7 +39,7 @@ PRINTED: Final = {
     "expiry": "after EXP or (17)",
 }
 """Where packs have their codes."""
-_SERIES: Final = re.compile(r"\A(.*?)(\d+)-\1(\d+)\Z", re.ASCII | re.DOTALL)
+_SERIES: Final = re.compile(r"\A(.{0,40}?)(\d{1,40})-\1(\d+)\Z", re.ASCII | re.DOTALL)
 
 
 def read_code(
