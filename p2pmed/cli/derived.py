@@ -228,7 +228,8 @@ def _given(parsed: argparse.Namespace, row: Mapping[str, Any]) -> Any:
         case "json" if "sheet" not in row or value.lstrip().startswith("{"):
             return _json(value)
         case "table" | "json":
-            from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet, table_text
+            from p2pmed.aio.workbooks import table_text
+            from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet
 
             text = table_text(read_given(Path(value), TABLE_BYTES_MAX, "such file"), value)
             return json_or_sheet(text, value) if "sheet" in row else text

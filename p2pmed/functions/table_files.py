@@ -2,7 +2,7 @@
 
 Rule: pure. A table is found by its head. Titles, totals, other sheets and columns that mean nothing
 here are left out, and named. Whatever else is not understood names its line, and nothing of the
-table is taken then. ``saved_tables.py`` turns a file into the text that is read here.
+table is taken then. ``aio/workbooks.py`` turns a file into the text that is read here.
 """
 
 from __future__ import annotations

@@ -11,7 +11,6 @@ import math
 import os
 import tarfile
 import warnings
-import zipfile
 import zlib
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -22,39 +21,50 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 from typing import Any, Final
+from urllib.parse import parse_qsl
 
+from multidict import MultiDict
 from toy_bank import Bank
+from toy_workbooks import ods, ods_cell, xls, xlsx, zipped
 
 import p2pmed.medical
+from p2pmed.aio.workbooks import table_text
 from p2pmed.cli.output import harmless
 from p2pmed.county import gateway, store
+from p2pmed.county.months import read_month
 from p2pmed.engine import Instant
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions import calendars, saved_tables, table_files, typed_dates, typed_numbers
 from p2pmed.functions.arguments import read_values
 from p2pmed.identity.mailed import find_armoured
-from p2pmed.identity.release import version_order
+from p2pmed.identity.release import Release, version_order
 from p2pmed.ledger.transaction import Envelope, open_entry, sign_entry
 from p2pmed.medical.care.appointments.slip import parse_slip
 from p2pmed.medical.care.certificates.papers import parse_certificate
 from p2pmed.medical.care.forms import expressions, filling, questionnaire, reading
+from p2pmed.medical.care.forms.pages import add_time, answers_of
 from p2pmed.medical.care.pathways.plan import read_plan
 from p2pmed.medical.care.phones.carried import read_visit
 from p2pmed.medical.care.prescriptions.sheet import parse_sheet
 from p2pmed.medical.care.teaching.pictures import cleaned
+from p2pmed.medical.care.teaching.service import _boxes
 from p2pmed.medical.care.terminology import packages, spelling
 from p2pmed.medical.care.terminology import resources as terminology
 from p2pmed.medical.care.traditional.typed import read_diagnosis, read_ingredients
 from p2pmed.medical.care.visits import growth, numbers, privacy, typed_words
 from p2pmed.medical.care.visits.resources import problem
 from p2pmed.medical.exchange.epcis import asking, documents, rules
+from p2pmed.medical.exchange.epcis import subscribing as epcis_subscribing
+from p2pmed.medical.exchange.fhir_files import sources
 from p2pmed.medical.exchange.fhir_server.calls import read_parameters
 from p2pmed.medical.exchange.fhir_server.path_patch import is_path_patch, path_patched
+from p2pmed.medical.exchange.fhir_server.smart import read_launch
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.json import gunzip_bounded, parse
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.rest import changes, patching, subscribing
 from p2pmed.medical.fhir.rest.asking import pairs_of, read_search_asked
+from p2pmed.medical.fhir.rest.outcomes import outcome_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.functions import FOLDERS
 from p2pmed.medical.insurance.fraud import table_file as fraud
@@ -62,14 +72,17 @@ from p2pmed.medical.insurance.payments.service import read_statements
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX
 from p2pmed.medical.insurance.rebates.table_file import read_packs
 from p2pmed.medical.oversight.cases.file import CASE_BYTES_MAX
-from p2pmed.medical.oversight.reports import definitions, dhis2
+from p2pmed.medical.oversight.reports import definitions, dhis2, diagnoses
 from p2pmed.medical.oversight.reports.periods import period_named
 from p2pmed.medical.patient.attachments import photographs, xrays
+from p2pmed.medical.patient.chart.allergies import suspects_of
 from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.patient.roster import lines as roster
 from p2pmed.medical.record.naming import Names
 from p2pmed.medical.supply.coldchain.loggers import FILE_CHARS_MAX, read_logger
+from p2pmed.medical.supply.drugs.boxes import box_name
 from p2pmed.medical.supply.drugs.codes import expiry_day, pack_readings
+from p2pmed.medical.supply.drugs.questions import packs_apart
 from p2pmed.medical.supply.medicines.quantities import amount
 from p2pmed.medical.supply.medicines.wishes import Wish, read_line
 from p2pmed.medical.supply.products.stability import read_bands
@@ -77,6 +90,7 @@ from p2pmed.medical.supply.products.table_file import read_products
 from p2pmed.medical.supply.stockbook.quantities import read_quantity
 from p2pmed.node import evidence_page, recovery
 from p2pmed.node.couriers.labels import Label, Reach
+from p2pmed.node.home.updates import packing
 from p2pmed.node.joining.invitations import LABEL, read_invitation
 from p2pmed.node.printing import bidi
 from p2pmed.node.province import letters, spends
@@ -87,6 +101,7 @@ from p2pmed.transport import pairing
 from p2pmed.web.event_ids import read_event_id
 from p2pmed.web.pages import photos
 from p2pmed.wire import cbor, codec
+from p2pmed.wire.hashing import hash_bytes
 from p2pmed.wire.keyboards import retyped
 from p2pmed.wire.saved_text import saved_text
 from p2pmed.wire.typed_codes import read_digits, read_hex
@@ -263,27 +278,9 @@ def products(n: int) -> bytes:
     return "".join(["gtin,name,unit,units,maker,keeping\n", *lines]).encode()
 
 
-def _workbook(n: int) -> bytes:
-    main = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
-    links = "http://schemas.openxmlformats.org/officeDocument/2006/relationships"
-    package = "http://schemas.openxmlformats.org/package/2006"
-    kind = "application/vnd.openxmlformats-officedocument.spreadsheetml"
-    rows = "".join(f'<row r="{r}"><c r="A{r}"><v>{r}</v></c></row>' for r in range(1, n + 1))
-    link = f'<Relationships xmlns="{package}/relationships"><Relationship Id="a" Type="{links}/'
-    files = {
-        "[Content_Types].xml": f'<Types xmlns="{package}/content-types"><Override '
-        f'PartName="/xl/workbook.xml" ContentType="{kind}.sheet.main+xml"/></Types>',
-        "_rels/.rels": f'{link}officeDocument" Target="xl/workbook.xml"/></Relationships>',
-        "xl/workbook.xml": f'<workbook xmlns="{main}" xmlns:r="{links}"><sheets>'
-        '<sheet name="a" sheetId="1" r:id="a"/></sheets></workbook>',
-        "xl/_rels/workbook.xml.rels": f'{link}worksheet" Target="a.xml"/></Relationships>',
-        "xl/a.xml": f'<worksheet xmlns="{main}"><sheetData>{rows}</sheetData></worksheet>',
-    }
-    packed = io.BytesIO()
-    with zipfile.ZipFile(packed, "w") as archive:
-        for name, text in files.items():
-            archive.writestr(zipfile.ZipInfo(name), text)
-    return packed.getvalue()
+def _workbook(grown: Callable[[int], bytes], limit: int = saved_tables.TABLE_BYTES_MAX) -> Parser:
+    """Each input starts a process."""
+    return Parser(lambda raw: table_text(raw, "file"), grown, limit, slower=30)
 
 
 def _patch(n: int) -> bytes:
@@ -565,6 +562,39 @@ def _answer(n: int) -> bytes:
     return codec.encode(letters.Answer((head,) * n, (twice,), (_ENTRY,) * n))
 
 
+def _form_fields(raw: bytes) -> object:
+    """A line is the name of a field; the last one asks for one more time of a group."""
+    *names, another = _text(raw).split("\n")
+    answers = answers_of(MultiDict((name, "1") for name in names))
+    add_time(answers, another)
+    return answers
+
+
+def _imported(path: Path) -> object:
+    reader = sources.Reader()
+    return [len(reader.read(each).raw) for each in sources.find_files([path]).files[:3]]
+
+
+def _update(n: int) -> bytes:
+    with TemporaryDirectory() as folder:
+        (Path(folder) / "p2pmed-0.3.0-py3-none-any.whl").write_bytes(bytes(n))
+        return b"".join(packing.pack(Path(folder)))
+
+
+def _updated(raw: bytes) -> object:
+    """As if an authority had signed whatever it is."""
+    release = Release(network=NETWORK, version="0.3.0", files=hash_bytes(raw), size=len(raw))
+    with TemporaryDirectory() as folder:
+        packing.unpack(iter([raw]), release, Path(folder) / "new")
+    return None
+
+
+def _spaced_out(n: int) -> bytes:
+    """A bundle whose second resource is left out, behind ``n`` spaces."""
+    wrong = b'"fullUrl": "urn:a",%s "id": "a", "resource": {"resourceType": "Flag"}' % (b" " * n)
+    return bundle(1, "collection")[:-2] + b", {%s}]}" % wrong
+
+
 PARSERS: Final[dict[str, Parser]] = {
     # what people type and scan
     "secrets in words": typed(hints_at, "HIV抗体 (B20) 7918-6 فحص الايدز", limit=65_536),
@@ -611,6 +641,30 @@ PARSERS: Final[dict[str, Parser]] = {
     "period of a report": typed(
         lambda text: [period_named(text, each) for each in calendars.Calendar], "2027-03", "2027W9"
     ),
+    "month of a county": typed(read_month, "2026-05"),
+    "code of a box": typed(
+        box_name, "(00)106141411234567897", "urn:epc:id:sscc:0614141.1234567890"
+    ),
+    "serials": typed(lambda text: packs_apart([text]), "A0001-A0009", "A1,A2"),
+    "diagnosis for a report": typed(
+        lambda text: (diagnoses.codes_named(text), diagnoses.codes_denied(text)),
+        "Severe malaria with anaemia, ruled out",
+        limit=10_000,
+    ),
+    "suspect of a reaction": typed(
+        lambda text: suspects_of({"event": {"text": text}}),
+        "Rash (after Amoxicillin, lot L1",
+        "Rash (after Amoxicillin)",
+        limit=65_536,
+    ),
+    "place in a refusal": typed(
+        lambda text: outcome_of(ConfigError(text)), "entry[0].resource.status: it is missing"
+    ),
+    "address of a SMART launch": typed(
+        lambda text: read_launch(dict(parse_qsl(text))),
+        "response_type=code&code_challenge_method=S256&redirect_uri=http://127.0.0.1:9/a",
+    ),
+    "covers of a picture": typed(lambda text: _boxes([text]), "1:0,0,100,15", "2:top"),
     "FHIRPath": typed(
         _calculated,
         "component.where(code.text.contains('u')).valueQuantity.value.sum() / 2 +",
@@ -643,6 +697,16 @@ PARSERS: Final[dict[str, Parser]] = {
     "FHIR letter": Parser(read_resource, letter, 16 * MIB, usual=200),
     "FHIR transaction": Parser(lambda raw: changes.read_changes(raw, BASE), bundle, 64 * MIB),
     "FHIR file": Parser(read_document, lambda n: bundle(n, "collection"), 16 * MIB),
+    "FHIR file, spaced out": Parser(
+        lambda raw: read_document(raw, partly=True), _spaced_out, 16 * MIB
+    ),
+    "FHIR file of lines": Parser(read_document, lambda n: (observation(2) + b"\n") * n, 16 * MIB),
+    "ZIP file of an import": Parser(
+        _as_file("a.zip", _imported),
+        lambda n: zipped({"a.zip": zipped({f"{at}.json": b"{}" for at in range(n)})}),
+        4 * MIB,
+    ),
+    "files of an update": Parser(_updated, _update, 16 * MIB),
     "FHIR patch": Parser(
         lambda raw: patching.patched(json.loads(observation(1)), _values(raw)), _patch, MIB
     ),
@@ -662,6 +726,14 @@ PARSERS: Final[dict[str, Parser]] = {
     ),
     "EPCIS JSON": Parser(documents.read_document, epcis_json, 16 * MIB),
     "EPCIS XML": Parser(lambda raw: documents.read_document(raw, xml=True), epcis_xml, 16 * MIB),
+    "EPCIS subscription": Parser(
+        lambda raw: epcis_subscribing.read_subscription(_values(raw)),
+        lambda n: _json(dest="http://127.0.0.1:9/", schedule={"minute": "[0-59]," * n + "5"}),
+        MIB,
+    ),
+    "fields of a form's page": Parser(
+        _form_fields, lambda n: b"".join(b'["g",1,"q%d"]\n' % at for at in range(n)) + b'["g"]', MIB
+    ),
     "EPCIS query": Parser(
         lambda raw: asking.question(asking.read_query(read_values(raw))),
         lambda n: _json(EQ_bizStep=["shipping"] * n, GE_eventTime="2026-03-12T10:00:00Z"),
@@ -688,9 +760,18 @@ PARSERS: Final[dict[str, Parser]] = {
         lambda raw: packages.open_package(raw, "a.tgz"), _archive, 16 * MIB, 1_000
     ),
     "saved text": Parser(lambda raw: saved_text(raw, "file"), logger, saved_tables.TABLE_BYTES_MAX),
-    "workbook": Parser(
-        lambda raw: saved_tables.table_text(raw, "file"), _workbook, saved_tables.TABLE_BYTES_MAX
+    "CSV in a code page": Parser(
+        lambda raw: saved_tables.csv_text(raw, "file"),
+        lambda n: "阿莫西林胶囊,100\n".encode("gbk") * n,
+        saved_tables.TABLE_BYTES_MAX,
+        samples=("Paracétamol à 25 °C".encode("cp1252"),),
     ),
+    "workbook": _workbook(
+        lambda n: xlsx("".join(f'<row><c r="A{r + 1}"><v>{r}</v></c></row>' for r in range(n)))
+    ),
+    "workbook without addresses": _workbook(lambda n: xlsx("<row><c><v>7</v></c></row>" * n)),
+    "workbook in xls": _workbook(lambda n: xls(divmod(at, 8) for at in range(n)), 7_000_000),
+    "workbook in ods": _workbook(lambda n: ods(ods_cell("7") * n, 2)),
     "table": Parser(
         lambda raw: table_files.find_table(_text(raw), ("gtin", "name"), ("gtin",)),
         products,
@@ -857,12 +938,24 @@ if "public_health.feedback" in FOLDERS:
     from p2pmed.medical.public_health.feedback.slips import secrets_in
 
     PARSERS["code of a slip"] = typed(lambda text: list(secrets_in(text)), "24CU-ENQU-QNN4-4MX1")
+if "public_health.reactions" in FOLDERS:
+    from p2pmed.medical.public_health.reactions import records as reactions
+
+    PARSERS["medicine and lot of a reaction"] = typed(
+        lambda text: (reactions.may_name_somebody(text), reactions.pieces(text)),
+        "Amoxicillin and Zinc, 20270331 TEL 0991 555 111",
+    )
 if "public_health.trials" in FOLDERS:
     from p2pmed.medical.public_health.trials import packets
 
     PARSERS["revealed trial"] = Parser(
         packets.read_file,
         lambda n: packets.file_of(bytes(32), [packets.Item("0" * 64, "0" * 64, "{}" * 500)] * n),
+        packets.FILE_BYTES_MAX,
+    )
+    PARSERS["revealed trial, with a further member"] = Parser(
+        lambda raw: _or_refused(packets.read_file, raw),
+        lambda n: b'{"more": [%s[]],' % (b"[]," * n) + packets.file_of(bytes(32), [])[1:],
         packets.FILE_BYTES_MAX,
     )
 if "insurance.scheme" in FOLDERS:

@@ -31,6 +31,7 @@ from p2pmed.functions.function import Act
 from p2pmed.functions.sheet_tables import Sheet
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import ClaimLine, Demographics, Observation, PatientName, ProductPublish
+from p2pmed.medical.fhir.splitting import ENTRIES_MAX
 from p2pmed.medical.patient.roster import lines as roster
 from p2pmed.node.couriers.labels import FILES_MAX
 from p2pmed.node.functions import all_functions
@@ -90,10 +91,15 @@ def memory_cap() -> Iterator[None]:
 
 
 def seconds(parser: Parser, raw: bytes) -> float:
-    began = time.thread_time()
+    def used() -> float:
+        import resource
+
+        return time.thread_time() + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+    began = used()  # a workbook is read by another process
     with suppress(P2pmedError):
         parser.read(raw)
-    return time.thread_time() - began
+    return used() - began
 
 
 def of_size(grown: Any, size: int) -> bytes:
@@ -170,7 +176,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
         "pathway": ("pathways.load", counted(parsers.pathway, 500)),
         "code system": ("codes.load", sized(parsers.code_system, 4 * MIB)),
         "logger": ("cold.load", sized(parsers.logger, 4_000_000)),
-        "register": ("roster.preview", counted(parsers.register, roster.LINES_MAX // 10)),
+        "register": ("roster.preview", counted(parsers.register, roster.LINES_MAX)),
         "long register": ("roster.preview", sized(parsers.register, 8_000_000)),
         **{
             act.operation: (act.operation, sized(partial(parsers.lines_of, sheet.example), limit))
@@ -180,14 +186,14 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
         "added": ("patient.add", sized(lambda n: parsers.letter(n, patient), 16 * MIB)),
         **{
             name: ("", sized(PARSERS[name].grown, PARSERS[name].limit))  # as their callers do
-            for name in ("photograph", "X-ray", "answer of DHIS2", "ids of DHIS2")
+            for name in ("photograph", "X-ray", "workbook", "answer of DHIS2", "ids of DHIS2")
         },
         **{
             door: (door.split()[0], sized(PARSERS[name].grown, PARSERS[name].limit))
             for door, name in FILES.items()
             if name in PARSERS
         },
-        "import": ("import.fhir", counted(lambda n: parsers.bundle(n, "collection"), 5_000)),
+        "import": ("import.fhir", counted(lambda n: parsers.bundle(n, "collection"), ENTRIES_MAX)),
     }
 
 

@@ -7,8 +7,8 @@ from zipfile import ZipFile
 
 import pytest
 
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError
-from p2pmed.functions.saved_tables import table_text
 from p2pmed.functions.table_files import LeftOut, find_table, read_table
 from p2pmed.medical.supply.products.table_file import gtin_in
 
@@ -123,21 +123,3 @@ def test_a_gtin_that_no_pack_has_is_refused(cell: str, said: str) -> None:
     """Its price would never apply."""
     with pytest.raises(ConfigError, match=said):
         gtin_in(cell, "line 2")
-
-
-@pytest.mark.parametrize(
-    ("cell", "is_refused"),
-    [
-        ('<c r="H1048576" t="n"><v>1</v></c>', True),
-        ("<x:c t='n' r='XFD200'><x:v>1</x:v></x:c>", True),
-        ('<c r="H1048576" s="1"/><c r="I1048576" s="1"></c>', False),
-    ],
-)
-def test_a_stray_cell_is_refused_before_it_takes_memory(cell: str, is_refused: bool) -> None:
-    """The reader is not reached, which would find no workbook here; a format alone is no cell."""
-    pytest.importorskip("python_calamine")
-    raw = BytesIO()
-    with ZipFile(raw, "w") as book:
-        book.writestr("xl/worksheets/sheet1.xml", " " * 131_060 + cell)
-    with pytest.raises(ConfigError, match="2000000 cells" if is_refused else "cannot be read"):
-        table_text(raw.getvalue(), "file")

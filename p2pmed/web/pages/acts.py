@@ -14,9 +14,10 @@ from typing import Any, TypeAlias
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.function import Act, Function, Parameter
-from p2pmed.functions.saved_tables import json_or_sheet, read_json, table_text
+from p2pmed.functions.saved_tables import json_or_sheet, read_json
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.mesh.membership import member
 from p2pmed.node.functions import functions

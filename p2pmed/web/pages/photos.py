@@ -13,9 +13,9 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.aio.threads import by_size, in_thread
+from p2pmed.aio.threads import in_thread
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.functions.saved_tables import table_text
 from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.supply.drugs.elements import GTIN, elements_of
 from p2pmed.sentences import say
@@ -57,7 +57,7 @@ async def read_form(request: web.Request) -> Upload:
     texts, files = dict[str, str](), list[bytes]()
     async for field, name, raw in parts(request, BYTES_MAX):
         if field == TABLE:
-            texts[field] = await by_size(len(raw) * 16, table_text, raw, name) if raw else ""
+            texts[field] = await in_thread(table_text, raw, name) if raw else ""
         elif field != PHOTO:
             texts[field] = raw.decode("utf-8", "replace").strip()
         elif raw and len(files) < FILES_MAX:

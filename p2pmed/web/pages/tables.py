@@ -10,12 +10,13 @@ from typing import Any, Final
 
 from aiohttp import web
 
-from p2pmed.aio.threads import by_size
+from p2pmed.aio.threads import by_size, in_thread
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Parameter
-from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet, table_text
+from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, json_or_sheet
 from p2pmed.functions.sheet_tables import Sheet, template_csv, template_xlsx
 from p2pmed.functions.table_files import left_out_lines
 from p2pmed.sentences import say
@@ -85,7 +86,7 @@ async def _preview(site: Site, request: web.Request) -> web.StreamResponse:
         if not files:
             raise ConfigError("choose a file")
         name, raw = files[0]
-        desk, text = site.node.desk, await by_size(len(raw) * 16, table_text, raw, name)
+        desk, text = site.node.desk, await in_thread(table_text, raw, name)
         is_json = parameter.says.form == "json"
         given = await by_size(len(text), json_or_sheet, text, name) if is_json else text
         if given in (text, {"csv": text}):

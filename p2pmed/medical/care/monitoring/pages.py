@@ -7,9 +7,10 @@ from typing import Any, Final
 
 from aiohttp import web
 
+from p2pmed.aio.threads import in_thread
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.finding import day_text
-from p2pmed.functions.saved_tables import table_text
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring.answers import ReadingsSaved
@@ -85,7 +86,8 @@ async def _change(
         measure, until = choice(Measure, typed["measure"]), picked_day(typed.get("until", ""))
         await monitoring.plan(patient, measure, every, until=until)
     elif "upload" in typed:
-        if len(raw) > 5 * CHARS_MAX or len(text := table_text(raw, "table")) > CHARS_MAX:
+        text = None if len(raw) > 5 * CHARS_MAX else await in_thread(table_text, raw, "table")
+        if text is None or len(text) > CHARS_MAX:
             raise ConfigError("the file is too large", hint="export a shorter time")
         return await monitoring.upload(patient, text)
     else:

@@ -9,10 +9,11 @@ from typing import Any, Final
 from aiohttp import web
 
 from p2pmed.aio.threads import in_thread
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.calendars import EPOCH, lived_date
-from p2pmed.functions.saved_tables import TABLE_BYTES_MAX, table_text
+from p2pmed.functions.saved_tables import TABLE_BYTES_MAX
 from p2pmed.functions.sheet_files import TYPES, file_of
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.patient.chart import days_of

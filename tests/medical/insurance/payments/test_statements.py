@@ -11,9 +11,9 @@ from xml.etree import ElementTree
 import pytest
 from toy_bank import Bank
 
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
-from p2pmed.functions.saved_tables import table_text
 from p2pmed.functions.sheet_files import file_of
 from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.medical.insurance.payments.service import read_statements

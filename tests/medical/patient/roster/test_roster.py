@@ -7,7 +7,7 @@ import asyncio
 import aiohttp
 import pytest
 
-from p2pmed.functions.saved_tables import table_text
+from p2pmed.aio.workbooks import table_text
 from p2pmed.medical.patient.roster import pages
 from p2pmed.medical.record.person import Correction
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
-from p2pmed.functions.saved_tables import table_text
 from p2pmed.functions.table_files import LeftOut
 from p2pmed.medical.supply.stockbook import shelves
 

@@ -1,0 +1,148 @@
+"""The table in a file, as text; a workbook is read by a process with limited memory and time.
+
+The library that reads workbooks takes memory for every cell up to the farthest one, believes the
+sizes and repetitions that a file declares, and aborts its process when memory runs out. A file of
+a few hundred bytes can ask for gigabytes in any of the formats, so the kernel enforces the bound.
+
+The process is ``python -m p2pmed.aio.workbooks``: the file goes to its standard input, the text
+comes from its standard output, and its exit status is one of ``_Exit``.
+"""
+
+from __future__ import annotations
+
+import csv
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from enum import IntEnum
+from io import BytesIO, StringIO
+from typing import Final
+from zipfile import ZipFile
+
+from p2pmed.aio.hardening import shield
+from p2pmed.errors import ConfigError
+from p2pmed.extras import Extra
+from p2pmed.functions.saved_tables import NEXT_SHEET, cell_text, csv_text, unreadable
+from p2pmed.sentences import say
+
+CELLS_MAX: Final = 2_000_000
+UNPACKED_BYTES_MAX: Final = 100_000_000
+TEXT_CHARS_MAX: Final = 16_000_000
+"""Twice what any act takes. One long text can stand in every cell."""
+MEMORY_MB: Final = 512
+PROCESSOR_S: Final = 30
+WAIT_S: Final = 4 * PROCESSOR_S
+
+_ZIP: Final = b"PK\x03\x04"
+_WORKBOOKS: Final = (_ZIP, b"\xd0\xcf\x11\xe0")
+_ONE_AT_A_TIME: Final = threading.Lock()
+
+
+class _Exit(IntEnum):
+    READ = 0
+    UNREADABLE = 1
+    """Python's status after any exception, a panic of the library included."""
+    TOO_WIDE = 10
+    TOO_LONG = 11
+    UNPACKS_TOO_LARGE = 12
+    EXHAUSTED = 13
+    """Memory or time; the process may also have been ended by a signal."""
+
+
+def table_text(raw: bytes, what: str) -> str:
+    """The table in a workbook or a CSV file. Blocks; raises ``ConfigError`` that names ``what``."""
+    if not raw.startswith(_WORKBOOKS):
+        return csv_text(raw, what)
+    if not Extra.SHEETS.is_installed or getattr(sys, "frozen", False) or not sys.executable:
+        raise Extra.SHEETS.missing()
+    environment = {key: each for key, each in os.environ.items() if not key.startswith("P2PMED_")}
+    environment["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, sys.path))
+    try:
+        with _ONE_AT_A_TIME:
+            done = subprocess.run(  # noqa: S603 (this very interpreter)
+                [sys.executable, "-P", "-m", __name__],
+                input=raw,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,  # a traceback may quote a cell
+                env=environment,
+                timeout=WAIT_S,
+                check=False,
+            )
+    except subprocess.TimeoutExpired:
+        raise _refusal(_Exit.EXHAUSTED, what) from None
+    except OSError:
+        raise unreadable(what) from None
+    if done.returncode != _Exit.READ:
+        raise _refusal(done.returncode, what)
+    return done.stdout.decode()
+
+
+def _refusal(status: int, what: str) -> ConfigError:
+    if status == _Exit.TOO_WIDE:
+        said = say("{0}: a sheet spans more than {1} cells", what, CELLS_MAX)
+    elif status == _Exit.TOO_LONG:
+        said = say("{0} has more than {1} characters", what, TEXT_CHARS_MAX)
+    elif status == _Exit.UNPACKS_TOO_LARGE:
+        said = say("{0} unpacks to more than {1} bytes", what, UNPACKED_BYTES_MAX)
+    elif status == _Exit.EXHAUSTED or status < 0:
+        said = say("{0} cannot be read with {1} MB in {2} seconds", what, MEMORY_MB, PROCESSOR_S)
+    else:
+        return unreadable(what)
+    return ConfigError(
+        said, hint="a stray cell may stand far from the table: copy the table into a new file"
+    )
+
+
+# --- in the process ---------------------------------------------------------------------------
+
+
+def _limit() -> None:
+    shield()  # an abort must leave no core file with patients in it
+    if sys.platform != "win32":
+        import resource
+
+        limits = {resource.RLIMIT_DATA: MEMORY_MB << 20, resource.RLIMIT_CPU: PROCESSOR_S}
+        for name, most in limits.items():
+            most = min(
+                [most, *(e for e in resource.getrlimit(name) if e != resource.RLIM_INFINITY)]
+            )
+            resource.setrlimit(name, (most, most))
+
+
+def _sheets(raw: bytes) -> Iterator[str]:
+    from python_calamine import CalamineWorkbook
+
+    if raw.startswith(_ZIP):
+        with ZipFile(BytesIO(raw)) as packed:
+            if sum(each.file_size for each in packed.infolist()) > UNPACKED_BYTES_MAX:
+                sys.exit(_Exit.UNPACKS_TOO_LARGE)
+    length = 0
+    with CalamineWorkbook.from_filelike(BytesIO(raw)) as book:
+        for name in book.sheet_names:
+            sheet, text = book.get_sheet_by_name(name), StringIO()
+            if (sheet.total_height + 1) * (sheet.total_width + 1) > CELLS_MAX:
+                sys.exit(_Exit.TOO_WIDE)
+            writer = csv.writer(text, delimiter="\t", lineterminator="\n")
+            for row in sheet.to_python(skip_empty_area=False):
+                length += writer.writerow(map(cell_text, row))
+                if length > TEXT_CHARS_MAX:
+                    sys.exit(_Exit.TOO_LONG)
+            yield text.getvalue()
+
+
+def main() -> None:
+    """Turn the workbook on standard input into text on standard output."""
+    _limit()
+    try:
+        text = NEXT_SHEET.join(filter(None, _sheets(sys.stdin.buffer.read())))
+        sys.stdout.buffer.write(text.encode())
+    except MemoryError:
+        sys.exit(_Exit.EXHAUSTED)
+    except Exception as error:  # the library refuses 100,000,000 cells itself
+        sys.exit(_Exit.TOO_WIDE if "cell limit" in str(error).lower() else _Exit.UNREADABLE)
+
+
+if __name__ == "__main__":
+    main()
