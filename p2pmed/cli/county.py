@@ -8,6 +8,7 @@ import logging
 import signal
 import sys
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -27,7 +28,7 @@ from p2pmed.cli.session import (
     show,
 )
 from p2pmed.cli.store import need_store
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.extras import Extra
 from p2pmed.functions.columns import columns, field_lines, size_text
 from p2pmed.sentences import say
@@ -273,15 +274,29 @@ def _settings(parsed: argparse.Namespace) -> tuple[str, Manifest, bytes]:
     return url, *open_manifest(read_home(home, HomeFile.MANIFEST))
 
 
+def own_ledger(parsed: argparse.Namespace) -> list[bytes]:
+    """The ledger of a seat's home, which tells its county from others of the same network.
+
+    Empty for a gateway, and for a seat whose own copy cannot be read: it may need the export.
+    """
+    from p2pmed.storage.home import DATABASE
+
+    with suppress(P2pmedError):
+        if (home_of(parsed) / DATABASE).exists() and (ledger := ask_status(parsed)["ledger"]):
+            return [bytes.fromhex(ledger)]
+    return []
+
+
 def _run(parsed: argparse.Namespace, work: Callable[[Sql], Awaitable[T]]) -> T:
-    """One transaction in the home's database, once that is found to be of its network."""
+    """One transaction in the home's database, once that is found to be of its county."""
     url, _, network = _settings(parsed)
+    line = own_ledger(parsed)
     from p2pmed.county.database import Database
     from p2pmed.county.schema import check
 
     async def run() -> T:
         async with Database(url) as database:
-            await database.run(partial(check, network=network))
+            await database.run(partial(check, network=network, line=line))
             return await database.run(work, patience_s=None)
 
     return run_async(run())
@@ -342,6 +357,7 @@ def _archive(parsed: argparse.Namespace) -> int:
 
     home, month = home_of(parsed), read_month(parsed.month)
     store, keys = store_of(home), load_keys(home, passphrase_of(parsed))
+    _run(parsed, lambda sql: sql.execute("SELECT"))  # it must be this county's
 
     async def run() -> dict[str, int]:
         async with Database(url) as database:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.cli.county import own_ledger
 from p2pmed.cli.doctor_peers import FAIL, OK, WARN, Line, Patient
 from p2pmed.cli.session import run_async
 from p2pmed.extras import Extra
@@ -15,6 +16,8 @@ if TYPE_CHECKING:
     from p2pmed.county.database import Sql
 
 PATIENCE_S: Final = 5.0
+NAMED_S: Final = 5.0
+"""How long a seat may take to name a gateway in the database."""
 SLOW_S: Final = 1.0
 STALE_S: Final = 3 * 86_400
 BEHIND_MAX: Final = 10_000
@@ -30,15 +33,19 @@ def check_database(patient: Patient) -> Iterator[Line]:
         return
     if not Extra.POSTGRES.is_installed:
         raise Extra.POSTGRES.missing()
-    from p2pmed.county.database import noted_trouble
+    from p2pmed.county.database import DatabaseError, noted_trouble
 
-    lines = run_async(_look(patient))
-    if trouble := noted_trouble(patient.home):
+    try:
+        lines = run_async(_look(patient, own_ledger(patient.parsed)))
+    except DatabaseError as error:
+        lines = [Line("database", FAIL, str(error), error.hint or "")]
+    trouble = noted_trouble(patient.home)
+    if trouble and all(trouble[0] != each.says for each in lines):
         yield Line("database", FAIL, f"the last write failed: {trouble[0]}", trouble[1])
     yield from lines
 
 
-async def _look(patient: Patient) -> list[Line]:
+async def _look(patient: Patient, line: list[bytes]) -> list[Line]:
     from p2pmed.county import schema
     from p2pmed.county.database import RIGHTS, UNCONFIRMED, Database, fetch, waits_for_standby
     from p2pmed.county.moving import progress
@@ -55,7 +62,7 @@ async def _look(patient: Patient) -> list[Line]:
             do = "end the session that holds it: see pg_blocking_pids() in pg_stat_activity"
             return [Line("database", FAIL, "writes wait for a lock", do)]
         owns = await database.run(
-            lambda sql: schema.examine(sql, patient.network), patience_s=PATIENCE_S
+            lambda sql: schema.examine(sql, patient.network, line), patience_s=PATIENCE_S
         )
         there = await progress(database)
         is_counted = await database.run(_count_rows, patience_s=PATIENCE_S)
@@ -115,6 +122,32 @@ def check_seats(patient: Patient) -> Iterator[Line]:
         else:
             do = "see whether it is of this network, and whether this gateway was revoked"
             yield Line("seats", level, f"{address} refuses this gateway: {reason}", do)
+    if patient.keys and not all(found.values()) and run_async(_is_unnamed(patient)):
+        says = "this gateway's seats do not write to it: it may be a copy, or another county's"
+        yield Line("database", FAIL, says, "give seats and gateways the same `database`")
+
+
+async def _is_unnamed(patient: Patient) -> bool:
+    """Whether the database lacks this gateway, which a seat writes there when it has served it.
+
+    ``False`` if the database fails, or takes no writes: ``check_database`` has said so.
+    """
+    import asyncio
+
+    from p2pmed.county import schema
+    from p2pmed.county.database import Database, DatabaseError, waits_for_standby
+
+    query, end = "SELECT 1 FROM p2pmed.gateway WHERE key = %s", time.monotonic() + NAMED_S
+    try:
+        async with Database(patient.config.database) as database, asyncio.timeout(PATIENCE_S * 3):
+            await database.run(lambda sql: schema.examine(sql, patient.network))
+            while not await database.rows(query, (patient.keys.node_id,)):
+                if time.monotonic() > end:
+                    return not await database.run(waits_for_standby)
+                await asyncio.sleep(0.1)
+    except (DatabaseError, TimeoutError):
+        pass
+    return False
 
 
 def check_store(patient: Patient) -> Iterator[Line]:

@@ -43,6 +43,15 @@ They are set in each transaction, because a pooler may give each to another serv
 _DOWN: Final = ("the database does not answer", "start the server, or check the way to it")
 _SLOW: Final = ("the database is too slow", "look for locks and load in pg_stat_activity")
 _FULL: Final = ("the database's disk is full", "give it more room; nothing is lost meanwhile")
+_STOPPED_FULL: Final = (
+    "the database does not answer since its disk was full",
+    "give it more room, then start the server; nothing is lost meanwhile",
+)
+_STARTING: Final = (
+    "the database is starting, stopping or recovering",
+    "wait; if it lasts, see the server's log and the room on its disk",
+)
+_REFUSES: Final = ("the database refuses the connection", "see the server's log")
 _STANDBY: Final = ("the database takes no writes", "promote the standby, or name the primary")
 _LOGIN: Final = ("the database refuses this user", "check pg_hba.conf, and the file ~/.pgpass")
 _ABSENT: Final = ("the server has no such database or user", "make them: createuser, createdb")
@@ -53,12 +62,17 @@ RIGHTS: Final = (
     "make it the owner of the database and of all that is in the schemas p2pmed and county;"
     " restore a dump as that user",
 )
+TAKEN: Final = (
+    "the database has a schema `county` or `p2pmed` with somebody else's tables",
+    "give the county a database of its own: createdb",
+)
 UNCONFIRMED: Final = (
     "commits wait for a standby that does not answer",
     "start the standby, or change synchronous_standby_names",
 )
 _BY_CODE: Final = {
     "53100": _FULL,
+    "53200": ("the database is out of memory", "see the server's log"),
     "53300": _BUSY,
     "25006": _STANDBY,
     "57014": _SLOW,
@@ -66,18 +80,32 @@ _BY_CODE: Final = {
     "42P01": _EMPTY,
     "3F000": _EMPTY,
     "42501": RIGHTS,
+    "42723": TAKEN,
 }
 _BY_WORDS: Final = {
-    "read-only": _STANDBY,
+    "root certificate file": (
+        "the certificate of the database's authority is missing here",
+        "put it into ~/.postgresql/root.crt, or name it in the address: sslrootcert=FILE",
+    ),
     "authentication failed": _LOGIN,
+    "not permitted to log in": _LOGIN,
+    "permission denied for database": RIGHTS,
     "no password": _LOGIN,
     "pg_hba.conf": _LOGIN,
     "does not exist": _ABSENT,
     "too many": _BUSY,
     "connection slots": _BUSY,
     "certificate": ("the database's certificate does not hold", "check sslrootcert"),
+    "does not support SSL": ("the database offers no TLS", "set ssl = on at the server"),
+    "No space left": _FULL,
+    "the database system is": _STARTING,
+    "read-only": _STANDBY,
+    "resolve host": ("the database's host name is unknown", "check the address, and DNS"),
 }
-"""libpq gives no code where it could not connect."""
+"""libpq gives no code where it could not connect.
+
+The first that fits counts: beside a primary that refuses, a standby is not the cause.
+"""
 
 
 class DatabaseError(StorageError):
@@ -160,7 +188,9 @@ class Database:
         """Keep the cause of a failed write for ``doctor``, or forget it; whether it is news."""
         if error is None:
             self._troubles.pop(writer, None)
-        else:
+        elif str(error) == _DOWN[0] and self._was_full:  # a full disk stops the server
+            self._troubles[writer] = DatabaseError(_STOPPED_FULL[0], hint=_STOPPED_FULL[1])
+        elif str(error) != _STARTING[0] or not self._was_full:
             self._troubles[writer] = error
         trouble = self.trouble
         said = "" if trouble is None else str(trouble)
@@ -176,6 +206,10 @@ class Database:
                         self._home / TROUBLE, msgspec.json.encode((said, str(trouble.hint)))
                     )
         return True
+
+    @property
+    def _was_full(self) -> bool:
+        return any(str(each) in (_FULL[0], _STOPPED_FULL[0]) for each in self._troubles.values())
 
     async def _connect(self) -> Sql:
         sql = await psycopg.AsyncConnection.connect(autocommit=True, **self._options)
@@ -262,7 +296,15 @@ def _explain(error: psycopg.Error | TimeoutError) -> DatabaseError:
     elif (code := error.sqlstate or "") in _BY_CODE:
         text, hint = _BY_CODE[code]
     elif isinstance(error, psycopg.OperationalError) and code[:2] in ("", "08", "57"):
-        text, hint = next((v for words, v in _BY_WORDS.items() if words in str(error)), _DOWN)
+        # A server may refuse in any language; if it asked for a password, it is running.
+        tried = error.pgconn  # only where connecting failed
+        has_answered = tried is not None and (
+            tried.used_password or tried.needs_password or "FATAL" in str(error)
+        )
+        other = _REFUSES if has_answered else _DOWN
+        text, hint = next((v for words, v in _BY_WORDS.items() if words in str(error)), other)
+    elif "quota exceeded" in (error.diag.message_primary or ""):  # it has no code of its own
+        text, hint = _FULL
     else:
         text, hint = f"the database failed ({type(error).__name__})", "see the server's log"
     return DatabaseError(text, hint=hint)

@@ -145,6 +145,7 @@ class Feeder:
         query = "SELECT generation, pg_postmaster_start_time() FROM p2pmed.county"
         [server] = await self._database.rows(query)
         if server != self._server or now - self._compared_at >= COMPARE_S:
+            await self._database.run(self._check)
             await self._database.run(self._compare)
             await self._database.run(self._fill)
             self._server, self._compared_at = server, now
@@ -154,6 +155,12 @@ class Feeder:
         replica = self._replica
         created_ms = replica.identity.manifest.created_ms
         await schema.prepare(sql, self._node.network, county_line(self._node), created_ms)
+
+    async def _check(self, sql: Sql) -> None:
+        """Another county's dump may have been restored, or this county has a new ledger."""
+        line = county_line(self._node)
+        if await schema.check(sql, self._node.network, line) != line[0]:
+            await self.prepare(sql)
 
     async def _compare(self, sql: Sql) -> None:
         logs, found = self._replica.logs, await entries.ends(sql, None)

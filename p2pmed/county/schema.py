@@ -6,7 +6,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from p2pmed.county.database import RIGHTS, DatabaseError, Sql, fetch, must_take_writes
+from p2pmed.county.database import RIGHTS, TAKEN, DatabaseError, Sql, fetch, must_take_writes
 from p2pmed.county.months import LOCK_ROWS, LOCK_TABLES, drop_partitions, month_of
 
 VERSION: Final = 1
@@ -15,6 +15,8 @@ SERVER_MIN: Final = 140_000
 _RIGHTS: Final = """SELECT bool_and(relispartition OR has_table_privilege(oid, 'INSERT')
         AND has_table_privilege(oid, 'UPDATE')), bool_and(pg_has_role(relowner, 'USAGE'))
     FROM pg_class WHERE relnamespace = 'p2pmed'::regnamespace AND relkind IN ('r', 'p')"""
+_RELATIONS: Final = """SELECT nspname, relname FROM pg_class JOIN pg_namespace ON relnamespace =
+    pg_namespace.oid WHERE nspname IN ('p2pmed', 'county') AND NOT relispartition"""
 
 
 async def prepare(sql: Sql, network: bytes, line: Collection[bytes], created_ms: int) -> None:
@@ -29,7 +31,10 @@ async def prepare(sql: Sql, network: bytes, line: Collection[bytes], created_ms:
     ):
         raise DatabaseError("the database must be PostgreSQL 14 or later, in the encoding UTF8")
     await sql.execute("SELECT pg_advisory_xact_lock(%s)", (LOCK_TABLES,))
-    if not await fetch(sql, "SELECT FROM pg_namespace WHERE nspname = 'p2pmed'"):
+    there = await fetch(sql, _RELATIONS)
+    if ("p2pmed", "county") not in there:
+        if there:
+            raise DatabaseError(TAKEN[0], hint=TAKEN[1])
         await sql.execute(Path(__file__).with_suffix(".sql").read_bytes())
         await sql.execute(
             "INSERT INTO p2pmed.county (version, network, ledger, first_open)"
@@ -52,13 +57,13 @@ async def check(sql: Sql, network: bytes, line: Collection[bytes] = ()) -> bytes
     return bytes(ledger)
 
 
-async def examine(sql: Sql, network: bytes) -> bool:
+async def examine(sql: Sql, network: bytes, line: Collection[bytes] = ()) -> bool:
     """All that ``/health`` and ``doctor`` can learn of a write without making one.
 
     Raises ``DatabaseError`` if it would fail. Returns whether the user also owns the tables, as it
     must to begin a month.
     """
-    await check(sql, network)
+    await check(sql, network, line)
     await must_take_writes(sql)
     [(may_write, owns)] = await fetch(sql, _RIGHTS)
     if not may_write:

@@ -1,7 +1,7 @@
 -- A county's database, version 1. The schema p2pmed is ours and may change; the schema county is
 -- for analysts (docs/reference/county-sql.md). A month is a number such as 202605.
 
-CREATE SCHEMA p2pmed;
+CREATE SCHEMA IF NOT EXISTS p2pmed;  -- an administrator may have made it, empty
 
 CREATE TABLE p2pmed.county (
     one boolean PRIMARY KEY DEFAULT true CHECK (one),
@@ -95,7 +95,7 @@ CREATE TABLE p2pmed.gateway (
 
 -- For analysts. No view shows a patient's pseudonym, a member of staff, or a body.
 
-CREATE SCHEMA county;
+CREATE SCHEMA IF NOT EXISTS county;
 
 CREATE FUNCTION county.moment(ms bigint) RETURNS timestamptz LANGUAGE sql IMMUTABLE
     RETURN CASE WHEN ms BETWEEN 0 AND 253402300799000 THEN to_timestamp(ms / 1000.0) END;

@@ -68,6 +68,17 @@ async def test_a_county_moves_over_and_is_looked_after(server, run, tmp_path):
             assert len(await database.rows("TABLE county.recalls")) == 1
         settings.write_text(settings.read_text().replace(":5432/", ":5431/"))
         assert await doctor() == "fail the database does not answer"
+        (home / "database-trouble").write_text('["the database\'s disk is full", ""]')
+        assert "disk is full" in await doctor()
+
+        home = network.home("county", place="north")  # its settings were copied
+        (home / "p2pmed.toml").write_text(f'database = "{url}"\nport = 0\ndiscovery = false\n')
+        await run("mesh", "found", "--home", home)
+        for words in (["rebuild"], ["status"], ["close", "2020-01"], ["drop", "2020-01"]):
+            assert "another county" in await error(*words, "--home", home)
+        assert await doctor() == "fail the database holds another county"
+        async with Database(url) as database:
+            assert len(await database.rows("TABLE county.recalls")) == 1
 
 
 async def test_an_analyst_reads_the_views_and_nothing_else(server, county):
@@ -176,3 +187,18 @@ async def test_a_synchronous_standby_that_is_gone_is_named(server, county, run):
 
 async def _is_refused(gateway) -> bool:
     return all((await gateway.reach_seats()).values())
+
+
+async def test_a_gateway_on_another_countys_database(server, county, run, monkeypatch):
+    """Both counties are of one network, so the database alone looks right."""
+    seat = await county.seat()
+    north = await county.seat(database=server.url(new_database(server)))
+    await county.caught_up(seat)
+
+    async def failed(at) -> list[str]:
+        checks = (await run("doctor", "--home", county.homes[await county.gateway(at)]))["checks"]
+        return [each["says"] for each in checks if each["level"] == "fail"]
+
+    assert await failed(seat) == []
+    monkeypatch.setattr("p2pmed.cli.doctor_county.NAMED_S", 0)
+    assert ["another county's" in each for each in await failed(north)] == [True]

@@ -188,15 +188,66 @@ async def test_a_pooler_may_give_each_transaction_to_any_process(server):
 
 async def test_errors_name_their_cause(server, tmp_path):
     """No server, no database, no tables; and no error quotes a value."""
+    with psycopg.connect(server.url()) as sql:
+        sql.execute("CREATE ROLE barred NOLOGIN")
     for url, query, cause in (
         (f"postgresql:///x?host={tmp_path}", "SELECT 1", "does not answer"),
         (server.url("absent"), "SELECT 1", "no such database"),
+        (server.url().replace("p2pmed@", "barred@"), "SELECT 1", "refuses this user"),
+        (server.url("template0"), "SELECT 1", "refuses the connection"),
         (server.url(), "TABLE p2pmed.log", "no county yet"),
         (server.url(), "SELECT 'Aung'::int", r"failed \(InvalidTextRepresentation\)$"),
     ):
         async with Database(url) as database:
             with pytest.raises(DatabaseError, match=cause):
                 await database.rows(query)
+
+
+async def test_a_missing_root_certificate_is_no_missing_database(tmp_path):
+    """libpq says of both that they do not exist. The mock only agrees to TLS, as a server does."""
+
+    async def agree(reader, writer):
+        await reader.read(8)
+        writer.write(b"S")
+        writer.close()
+        await writer.wait_closed()
+
+    async with await asyncio.start_server(agree, "127.0.0.1", 0) as mock:
+        at = f"postgresql://127.0.0.1:{mock.sockets[0].getsockname()[1]}/shan?gssencmode=disable"
+        with pytest.raises(DatabaseError, match="authority is missing"):
+            await Database(f"{at}&sslmode=verify-full&sslrootcert={tmp_path}/no").rows("SELECT 1")
+
+
+async def test_a_server_that_its_full_disk_stopped(server, tmp_path):
+    """The cause stays noted while the server is down, and ends with the next write."""
+    async with Database(server.url(), home=tmp_path) as database:
+        with pytest.raises(DatabaseError) as full:
+            await database.rows("DO $$ BEGIN RAISE disk_full; END $$")
+        with pytest.raises(DatabaseError) as down:
+            await Database(f"postgresql:///x?host={tmp_path}").rows("SELECT 1")
+        for error in (full, down, down):
+            database.note(error.value)
+        assert noted_trouble(tmp_path)[0] == "the database does not answer since its disk was full"
+        database.note(None)
+        database.note(down.value)
+        assert noted_trouble(tmp_path)[0] == "the database does not answer"
+
+
+async def test_schemas_that_an_administrator_made(server):
+    """Empty ones are used; one with somebody else's table is named, and left as it is."""
+    async with Database(server.url(new_database(server))) as database:
+
+        async def prepare(sql):
+            await schema.prepare(sql, b"network", [b"ledger"], 0)
+
+        made = "CREATE SCHEMA p2pmed; CREATE SCHEMA county; CREATE TABLE county.staff ()"
+        await database.run(lambda sql: sql.execute(made))
+        with pytest.raises(DatabaseError, match="somebody else's tables"):
+            await database.run(prepare)
+        await database.run(lambda sql: sql.execute("DROP TABLE county.staff"))
+        await database.run(prepare)
+        await database.run(prepare)
+        assert await database.rows("SELECT transactions FROM county.progress") == [(0,)]
 
 
 async def test_another_county_is_kept_out(county):
@@ -210,6 +261,9 @@ async def test_another_county_is_kept_out(county):
 
     await eventually(is_refused, "the refusal")
     assert await county.ids() == ids_of(seat)
+    swap = "UPDATE p2pmed.county SET ledger = 'other', generation = DEFAULT"  # as by a wrong dump
+    await county.database.run(lambda sql: sql.execute(swap))
+    await eventually(lambda: "another" in str(noted_trouble(county.homes[seat])), "the same")
 
 
 @pytest.mark.parametrize(
