@@ -55,6 +55,8 @@ class Debts(Value, kw_only=True):
 
     owed: tuple[Owed, ...]
     payments: tuple[PaymentOrder, ...]
+    complete: bool = True
+    """``False`` if some claims or postings do not open on this device: lines may be missing."""
 
 
 class Booked(Written, kw_only=True):

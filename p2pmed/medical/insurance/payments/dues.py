@@ -36,6 +36,15 @@ def _tag(key: bytes, *parts: bytes) -> bytes:
     return digest("booked", key + b"".join(parts))[:16]
 
 
+def _as_totals(dues: list[Due]) -> list[Due]:
+    """A claim's dues if one may have been booked before an earlier one was known.
+
+    Their amounts then no longer say what was booked, so only the difference to their sum is.
+    """
+    total, day = sum(each.amount for each in dues), max((each.day for each in dues), default=0)
+    return [replace(each, amount=total, reserve=0, day=day, is_total=True) for each in dues]
+
+
 class Dues:
     """Finds the decisions to book: all of them for their insurer, a provider's own for it."""
 
@@ -82,7 +91,7 @@ class Dues:
                 continue
             key, moving = key_of(parties[claim]), [e for e in movements if e.amount or e.reserve]
             self._free |= decisions - {each.id for each in moving}
-            dues += [
+            own = [
                 Due(
                     source=_tag(key, each.id),
                     claim=_tag(key, claim),
@@ -95,6 +104,8 @@ class Dues:
                 )
                 for each in moving
             ]
+            is_twice = len(movements) > 1 and self._book.was_decided_twice(family, insurer)
+            dues += _as_totals(own) if is_twice else own
         async for by, due in self._flat():
             if by == insurer:
                 key = key_of(due.party)

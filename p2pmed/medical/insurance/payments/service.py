@@ -222,8 +222,10 @@ class Payments:
             insurers = {key for key, _ in JOURNALS.scan(desk.state())} | await self._dues.insurers()
             insurers |= {key[:32] for key, _ in EXTRACTS.scan(desk.state())}
         owed, payments = list[answers.Owed](), list[answers.PaymentOrder]()
+        complete = True
         for insurer in sorted(insurers):
             funds, who = await self._funds(insurer), desk.describe(insurer)
+            complete = complete and not funds.closed
             for books in funds.books:
                 today, whole = desk.days.this_day(), not funds.closed
                 lines = showing.owed_in(books, who, funds.claims, today, complete=whole)
@@ -232,7 +234,9 @@ class Payments:
                 payments += [e for e in every[:-LATEST] if e.state == "ordered"] + every[-LATEST:]
         owed.sort(key=lambda each: -each.days)
         payments.sort(key=lambda each: each.day)
-        return answers.Debts(owed=tuple(owed), payments=tuple(reversed(payments)))
+        return answers.Debts(
+            owed=tuple(owed), payments=tuple(reversed(payments)), complete=complete
+        )
 
     @act(example="KE12-3456-7890")
     async def account(

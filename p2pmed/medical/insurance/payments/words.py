@@ -89,9 +89,11 @@ def debts(answer: Answer) -> list[str]:
         for each in answer["owed"]
     ]
     lines = columns(rows, empty=say("nothing is owed"))
-    if not all(each["complete"] for each in answer["owed"]):
-        lines.append(say("CAREFUL: some payments do not open on this device; ask the insurer"))
-    return [*lines, "", *_orders(answer["payments"])]
+    if answer.get("complete", True) and all(each["complete"] for each in answer["owed"]):
+        return [*lines, "", *_orders(answer["payments"])]
+    careful = say("CAREFUL: some payments do not open on this device; ask the insurer")
+    orders = ["", *_orders(answer["payments"])] if answer["payments"] else []
+    return [*(lines if rows else ()), careful, *orders]
 
 
 def booked(answer: Answer) -> list[str]:

@@ -218,6 +218,12 @@ class Book:
                 return product, sums.calculation, movements
         return None
 
+    def was_decided_twice(self, family: bytes, insurer: bytes) -> bool:
+        """Whether an insurer used a turn of this family twice, as a restored device does."""
+        rows = (row for _, row in rules.SETTLED.scan(self._desk.state(), family))
+        turns = [row.body.turn for row in rows if row.by.author == insurer]
+        return len(set(turns)) < len(turns)
+
     def key(self, claim: bytes) -> bytes | None:
         """A claim's own key, or ``None`` if the claim is closed to this device."""
         head = rules.claim_head(self._desk.state(), claim)

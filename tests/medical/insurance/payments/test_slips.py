@@ -14,6 +14,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.insurance.payments.bookkeeping import Bookkeeper
 from p2pmed.medical.insurance.payments.books import Books
 from p2pmed.medical.insurance.payments.service import read_statements
+from p2pmed.medical.insurance.payments.words import debts
 from p2pmed.medical.insurance.scheme import views
 from p2pmed.node.home.backup import copy_home, restore_home
 from p2pmed.testing import local_network, until
@@ -134,3 +135,56 @@ async def test_a_restored_device_neither_pays_unasked_nor_renumbers(
         await meet(clinic, again)
         numbers = {each.id: each.number for each in clinic.cashier.day().receipts}
         assert (len(numbers), numbers[printed.id]) == (2, printed.number)
+
+
+async def test_what_does_not_open_is_not_called_nothing(meet: Any) -> None:
+    """A clinic's second laptop has the claim and the payment, and no key to either."""
+    async with local_network() as network:
+        homes = [network.home("insurer", place="shan"), network.home("clinic", place="shan/mu")]
+        insurer, clinic = [await network.open(each, connect=False) for each in homes]
+        await insurer.found_mesh()
+        village = Village(insurer, clinic, clinic, lambda *_: meet(insurer, clinic))
+        await village.meet()
+        await insurer.scheme.publish(TERMS)
+        await village.meet()
+        await clinic.scheme.sign("basic")
+        await village.claim(clinic, (await village.family())[0])
+        await village.meet()
+        await insurer.scheme.settle()
+        await insurer.payments.pay()
+        await village.meet()
+        second = await network.open(network.home("clinic", place="shan/mu"), connect=False)
+        await meet(clinic, second)
+        assert (await clinic.payments.owed()).complete
+        found = await second.payments.owed()
+        assert (found.owed, found.payments, found.complete) == ((), (), False)
+        [line] = debts({"owed": [], "payments": [], "complete": found.complete})
+        assert "do not open" in line
+
+
+async def test_a_claim_that_a_restored_insurer_settles_again_is_owed_once(
+    meet: Any, tmp_path: Path
+) -> None:
+    """It books its second decision before it hears of its first."""
+    async with local_network() as network:
+        home = network.home("insurer", place="shan")
+        insurer = await network.open(home, connect=False)
+        clinic = await network.open(network.home("clinic", place="shan/mu"), connect=False)
+        await insurer.found_mesh()
+        village = Village(insurer, clinic, clinic, lambda *_: meet(insurer, clinic))
+        await village.meet()
+        await insurer.scheme.publish(TERMS)
+        await village.meet()
+        await clinic.scheme.sign("basic")
+        await village.claim(clinic, (await village.family())[0])
+        await village.meet()
+        copy_home(home, tmp_path / "backup")
+        await insurer.scheme.settle()
+        await village.meet()
+        restore_home(tmp_path / "backup", tmp_path / "home")
+        again = await network.open(tmp_path / "home", connect=False)
+        await again.scheme.settle()
+        await again.payments.book()
+        await meet(clinic, again)
+        for node in (again, clinic):
+            assert [each.owed for each in (await node.payments.owed()).owed] == [1200]
