@@ -36,6 +36,12 @@ def find_entry_id(node: Writing, text: str) -> bytes:
         )
     start, end = (bytes.fromhex(wanted[:64].ljust(64, fill)) for fill in "0f")
     rows = node.desk.disk.scan(Space.ENTRY_ID, start, end + b"\x00", limit=2)
+    if not rows and node.desk.settings.mesh.own_part:
+        raise LocalProtocolError(
+            "no such transaction is here",
+            hint="this village holds its own part, with only copies of an insurer's decisions "
+            "and payments: the county can show and prove them",
+        )
     if not rows:
         raise LocalProtocolError("no such transaction is here")
     if len(rows) > 1:

@@ -225,7 +225,7 @@ async def prove(node: Records, entry: Entry, *, reveal: bool = False) -> bytes:
         if body is None:
             raise LocalProtocolError(
                 "this device cannot open that transaction's content",
-                hint="leave --open out, or ask somebody with the patient's keys",
+                hint="leave --open out: it opens only a patient's record, with the patient's keys",
             )
         opened = Opened(salt=body.salt, resource=body.resource)
     ledger, height, first = place.ledger, place.height, 1

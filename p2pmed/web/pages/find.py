@@ -82,6 +82,8 @@ def by_card(node: Node, typed: str) -> list[bytes]:
                 "this card was reported lost",
                 hint="keep it, and find the person by name: who holds it may be somebody else",
             )
+        if not node.cards.known(scanned.card.patient):
+            node.cards.must_not_be_from_elsewhere(scanned)
         return [scanned.card.patient]
     with contextlib.suppress(DecodeError):
         held = [row for _, row in node.cards.by_number(read_digits(typed)) if not row.revoked]

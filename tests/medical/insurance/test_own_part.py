@@ -11,14 +11,17 @@ import pytest
 from homes import PASSPHRASE
 
 from p2pmed import Config, MeshPolicy, open_node
+from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.lane import is_accounts_log
 from p2pmed.medical import ShredReason
 from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
 from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
 from p2pmed.medical.insurance.payments.rules import EXTRACTS
 from p2pmed.medical.insurance.scheme.rules import SETTLED
+from p2pmed.node.lookup import find_entry_id
 from p2pmed.testing import PASSPHRASE as OPENS
 from p2pmed.testing import local_network, until
+from p2pmed.web.pages.find import by_card
 from tests.medical.insurance.arbitration.court import PRODUCT, arbiter, insured, qualify
 
 MU = "shan/mu"
@@ -86,13 +89,21 @@ async def test_decisions_payments_a_dispute_a_seal_an_erasure_and_a_parcel(
         office, insurer = await opened("county", "shan"), await opened("insurer", "shan/town")
         north, clinic = await opened("clinic", "shan/lo"), await opened("clinic", MU, **OWN_PART)
         await insurer.scheme.publish(PRODUCT + "place,shan/lo\n")
-        (made, claim), _ = await claimed(clinic, "Wang"), await claimed(north, "Li")
+        (made, claim), (li, _) = await claimed(clinic, "Wang"), await claimed(north, "Li")
         await until(lambda: len(insurer.scheme.book.waiting()) == 2, "the claims")
         await insurer.scheme.settle()
         await insurer.payments.pay()
         await until(lambda: any(EXTRACTS.scan(clinic.state())), "the payment")
         assert await owed(clinic) == (4_200, 4_200, True)
         assert clinic.scheme.show(claim).checked
+        with pytest.raises(LocalProtocolError, match="no such") as absent:
+            find_entry_id(clinic, clinic.scheme.show(claim).movements[0].id.hex())
+        assert "the county can show and prove" in absent.value.hint
+        assert [clinic.cards.read(e.card.text).elsewhere for e in (made, li)] == [False, True]
+        with pytest.raises(LocalProtocolError, match="not from here"):
+            await clinic.cards.open(li.card.text)
+        with pytest.raises(LocalProtocolError, match="not from here"):
+            by_card(clinic, li.card.text)
 
         it = SimpleNamespace(office=office, insurer=insurer, north=north, clinic=clinic, people={})
         await win_dispute(it, claim)

@@ -101,6 +101,8 @@ class ScannedCard(Value, kw_only=True):
     """Whether it may be used."""
     emergencies: tuple[str, ...]
     """When the record was opened in an emergency, and what a reviewer found."""
+    elsewhere: bool = False
+    """It cannot be checked, since this device holds only its own place's records."""
 
 
 class ScannedEmergency(Discreet, kw_only=True):

@@ -25,6 +25,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text, find_one, moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.identity import sealing
+from p2pmed.identity.credentials import covers
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.kinds.fields import DAY_MS
@@ -179,6 +180,22 @@ class Cards:
             row=row if row is not None and row.patient == signed.card.patient else None,
         )
 
+    def is_from_elsewhere(self, scanned: Scanned) -> bool:
+        """Whether a card is unknown here because this device does not fetch its issuer's log."""
+        hold = self._node.desk.settings.mesh.hold
+        if scanned.row is not None or not hold:
+            return False
+        issuer = member(self._node.state(), scanned.issuer)
+        return issuer is None or not (issuer.revoked or covers(hold, issuer.place))
+
+    def must_not_be_from_elsewhere(self, scanned: Scanned) -> None:
+        """Raises ``LocalProtocolError`` for a card that no waiting makes known here."""
+        if self.is_from_elsewhere(scanned):
+            raise LocalProtocolError(
+                "this card is not from here, and this device holds only its own place's records",
+                hint="with the card, the county's hospital can open the record to this clinic",
+            )
+
     def known(self, patient: bytes) -> dict[bytes, CardRow]:
         """Every card of ``patient`` by its id, revoked ones too."""
         return cards_of(self._node.state(), patient)
@@ -207,6 +224,7 @@ class Cards:
         many of them) or ``LocalProtocolError`` (what it opens has not reached this node yet).
         """
         scanned = self.scan(text)
+        self.must_not_be_from_elsewhere(scanned)
         if scanned.row is None:
             raise LocalProtocolError(
                 "this node has not heard of that card yet", hint="bring it up to date first"
@@ -620,6 +638,7 @@ class Cards:
                 f"{event.row.finding or 'not reviewed'}"
                 for event in self._node.emergency.known(seen.card.patient)
             ),
+            elsewhere=self.is_from_elsewhere(seen),
         )
 
     @act(name="fallback", example="0421337", words=listed)

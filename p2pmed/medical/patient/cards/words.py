@@ -30,7 +30,12 @@ def scanned(answer: Mapping[str, Any]) -> list[str]:
         told["day"] = told.pop("date")
         told["patient"] = say("whose it is stands on the card, not in the code: compare the name")
         return field_lines(told)
-    if answer["revoked"]:
+    if told.pop("elsewhere", False):
+        head = say(
+            "This card CANNOT BE CHECKED here: this device holds only its own place's records. "
+            "With the card, the county's hospital can open the record to this clinic"
+        )
+    elif answer["revoked"]:
         head = say("This card was withdrawn: DO NOT accept it")
     elif not answer["good"]:
         head = say("DO NOT accept this card: nobody here knows who made it, or for whom")
