@@ -28,6 +28,7 @@ __all__ = [
     "DIGITS_MIN",
     "built",
     "calendar_day",
+    "day_of",
     "day_text",
     "find_one",
     "find_row",
@@ -115,6 +116,14 @@ def day_at(days: Days, moment_ms: int) -> int:
     while days.begins_ms(day) > moment_ms:
         day -= 1
     return day
+
+
+def day_of(text: str) -> int | None:
+    """Days since 1970 of an ISO date, or of a time as it is written; else ``None``."""
+    try:
+        return (date.fromisoformat(text[:10]) - EPOCH).days
+    except ValueError:
+        return None
 
 
 def day_text(day: int) -> str:

@@ -8,14 +8,13 @@ from __future__ import annotations
 
 from base64 import b64encode
 from collections.abc import Sequence
-from datetime import date
 from typing import TYPE_CHECKING, Annotated, Any
 
 from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, DecodeError, Denied
 from p2pmed.functions.asked import Day, Patient, Record
-from p2pmed.functions.calendars import EPOCH, asked_about
-from p2pmed.functions.finding import day_text
+from p2pmed.functions.calendars import asked_about
+from p2pmed.functions.finding import day_of, day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.certificates import words
 from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
@@ -103,8 +102,7 @@ class Certificates:
                 "that vaccination was taken back or corrected",
                 hint="certify the one that stands: `p2pmed patient timeline`",
             )
-        text = occurred_day(members)
-        day = (date.fromisoformat(text) - EPOCH).days if len(text) == 10 else 0
+        day = day_of(occurred_day(members)) or 0
         series = plain(next(iter(objects(members.get("protocolApplied"))), {}).get("series"))
         number = await self._node.vaccines.number_of(patient, record, series) if series else None
         return await self.issue(patient, day, vaccination(members, day, number), of=[record])

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from datetime import date
 from decimal import Decimal
 from functools import cache
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions import finding
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring.resources import (
     AT_HOME,
@@ -172,10 +171,7 @@ def facts_of(record: bytes, members: Members, *, written_ms: int, mine: bool) ->
 
 def day_of(text: Any) -> int:
     """Days since 1970 of a FHIR date; 0 if it is not whole."""
-    try:
-        return (date.fromisoformat(plain(text)[:10]) - EPOCH).days
-    except ValueError:
-        return 0
+    return finding.day_of(plain(text)) or 0
 
 
 def _inner(members: Any, *names: str) -> Any:

@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from datetime import date
 from decimal import Decimal
 from enum import IntEnum
 from itertools import groupby
 from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import InvalidTransaction
-from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_of
 from p2pmed.medical.care.visits.privacy import is_private
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import describe
@@ -194,10 +193,7 @@ def _shelf(fact: Fact) -> str:
 
 def _day(text: str) -> int:
     """Days since 1970 of a date as it is written; 0 if it is not whole."""
-    try:
-        return (date.fromisoformat(text[:10]) - EPOCH).days
-    except ValueError:
-        return 0
+    return day_of(text) or 0
 
 
 def _at(value: Any) -> int:

@@ -8,15 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
-from datetime import date
 from fractions import Fraction
 from typing import Any, Final
 from xml.parsers import expat
 
 from p2pmed.errors import ConfigError
-from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.columns import DECIMALS
+from p2pmed.functions.finding import day_of
 from p2pmed.functions.typed_numbers import AMOUNT_MAX
 from p2pmed.medical.insurance.payments.statements import (
     LINES_MAX,
@@ -228,9 +226,8 @@ def _minor(amount: _Element, currency: str) -> int:
 def _day(entry: _Element) -> int:
     """The day as the bank writes it, in its own time zone."""
     text = entry.text("BookgDt/Dt", "BookgDt/DtTm", "ValDt/Dt", "ValDt/DtTm")
-    with suppress(ValueError):
-        if (day := (date.fromisoformat(text[:10]) - EPOCH).days) >= 0:
-            return day
+    if (day := day_of(text)) is not None and day >= 0:
+        return day
     raise _lacks(entry, "BookgDt")
 
 

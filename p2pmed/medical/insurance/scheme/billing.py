@@ -6,13 +6,12 @@ Rule: pure. Only what the product lists becomes a line, so the insurer learns no
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
-from datetime import date
 from typing import Any, Final
 
+from p2pmed.functions.finding import day_of
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.resources import occurred_day
-from p2pmed.medical.insurance.scheme.policies import EPOCH
 from p2pmed.medical.insurance.scheme.terms import Item, Product
 from p2pmed.medical.patient.chart import Source
 from p2pmed.medical.supply.drugs.dispensed import GTIN_SYSTEM
@@ -60,13 +59,6 @@ class Visit(Discreet, kw_only=True):
     """Whether there was no encounter; ``record`` is then the first thing that was given."""
 
 
-def _day(text: str) -> int | None:
-    try:
-        return (date.fromisoformat(text[:10]) - EPOCH).days
-    except ValueError:
-        return None
-
-
 def visits_in(
     records: Sequence[Source],
     is_apart: Callable[[int], bool],
@@ -87,14 +79,14 @@ def visits_in(
             visit = plain(named[0].get("reference")).rpartition("/")[2]
             parts.setdefault(visit, []).append((record, members))
         elif members.get("resourceType") in _DONE:
-            loose.setdefault(_day(occurred_day(members)), []).append((record, members))
+            loose.setdefault(day_of(occurred_day(members)), []).append((record, members))
     found = []
     apart = {day: loose.pop(day) for day in list(loose) if day is not None and is_apart(day)}
     for record, members in records:
         if members.get("resourceType") != "Encounter" or members.get("status") in _NO_CARE_YET:
             continue
-        first, kind = _day(occurred_day(members)), next(codes_in(members.get("class")), "")
-        ends = [_day(plain(each.get("end"))) for each in objects([members.get("period")])]
+        first, kind = day_of(occurred_day(members)), next(codes_in(members.get("class")), "")
+        ends = [day_of(plain(each.get("end"))) for each in objects([members.get("period")])]
         last = ends[0] if ends and kind in ("IMP", "ACUTE", "NONAC") else None
         if first is not None:
             own = tuple(parts.get(plain(members.get("id")), ()))

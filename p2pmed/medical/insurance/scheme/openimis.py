@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from datetime import date
 from typing import Any, Final
 
 from p2pmed.errors import ConfigError, P2pmedError
-from p2pmed.functions.finding import built
+from p2pmed.functions.finding import built, day_of
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.medical.insurance.scheme.answers import Compared
 from p2pmed.medical.insurance.scheme.judged import Reason
-from p2pmed.medical.insurance.scheme.policies import EPOCH, Cover, add_months
+from p2pmed.medical.insurance.scheme.policies import Cover, add_months
 from p2pmed.medical.insurance.scheme.pricing import Bill, Case, Cut, Line, Priced, Use, judge
 from p2pmed.medical.insurance.scheme.reasons import sentence
 from p2pmed.medical.insurance.scheme.table_file import with_usual_parts
@@ -99,11 +98,8 @@ class _Row:
         return minor_units(plain or "0", self._currency, f"{self.where}: {name}", ".")
 
     def day(self, name: str) -> int:
-        try:
-            found = (date.fromisoformat(self.text(name)[:10]) - EPOCH).days
-        except ValueError:
-            raise self.fault(name) from None
-        if not -50_000 < found < 100_000:
+        found = day_of(self.text(name))
+        if found is None or not -50_000 < found < 100_000:
             raise self.fault(name)
         return found
 
