@@ -53,6 +53,8 @@ class ClosedOperation(Value, kw_only=True):
     author: bytes
     occurred_ms: int
     outcome: str
+    has_died: bool = False
+    """The outcome says so; whether the patient is dead, the chart says."""
 
 
 class AllOperations(Value):

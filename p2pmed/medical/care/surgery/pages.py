@@ -105,12 +105,13 @@ async def _write(site: Site, surgery: bytes, form: Mapping[str, str]) -> list[st
     elif act in STEPS:
         written = await theatre.event(surgery, act)
     elif act in ("sign", "close"):
+        outcome = form.get("outcome") or "done"
         phase = _phase(await theatre.view(surgery)) if act == "sign" else None
         roles = ROLES[phase] if phase else (TeamRole.SURGEON,)
         async with AsyncExitStack() as stack:
             people = [(await _signer(site, stack, form, role), role) for role in roles]
             if phase is None:
-                signed = await theatre.finish(surgery, people=people)
+                signed = await theatre.finish(surgery, outcome=outcome, people=people)
             else:
                 no, skip = (
                     tuple(item for item in ITEMS[phase] if _answer(form, item) == answer)
@@ -176,6 +177,7 @@ async def _one(
         items=ITEMS[phase] if phase else (),
         questions=QUESTIONS,
         roles=ROLES[phase] if phase else (TeamRole.SURGEON,),
+        closers=(TeamRole.SURGEON,),
         steps=USUAL_STEPS,
         signers=[file.name for file in node.sessions.staff() if not file.anonymous],
         typed=_team(site, seen) | dict(typed or {}),

@@ -7,6 +7,7 @@ no FHIR status is guessed from it. Pure.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
@@ -20,6 +21,11 @@ from p2pmed.medical.fhir.json import parse, spelled
 DONE: Final = "done"
 TAKEN: Final = ("code", "subject", "reasonCode", "bodySite", "note")
 """What an order says that an operation says too."""
+
+
+def says_died(outcome: str) -> bool:
+    """Whether an outcome is the patient's own death; ``fetal-death`` is not."""
+    return bool(re.fullmatch(r"(?:patient-)?(?:died(?:-.*)?|dead|death|deceased|fatal)", outcome))
 
 
 def note_words(raw: bytes) -> str:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
@@ -24,11 +25,12 @@ from p2pmed.errors import (
     Denied,
     InvalidTransaction,
     LocalProtocolError,
+    P2pmedError,
     counted,
 )
 from p2pmed.functions.asked import Hidden, Patient, Resource, When
 from p2pmed.functions.desk import Desk
-from p2pmed.functions.finding import find_row, moment_text
+from p2pmed.functions.finding import day_at, day_text, find_row, moment_text
 from p2pmed.functions.function import Says, act
 from p2pmed.functions.hooks import Result
 from p2pmed.identity.persons import Signer
@@ -54,7 +56,7 @@ from p2pmed.medical.care.surgery.checklist import (
     Phase,
     TeamRole,
 )
-from p2pmed.medical.care.surgery.report import note_words, operation_report
+from p2pmed.medical.care.surgery.report import note_words, operation_report, says_died
 from p2pmed.medical.care.surgery.rules import (
     CHECKLIST_PURPOSE,
     CLOSE_PURPOSE,
@@ -79,8 +81,10 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
 from p2pmed.medical.record.access.medicine_names import sealing_key
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.sealed import OpenedBody, Sealed, commitment, open_body, seal_body
+from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
 from p2pmed.sentences import say
@@ -161,7 +165,18 @@ class Surgery:
                     author=row.author,
                     occurred_ms=body.occurred,
                     outcome=body.outcome,
+                    has_died=says_died(body.outcome),
                 )
+
+    def performed_ms(self, surgery: bytes, closed_ms: int) -> int:
+        """When an operation took place: its record may be closed days later."""
+        during = (
+            body.occurred
+            for _, body in self.entries(surgery)
+            if (isinstance(body, SurgeryEvent) and body.step == "incision")
+            or (isinstance(body, SurgeryChecklist) and body.phase != Phase.SIGN_IN)
+        )
+        return min([closed_ms, *during])
 
     def entries(self, surgery: bytes) -> list[tuple[Entry, Wire]]:
         """All transactions about one operation, in the order of their logical clocks."""
@@ -519,9 +534,12 @@ class Surgery:
     async def close(
         self, closing: Closing, signers: Iterable[Signed], *, actor: bytes = b""
     ) -> Receipt:
-        """Close an operation's record as complete; one of the signers must be a surgeon."""
+        """Close an operation's record as complete; one of the signers must be a surgeon.
+
+        An outcome that says the patient died is written into the patient's details too.
+        """
         signed = tuple(signers)
-        return await self._write(
+        receipt = await self._write(
             closing.surgery,
             lambda number: SurgeryClose(
                 surgery=closing.surgery,
@@ -533,6 +551,20 @@ class Surgery:
             ),
             actor,
         )
+        if receipt.verdict.applied and says_died(closing.outcome):
+            await self._record_death(closing)
+        return receipt
+
+    async def _record_death(self, closing: Closing) -> None:
+        """With its day only if the record was closed on the day of the operation."""
+        node, patient = self._node, self._patient(closing.surgery)
+        performed = self.performed_ms(closing.surgery, closing.occurred_ms)
+        first, last = (day_at(node.desk.days, each) for each in (performed, closing.occurred_ms))
+        died = Correction(died=day_text(last) if first == last else DIED)
+        # The operation is closed in any case; `outcomes due` shows a death that is not recorded.
+        with suppress(P2pmedError):
+            if not await node.charts.died(patient):
+                await node.patients.correct(patient, died, reason="died")
 
     @act(name="close", example="77c0 --sign surgeon=s.keys")
     async def finish(

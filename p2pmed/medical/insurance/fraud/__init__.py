@@ -19,7 +19,7 @@ FUNCTION: Final = Function(
     service="p2pmed.medical.insurance.fraud.service:Fraud",
     attribute="fraud",
     context="records",
-    needs=("scheme", "cashier"),
+    needs=("scheme", "cashier", "charts"),
     kinds=("p2pmed.medical.insurance.fraud.rules",),
     pages=("p2pmed.medical.insurance.fraud.pages:add_fraud",),
     menu=(Link("/fraud", "Fraud and waste", act="fraud.review"),),

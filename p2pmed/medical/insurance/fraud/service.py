@@ -6,21 +6,17 @@ import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from datetime import date
 from itertools import pairwise
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Day, DeviceKey
-from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
-from p2pmed.functions.finding import built, day_text, find_one
+from p2pmed.functions.finding import built, day_of, day_text, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.kinds.roles import OVERSEERS, Role
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.fhir.display.stored import death_of
-from p2pmed.medical.fhir.json import members_of
 from p2pmed.medical.insurance.fraud import notes, words
 from p2pmed.medical.insurance.fraud.answers import Finding, Findings, PlaceTotal, Summaries, Summary
 from p2pmed.medical.insurance.fraud.facts import Care, Fact, Facts, Line, Sort
@@ -115,14 +111,14 @@ class Fraud:
         facts, phones, patients = [], {}, list(names)
         for at in range(0, len(patients), PEOPLE_AT_ONCE):
             lives = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
+            for patient, died in (await node.charts.deaths(lives)).items():
+                if (day := day_of(died)) is not None:
+                    facts.append(Fact(Sort.DIED, names[patient], "", day))
             async with node.reads.searched(entries_in(lives)):
                 read = {
                     names[e]: raw for e, life in lives.items() if (raw := node.people.read(life))
                 }
             for name, raw in read.items():
-                with suppress(ValueError):  # alive, or the day is not known
-                    died = (date.fromisoformat(death_of(members_of(raw))) - EPOCH).days
-                    facts.append(Fact(Sort.DIED, name, "", died))
                 for number in person_of_resource(raw).phones[:1]:
                     phones[name] = digits_of(number)
         facts += shared_phones(phones, set(), f"{self._desk.key.hex()[:16]} ")

@@ -6,7 +6,10 @@ from collections.abc import Iterable, Sequence
 from datetime import date
 from typing import TYPE_CHECKING
 
+from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Patient
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import act
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display import describe
@@ -27,8 +30,10 @@ from p2pmed.medical.patient.chart import (
 )
 from p2pmed.medical.patient.chart.answers import ChartFact, ChartLine, ChartList, PatientChart
 from p2pmed.medical.patient.chart.medicines import bars_by_name, dose_text
+from p2pmed.medical.patient.chart.sources import days_of
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.patient.timelines.wording import Said, read_together
+from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.timeline import Mark
 from p2pmed.values import Discreet
 
@@ -147,15 +152,45 @@ class Charts:
         It agrees with the chart's ``died``, but decrypts nothing. With ``unnamed`` the read is
         audited without the patient's pseudonym.
         """
+        return (await self.deaths([patient], unnamed=unnamed)).get(patient, "")
+
+    async def deaths(self, patients: Iterable[bytes], *, unnamed: bool = True) -> dict[bytes, str]:
+        """As ``died``, for those of ``patients`` who are dead; the most exact date counts."""
         node = self._node
-        announced = node.reads.searched if unnamed else node.reads.announced
-        for one in dict.fromkeys((patient, *node.linking.person(patient))):
-            life = node.people.versions(one)
-            async with announced(entry for _, entry in life):
-                told = describe_person(node.people.read(life) or b"{}")["died"]
-            if told:
-                return told
-        return ""
+        linked = {each: dict.fromkeys((each, *node.linking.person(each))) for each in patients}
+        lives = node.people.lives(one for some in linked.values() for one in some)
+        told = {}
+        for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
+            async with (node.reads.searched if unnamed else node.reads.announced)(entries_in(some)):
+                for one, life in some.items():
+                    told[one] = describe_person(node.people.read(life) or b"{}")["died"]
+        found = ((each, max((told[e] for e in some), key=len)) for each, some in linked.items())
+        return {each: died for each, died in found if died}
+
+    async def lived_day(self, patient: bytes, day: int | None, *, or_last: bool = False) -> int:
+        """The day of an entry: ``day``, else today. Raises ``ConfigError`` outside the life.
+
+        With ``or_last`` the entry may be about the death, and its day is the default.
+        """
+        now, died = self._node.desk.days.this_day(), await self.died(patient, unnamed=True)
+        if day is not None and day > now:
+            raise ConfigError("day: that is in the future")
+        life = self._node.people.versions(patient)
+        async with self._node.reads.searched(entry for _, entry in life):
+            born = describe_person(self._node.people.read(life) or b"{}")["birth_date"]
+        if day is not None and day_text(day) < born:
+            raise ConfigError("day: that is before the patient's birth")
+        last = now if or_last or not died else now - 1
+        if days := days_of(died):
+            last = min(now, (days[1] - EPOCH).days)
+        if day is None and (or_last or not died):
+            return last
+        if day is None or day > last:
+            raise ConfigError(
+                "the record says that this patient had died by then",
+                hint="for an earlier day, give the day",
+            )
+        return day
 
 
 def _list(found: Listed, *, taken: bool = False) -> ChartList:

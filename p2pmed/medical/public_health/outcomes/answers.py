@@ -55,6 +55,8 @@ class OutcomeCourse(Discreet, kw_only=True):
     due: str
     """The time for which an answer is awaited now; else empty."""
     until: str
+    doubt: str = ""
+    """What to find out before anybody is called."""
 
 
 class OutcomeCourses(Discreet, kw_only=True):

@@ -6,8 +6,8 @@ the number of answers that it is made of. The times are start values that no cli
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from p2pmed.medical.public_health.outcomes.answers import OutcomeRow
@@ -48,10 +48,12 @@ class Course(Discreet, kw_only=True):
     day: int | None
     """Of the operation, ``None`` while it is planned; or the rehabilitation's first."""
     at_ms: int | None = None
-    """When the operation was closed."""
+    """When the operation took place."""
     ends: int | None = None
     """Of a rehabilitation."""
     died: int | None = None
+    said_dead: bool = False
+    """The outcome of one of the person's operations is a death, whatever the chart says."""
     is_readable: bool = True
     said: tuple[Said, ...] = ()
 
@@ -75,6 +77,12 @@ class Course(Discreet, kw_only=True):
         ours, theirs = (" ".join(each.casefold().split()) for each in (self.purpose, purpose))
         touches = first <= self.ends + 1 and self.day <= last + 1
         return first == self.day or (touches and (ours == theirs or not (ours and theirs)))
+
+    def is_around(self, day: int) -> bool:
+        """Whether this is a rehabilitation about which an answer of that day can be."""
+        if self.day is None or self.ends is None:
+            return False
+        return self.day - AROUND_END[1] <= day <= self.ends + AROUND_END[1]
 
     def time_of(self, said: Said) -> str:
         """For which time an answer counts; empty if for none."""
@@ -112,14 +120,19 @@ class Course(Discreet, kw_only=True):
         return "due" if today <= last else "missed"
 
 
-def joined(courses: Sequence[Course]) -> list[Course]:
-    """One person's courses, with each rehabilitation once; the last of its entries says its end.
+def joined(courses: Sequence[Course], answers: Iterable[tuple[bytes, Said]]) -> list[Course]:
+    """One person's courses with their ``answers``, and each rehabilitation once.
 
-    A death that one of them knows holds for all.
+    The last of its entries says its end. It takes over the answers of one that was withdrawn, such
+    as for a wrong first day.
     """
     found: list[Course] = []
-    died = min((each.died for each in courses if each.died is not None), default=None)
-    for each in (replace(one, died=died) for one in courses):
+    given: dict[bytes, list[Said]] = defaultdict(list)
+    known, said_dead = {e.id for e in courses}, any(e.said_dead for e in courses)
+    for name, answer in answers:
+        heirs = (e.id for e in courses if len(e.id) == len(name) and e.is_around(answer.day))
+        given[name if name in known else next(heirs, name)].append(answer)
+    for each in (replace(e, said=tuple(given[e.id]), said_dead=said_dead) for e in courses):
         if each.day is not None and each.ends is not None:
             for at, one in enumerate(found):
                 if one.goes_on_in(each.day, each.ends, each.purpose):

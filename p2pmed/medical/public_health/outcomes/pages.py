@@ -61,5 +61,5 @@ async def _answer(site: Site, typed: Form) -> Told:
 async def _begin(site: Site, typed: Form) -> Told:
     if (until := _day(site, typed, "until")) is None:
         raise ConfigError("until: not later than since")
-    patient = site.handles.patient(typed["for"])
-    return told_of(await site.node.outcomes.begin(patient, until, of=typed["of"]))
+    patient, day = site.handles.patient(typed["for"]), _day(site, typed, "first")
+    return told_of(await site.node.outcomes.begin(patient, until, of=typed["of"], day=day))

@@ -6,12 +6,9 @@ So a timeline shows them, a withdrawal takes them out of the counts, and an eras
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
-from datetime import date
-from typing import Any, Final
+from typing import Final
 
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.finding import day_text
+from p2pmed.functions.finding import day_of, day_text
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import stands_in_summary
@@ -67,16 +64,10 @@ def answered(patient: bytes, course: bytes, day: int, **said: int | bool | None)
     )
 
 
-def _day(value: Any) -> int | None:
-    with suppress(ValueError):
-        return (date.fromisoformat(plain(value)[:10]) - EPOCH).days
-    return None
-
-
 def _rows(record: OpenedRecord) -> Iterator[Row]:
     if record.type == "Patient":
         died = death_of(parse(record.raw, "record"))
-        yield "outcome_person", (_day(died) or 0) if died else None
+        yield "outcome_person", (day_of(f"{died}-01-01") or 0) if died else None
     if record.type not in ("CarePlan", "Observation") or SYSTEM.encode() not in record.raw:
         return
     members = parse(record.raw, "record")
@@ -87,7 +78,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         return
     name = bytes.fromhex(plain(names[0]))
     if record.type == "CarePlan":
-        first, last = (_day(members["period"][each]) for each in ("start", "end"))
+        first, last = (day_of(plain(members["period"][each])) for each in ("start", "end"))
         title = plain(members.get("title"))
         yield "outcome_course", name, title, first, last, record.author, record.written_ms
         return
@@ -95,13 +86,13 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
         each["code"]["coding"][0]["code"]: each.get("valueInteger", each.get("valueBoolean"))
         for each in members["component"]
     }
-    day = _day(members.get("effectiveDateTime"))
+    day = day_of(plain(members.get("effectiveDateTime")))
     yield "outcome_answer", name, day, *map(said.get, _ASKED), record.written_ms
 
 
 OUTCOMES: Final = View(
     name="outcomes",
-    version=2,
+    version=3,
     tables={
         "outcome_person": "died INT",
         "outcome_course": "course BLOB, title TEXT, first INT, last INT, author BLOB, at_ms INT",
@@ -109,4 +100,6 @@ OUTCOMES: Final = View(
     },
     record=_rows,
 )
-"""``died`` is the day of death, 0 if that is not known, and empty for the living."""
+"""``died`` is the first day on which the patient can have died, 0 if not even the year is known,
+and empty for the living.
+"""

@@ -5,18 +5,15 @@ Rule: who is to be asked follows from the operations in the ledger, and not from
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator
-from datetime import datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Final
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.asked import Day, Patient
-from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
-from p2pmed.functions.finding import day_text, find_one, own_place
+from p2pmed.functions.finding import day_at, day_text, find_one, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.public_health.outcomes import counting, records, words
 from p2pmed.medical.public_health.outcomes.answers import (
@@ -38,8 +35,6 @@ if TYPE_CHECKING:
 
 SHOWN_DAYS: Final = 730
 _CANCELLED: Final = ("cancel", "not-done", "postponed")
-_DIED: Final = re.compile(r"(?:patient-)?(?:died(?:-.*)?|dead|death|deceased|fatal)")
-"""Outcomes of an operation that say the patient's own death; `fetal-death` does not."""
 
 
 class YesNo(StrEnum):
@@ -54,6 +49,8 @@ class Outcomes:
 
     def __init__(self, node: Records) -> None:
         self._node = node
+        self._performed: dict[bytes, int] = {}
+        """By closed operation: when it took place."""
 
     @act(words=words.table)
     async def show(self, *, since: Day | None = None) -> OutcomeTable:
@@ -86,11 +83,16 @@ class Outcomes:
         day: Day | None = None,
     ) -> Receipt:
         """Begin a rehabilitation, with the day on which it should end; again, to move that."""
-        desk, first = self._node.desk, self._past(day)
+        desk, first = self._node.desk, await self._node.charts.lived_day(patient, day)
+        courses = await self._courses(patient)
+        if day is None and until <= first:  # it has ended early
+            first = min(
+                (e.day or first for e in courses if e.goes_on_in(until, until, of)), default=first
+            )
+            courses = [each for each in courses if each.goes_on_in(until, until, of)]
         if until <= first:
             raise ConfigError("until: not later than since")
-        await self._must_live(patient, first)
-        same = [e for e in await self._courses(patient) if e.goes_on_in(first, until, of)]
+        same = [each for each in courses if each.goes_on_in(first, until, of)]
         if any(e.ends == until and (e.day or 0) <= first for e in same):
             raise ConfigError("this rehabilitation is in the record already")
         if len(same) > 1:
@@ -114,35 +116,19 @@ class Outcomes:
         course: Annotated[str, Says(help="its first digits, if the patient has several")] = "",
     ) -> OutcomeKept:
         """Write down how a patient is, before or after an operation or rehabilitation."""
-        asked = self._past(day)
+        asked = await self._node.charts.lived_day(patient, day)
         if pain is None and work is None and regret is None:
             raise ConfigError("nothing was answered")
-        if pain is not None and not 0 <= pain <= records.PAIN_MAX:
+        if pain is not None and (type(pain) is not int or not 0 <= pain <= records.PAIN_MAX):
             raise ConfigError("pain: a whole number from 0 to 10")
         one = _chosen(await self._courses(patient), course, asked)
-        await self._must_live(patient, asked)
-        can, regrets = (None if each is None else each == YesNo.YES for each in (work, regret))
+        can, regrets = (None if each is None else _is_yes(each) for each in (work, regret))
         raw = records.answered(patient, one.id, asked, pain=pain, work=can, regret=regrets)
         together = Together(self._node, patient)
         together.add(raw, about=one.record)
         [receipt] = await together.write()
         said = Said(asked, pain, can, regrets, self._node.desk.now_ms())
         return OutcomeKept(receipt=receipt, counts=one.time_of(said))
-
-    async def _must_live(self, patient: bytes, day: int) -> None:
-        chart, on = await self._node.charts.show(patient), day_text(day)
-        if on < chart.birth_date:
-            raise ConfigError("day: that is before the patient's birth")
-        is_over = any(e.died is not None and e.died < day for e in await self._courses(patient))
-        died = chart.died[:10]
-        if (not died[:4].isdecimal() or died < on[: len(died)]) if died else is_over:
-            raise ConfigError("the record says that this patient had died by then")
-
-    def _past(self, day: int | None) -> int:
-        today = self._node.desk.days.this_day()
-        if day is not None and day > today:
-            raise ConfigError("day: that is in the future")
-        return today if day is None else day
 
     def _due(self, course: Course) -> str:
         if course.day is None:
@@ -165,6 +151,7 @@ class Outcomes:
                 day="" if each.day is None else day_text(each.day),
                 due=(due := self._due(each)),
                 until=day_text(each.windows()[due][1]) if due in each.windows() else "",
+                doubt=words.DIED if each.said_dead and each.died is None else "",
             )
             for each in courses
             if (who := people.get(each.patient))
@@ -175,22 +162,39 @@ class Outcomes:
         node, views, own = self._node, self._node.views, own_place(self._node.desk)
         names = person_of(node.state(), patient) if patient else None
         await views.refresh(OUTCOMES, patients=names)
-        said: dict[bytes, list[Said]] = defaultdict(list)
-        sql = "SELECT course, day, pain, work, regret, written_ms FROM outcome_answer"
-        for course, *values in views.query(OUTCOMES, f"{sql} WHERE day IS NOT NULL"):
-            said[course].append(Said(*values))
-        sql = """SELECT count(*), min(died), max(ours) FROM outcome_person JOIN registration
-            USING (patient) WHERE person = (SELECT person FROM registration WHERE patient = ?)"""
-        found: dict[bytes, list[Course]] = defaultdict(list)
-        for each in (*self._operations(), *self._rehabilitations()):
+        sql = """SELECT count(*), max(died), max(ours) FROM outcome_person
+            JOIN registration USING (patient)
+            WHERE person = (SELECT person FROM registration WHERE patient = ?)"""
+        found: dict[tuple[bytes, ...], list[Course]] = defaultdict(list)
+        async for each in node.desk.paced((*self._operations(), *self._rehabilitations()), 20):
             if (names and each.patient not in names) or is_erased(node.state(), each.patient):
                 continue
             [(known, died, is_ours)] = views.query(OUTCOMES, sql, (each.patient,))
             if names or is_ours or each.place == own:
-                one = replace(each, is_readable=bool(known), said=tuple(said[each.id]))
-                one = one if died is None else replace(one, died=died)
-                found[min(person_of(node.state(), each.patient))].append(one)
-        return [each for some in found.values() for each in counting.joined(some)]
+                one = replace(self._dated(each), is_readable=bool(known), died=died)
+                found[person_of(node.state(), each.patient)].append(one)
+        return [
+            each
+            async for person, some in node.desk.paced(found.items(), 50)
+            for each in counting.joined(some, self._said(person))
+        ]
+
+    def _said(self, person: tuple[bytes, ...]) -> Iterator[tuple[bytes, Said]]:
+        """A person's answers, each with the course that it was given for."""
+        sql = """SELECT course, day, pain, work, regret, written_ms FROM outcome_answer
+            WHERE patient = ? AND day IS NOT NULL"""
+        for each in person:
+            for course, *values in self._node.views.query(OUTCOMES, sql, (each,)):
+                yield course, Said(*values)
+
+    def _dated(self, course: Course) -> Course:
+        """A closed operation with the day on which it took place."""
+        if course.at_ms is None:
+            return course
+        if course.id not in self._performed:
+            self._performed[course.id] = self._node.surgery.performed_ms(course.id, course.at_ms)
+        at_ms = self._performed[course.id]
+        return replace(course, at_ms=at_ms, day=day_at(self._node.desk.days, at_ms))
 
     def _operations(self) -> Iterator[Course]:
         node, title = self._node, say("Operation")
@@ -201,15 +205,14 @@ class Outcomes:
             )
         for each in node.surgery.closed():
             if not each.outcome.startswith(_CANCELLED):
-                day = (datetime.fromtimestamp(each.occurred_ms / 1_000).date() - EPOCH).days
                 yield Course(
                     id=each.surgery,
                     record=each.surgery,
                     patient=each.patient,
                     title=title,
                     place=node.desk.describe(each.author).place or "",
-                    day=day,
-                    died=day if _DIED.fullmatch(each.outcome) else None,
+                    day=None,
+                    said_dead=each.has_died,
                     at_ms=each.occurred_ms,
                 )
 
@@ -221,6 +224,12 @@ class Outcomes:
             yield Course(
                 id=name, record=record, patient=who, title=title, place=place, day=first, ends=last
             )
+
+
+def _is_yes(said: str) -> bool:
+    if said not in tuple(YesNo):
+        raise ConfigError("choose one of the answers")
+    return said == YesNo.YES
 
 
 def _chosen(courses: list[Course], digits: str, day: int) -> Course:

@@ -8,6 +8,7 @@ from typing import Any
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.sentences import joined, say
 
+DIED = say("An operation ended in death, but the details have none: find out before you call.")
 UNCONFIRMED = say("No clinician has confirmed these questions and times.")
 
 
@@ -53,6 +54,7 @@ def courses(answer: Mapping[str, Any]) -> list[str]:
             e["day"],
             say(e["due"]),
             e["until"],
+            say(e["doubt"]),
         )
         for e in answer["courses"]
     ]

@@ -58,6 +58,17 @@ async def test_a_team_signs_the_whole_list(clinic: Any) -> None:
     assert clinic.node.sessions.status()["staff"] == "keeper"
 
 
+async def test_an_operation_that_was_not_done_is_closed(clinic: Any) -> None:
+    """Before any checklist; else its patient would stay on the list of whom to ask."""
+    at = await _planned(clinic, TEAM[1])
+    assert 'name="name1"' in await clinic.get(at)
+    assert len((await clinic.node.outcomes.due()).courses) == 1
+    surgeon = {"name1": TEAM[1], "words1": f"words of {TEAM[1]}"}
+    await clinic.post(at, act="close", outcome="cancelled", **surgeon)
+    assert [each.outcome for each in clinic.node.surgery.closed()] == ["cancelled"]
+    assert (await clinic.node.outcomes.due()).courses == ()
+
+
 async def test_a_new_operation_is_on_the_list(clinic: Any, monkeypatch: Any) -> None:
     """However many there were before."""
     monkeypatch.setattr(theatre, "LISTED_MAX", 1)

@@ -10,6 +10,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
 from p2pmed.identity.persons import PersonKeys
+from p2pmed.medical import Correction
 from p2pmed.medical.care.surgery.checklist import TeamRole
 from p2pmed.medical.public_health.outcomes import words
 from p2pmed.medical.public_health.outcomes.counting import Course, Said, rows
@@ -50,14 +51,16 @@ def test_a_later_answer_to_one_question_leaves_the_others():
     assert (month.pain, month.works, month.regrets) == (3.0, (0, 1), (0, 1))
 
 
-async def operate(node, patient, ago, outcome="done"):
-    """An operation that a qualified surgeon closed so many days ago."""
+async def operate(node, patient, ago, outcome="done", late=0):
+    """An operation that a qualified surgeon closed so many days ago, ``late`` days after it."""
     at, surgeon = node.desk.now_ms() - ago * 86_400_000, PersonKeys.generate(node.desk.entropy)
     await node.qualifications.issue(
         surgeon.person, role="doctor", scopes=("surgery",), since_ms=at - 1
     )
     plan = {"resourceType": "Procedure", "status": "preparation", "subject": {"display": "she"}}
     planned = await node.surgery.plan(patient, json.dumps(plan).encode())
+    if late:
+        await node.surgery.event(planned.id, "incision", occurred_ms=at - late * 86_400_000)
     closing = await node.surgery.closing(planned.id, outcome, occurred_ms=at)
     signed = node.surgery.sign_close(surgeon, TeamRole.SURGEON, closing)
     assert (await node.surgery.close(closing, [signed])).verdict.applied
@@ -142,7 +145,7 @@ async def test_a_rehabilitation_that_is_begun_again_is_one(opened_at):
 
 
 async def test_nobody_is_asked_who_died_in_the_operation(opened_at):
-    """Also if the registration does not say so; a child's death is not the mother's."""
+    """The chart learns of it, where it can be corrected; a child's death is not the mother's."""
     hospital = await opened_at("H", ("hospital", "county"), "shan")
     mei, li = await person(hospital), await person(hospital, "Li Na")
     await operate(hospital, mei, 35)
@@ -153,3 +156,34 @@ async def test_nobody_is_asked_who_died_in_the_operation(opened_at):
     assert (month.expected, month.died) == (1, 2)
     with pytest.raises(ConfigError, match="had died"):
         await hospital.outcomes.begin(mei, hospital.desk.days.this_day() + 9)
+    assert await hospital.charts.died(mei) == day_text(hospital.desk.days.this_day() - 30)
+    await hospital.patients.correct(mei, Correction(died=""))
+    due = (await hospital.outcomes.due()).courses
+    assert [bool(each.doubt) for each in due if each.patient == mei] == [True, True]
+
+
+async def test_an_operation_counts_from_its_incision(opened_at):
+    """Pain after it is not pain before it, and the day of closing is no day of death."""
+    hospital = await opened_at("H", ("hospital", "county"), "shan")
+    mei, li, today = await person(hospital), await person(hospital), hospital.desk.days.this_day()
+    await operate(hospital, mei, 0, late=25)
+    await operate(hospital, li, 0, "died", late=3)
+    assert (await hospital.outcomes.answer(mei, pain=8, day=today - 24)).counts == ""
+    assert (await hospital.outcomes.answer(mei, pain=2)).counts == "after 30 days"
+    assert await hospital.charts.died(li) == "yes"
+    assert (await hospital.outcomes.answer(li, pain=6, day=today - 5)).counts == "before"
+    with pytest.raises(ConfigError):
+        await hospital.outcomes.answer(mei, work=True)
+
+
+async def test_a_rehabilitation_ends_early_or_is_entered_again(opened_at):
+    """Its answers stay in the results when its wrong first day is put right."""
+    mu = await opened_at("Mu")
+    mei, asks, today = await person(mu), mu.outcomes, mu.desk.days.this_day()
+    wrong = await asks.begin(mei, today + 60, day=today - 50)
+    await asks.answer(mei, pain=8, day=today - 50)
+    await mu.patients.retract(wrong.id, reason="typing-error")
+    await asks.begin(mei, today + 60, day=today - 40)
+    await asks.begin(mei, today - 2)
+    await asks.answer(mei, pain=1)
+    assert [(e.expected, e.pain) for e in (await asks.show()).rows] == [(1, 8), (1, 1)]
