@@ -137,6 +137,7 @@ BY_FIELD: Final[Mapping[str, Options]] = {
     "cold.discard.hold": _holds,
     "cold.release.hold": _holds,
     "vaccines.classify.event": _events,
+    "vaccines.retract.event": _events,
     "vaccines.investigate.event": _events,
     "emergency.key.holders": _holders,
     "equipment.send.to": _places,

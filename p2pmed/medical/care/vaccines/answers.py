@@ -312,6 +312,8 @@ class AdverseEvent(Discreet, kw_only=True):
     """The first report about the same dose; it may be this one."""
     number: int = 1
     """Among the reports about that dose."""
+    withdrawn: bool = False
+    """Its place or the county has said that it should not count."""
 
 
 class AdverseEvents(Discreet, kw_only=True):

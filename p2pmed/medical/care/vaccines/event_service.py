@@ -19,10 +19,12 @@ from p2pmed.medical.care.vaccines.answers import AdverseEvent, AdverseEvents
 from p2pmed.medical.care.vaccines.events import (
     ErasableEvent,
     EventRow,
+    EventWithdrawal,
     Reaction,
     VaccineEvent,
     VaccineFinding,
     events_in,
+    voided_by,
 )
 from p2pmed.medical.care.vaccines.publishing import VaccineStore
 from p2pmed.medical.record.category_keys import Category
@@ -102,6 +104,34 @@ class EventDesk:
         """Say how a committee classified an event; a serious one is investigated first."""
         body = VaccineFinding(event=event, classified=True, result=result, usable=usable)
         return await self._desk.submit(built(lambda: body))
+
+    @act(example="3f2a91c7", does="Take back")
+    async def retract(self, event: EventId) -> Receipt:
+        """Withdraw this place's reports about one dose; a lot that they hold stays held."""
+        desk, dose = self._desk, self._order(event)[1]
+        desk.must_know([EventWithdrawal(event)])
+        await desk.held_back.release(lambda each: each in self._waiting(dose))
+        if not (bodies := self._withdrawals(dose)):
+            raise ConfigError("this place has no such report that still counts")
+        return (await desk.submit_all(bodies))[-1]
+
+    async def retract_later(self, dose: bytes) -> None:
+        """As ``retract``, when the day is over: beside its dose it would show whose it is."""
+        desk = self._desk
+        for body in self._withdrawals(dose) if desk.knows("vaccine.withdrawal", 1) else ():
+            await desk.held_back.hold(body, b"", instead_of=self._waiting(dose))
+
+    def _waiting(self, dose: bytes) -> list[Entry]:
+        """The reports about a dose that are not in the log yet."""
+        held = (each for each in self._desk.held_back.entries() if each.kind == "vaccine.event")
+        return [each for each in held if self._order(each.id)[1] == dose]
+
+    def _withdrawals(self, dose: bytes) -> list[EventWithdrawal]:
+        state, own = self._desk.state(), own_place(self._desk)
+        waiting = {each.id for each in self._waiting(dose)}
+        ours = (e for e, row in events_in(state) if row.place == own and e not in waiting)
+        standing = (each for each in ours if not voided_by(state, each))
+        return [EventWithdrawal(each) for each in standing if self._order(each)[1] == dose]
 
     async def report(
         self,
@@ -203,6 +233,7 @@ class EventDesk:
             found=row.found,
             classified=row.classified,
             details=tuple(_details(reaction)) if reaction else (),
+            withdrawn=bool(voided_by(self._desk.state(), event)),
         )
 
     def _opened(self, event: bytes) -> Reaction | None:

@@ -105,6 +105,18 @@ class VaccineFinding(Wire):
     """Whether the lot may be given again."""
 
 
+class EventWithdrawal(Wire):
+    """``vaccine.withdrawal``: the place that reported an event says that it should not have."""
+
+    event: Bytes32
+
+
+class _WithdrawnRow(Wire):
+    """That an event was withdrawn, and by which transaction."""
+
+    id: Bytes32
+
+
 class EventRow(Wire):
     """An event, and how far it has come."""
 
@@ -126,6 +138,18 @@ class EventRow(Wire):
 
 _EVENTS: Final = Table("vaccine_event", EventRow, b"ve")
 """Key: id of the event (32)."""
+
+
+_WITHDRAWN: Final = Table("vaccine_withdrawn", _WithdrawnRow, b"vW")
+"""Key: id of the event (32)."""
+
+
+def voided_by(view: Readable, event: bytes) -> bytes:
+    """The withdrawal or the county's finding after which a report counts for nothing, if any."""
+    if withdrawn := _WITHDRAWN.get(view, event):
+        return withdrawn.id
+    row = _EVENTS.get(view, event)
+    return row.newest if row and (row.classified or row.found) in VOID else b""
 
 
 def events_in(view: Readable) -> Iterator[tuple[bytes, EventRow]]:
@@ -196,6 +220,21 @@ def _apply_finding(act: Act[VaccineFinding], view: View) -> None:
     _EVENTS.put(view, changed, body.event)
 
 
+def _check_withdrawal(act: Act[EventWithdrawal], view: View) -> Checked:
+    row = _EVENTS.get(view, act.body.event)
+    if row is None:
+        return EventRefusal.UNKNOWN
+    if act.entry.envelope.subject:
+        return Rejection.MALFORMED
+    return None if row.place == act.member.place else Rejection.NOT_THE_PARTY
+
+
+def _apply_withdrawal(act: Act[EventWithdrawal], view: View) -> None:
+    before = _WITHDRAWN.get(view, act.body.event)
+    first = min(act.entry.id, before.id) if before else act.entry.id
+    _WITHDRAWN.put(view, _WithdrawnRow(first), act.body.event)
+
+
 def _county(body: VaccineEvent) -> str:
     return body.county
 
@@ -231,6 +270,19 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         check=_check_erasable,
         since=6,
         rules="As version 1, with a name as its subject, so that it is erased with its patient.",
+    ),
+    Kind(
+        name="vaccine.withdrawal",
+        body=EventWithdrawal,
+        check=_check_withdrawal,
+        apply=_apply_withdrawal,
+        follows=lambda body, _: (body.event,),
+        everywhere=True,
+        roles=STAFF | OVERSEERS,
+        refusals=EventRefusal,
+        since=6,
+        rules="Refused `vaccine_event_unknown`, and `not_the_party` from another place than the "
+        "event's. A lot that is held stays held.",
     ),
     Kind(
         name="vaccine.finding",

@@ -12,10 +12,10 @@ from itertools import count
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import DecodeError
-from p2pmed.functions.hooks import Result, TimelineSource
+from p2pmed.functions.hooks import Result, TimelineSource, Withdrawal
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.vaccines.event_service import open_reaction
-from p2pmed.medical.care.vaccines.events import VOID, Reaction, VaccineEvent, events_in
+from p2pmed.medical.care.vaccines.events import Reaction, VaccineEvent, events_in, voided_by
 from p2pmed.medical.fhir.labels import meta_of
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands
@@ -49,11 +49,10 @@ def dose_id(node: Records, patient: bytes, dose: bytes) -> bytes:
 
 
 def last_told(node: Records, patient: bytes, dose: bytes) -> tuple[Reaction, str] | None:
-    """The newest report about a dose that the county has not voided, and why any is serious."""
-    about, rows, found = dose_id(node, patient, dose), dict(events_in(node.state())), None
+    """The newest report about a dose that still counts, and why any is serious."""
+    about, found = dose_id(node, patient, dose), None
     for key, entry in sorted(_of(node, patient, _reports(node)), key=lambda e: e[1].envelope.hlc):
-        body, row = node.body(entry), rows[entry.id]
-        stands = (row.classified or row.found) not in VOID
+        body, stands = node.body(entry), not voided_by(node.state(), entry.id)
         if stands and isinstance(body, VaccineEvent) and body.sealed.key_id == about:
             with suppress(DecodeError):
                 told = open_reaction(body, key, network=node.network, author=entry.author)
@@ -88,6 +87,13 @@ def reported(
                 yield patient, entry, body
 
 
+def standing(
+    node: Records, patients: Iterable[bytes]
+) -> Iterator[tuple[bytes, Entry, VaccineEvent]]:
+    """As ``reported``, without those that no longer count."""
+    return (each for each in reported(node, patients) if not voided_by(node.state(), each[1].id))
+
+
 def _of(
     node: Records, patient: bytes, reports: Mapping[bytes, list[Entry]]
 ) -> Iterator[tuple[bytes, Entry]]:
@@ -113,12 +119,14 @@ async def _notes(node: Records, patient: bytes, entries: Sequence[Entry]) -> lis
         if entry.id in wanted and isinstance(body, VaccineEvent):
             with suppress(DecodeError):
                 told = open_reaction(body, key, network=node.network, author=entry.author)
+                ended = voided_by(node.state(), entry.id)
                 note = Result(
                     id=entry.id,
                     author=entry.author,
                     resource=_adverse(patient, told, body.serious),
                     kind="AdverseEvent",
                     occurred_ms=body.day * DAY_MS,
+                    withdrawal=Withdrawal(id=ended, reason="entered-in-error") if ended else None,
                 )
                 notes.append(note)
     return notes

@@ -47,7 +47,7 @@ from p2pmed.medical.care.vaccines.events import Reaction, SeriousReaction, Vacci
 from p2pmed.medical.care.vaccines.outreach import summed, team_days
 from p2pmed.medical.care.vaccines.products import Product, line_for, named, product_in
 from p2pmed.medical.care.vaccines.publishing import VaccineStore, shipped_schedule
-from p2pmed.medical.care.vaccines.reactions import dose_id, last_told, next_secret, reported
+from p2pmed.medical.care.vaccines.reactions import dose_id, last_told, next_secret, standing
 from p2pmed.medical.care.vaccines.schedule import Vaccine, schedule_on
 from p2pmed.medical.care.vaccines.showing import Judged, card_of, due_list
 from p2pmed.medical.care.vaccines.sums_service import VaccineSums
@@ -126,6 +126,7 @@ class Vaccines:
     events = delegate("_events", EventDesk.events)
     investigate = delegate("_events", EventDesk.investigate)
     classify = delegate("_events", EventDesk.classify)
+    retract = delegate("_events", EventDesk.retract)
     report = delegate("_events", EventDesk.report)
     overseer = delegate("_events", EventDesk.overseer)
 
@@ -364,24 +365,14 @@ class Vaccines:
         receipt = await self.report(told, serious=serious.value if serious else "", **said)
         return Reported(receipt=receipt, held=told.lot if serious else "", county=self.overseer())
 
-    async def follow_up(
-        self,
-        patient: bytes,
-        vaccine: str,
-        on: str,
-        lot: str,
-        symptoms: str,
-        serious: SeriousReaction,
-        began: str,
-    ) -> Reported | None:
-        """Report again about the dose of that name, day and lot, if any; ``None`` without one."""
+    async def given(self, patient: bytes) -> list[tuple[Dose, tuple[str, ...]]]:
+        """A person's doses, each with the names that it goes by; its product's is the first."""
         with self._node.reads.unnamed():
-            doses = given_in((await self._child(patient)).doses)
-        for each in doses:
-            is_it = (self._name_of(each), str(each.day)) == (vaccine, on)
-            if is_it and lot.casefold() in ("", each.lot.casefold()):
-                return await self.reaction(each.record, symptoms, serious=serious, began=began)
-        return None
+            child = await self.book.child(patient)
+        lines = (
+            (e, line_for(self.schedule, e.products)) for e in given_in(child.doses if child else ())
+        )
+        return [(e, (self._name_of(e), *((line.code,) if line else ()))) for e, line in lines]
 
     async def _to_report(
         self, dose: bytes, symptoms: str, began: str, diluent: str
@@ -625,6 +616,8 @@ class Vaccines:
             await self._rebook(after, 1)
         told = self._told(receipt, made, found, others)
         is_other = vaccine or made.lot != before.lot
+        if not_given:
+            await self._events.retract_later(dose_id(self._node, child.patient, record))
         moves = not not_so and (is_other or day != before.day)
         if moves and (doubts := await self._report_again(child.patient, receipt.id)) is not None:
             return replace(told, doubts=(*told.doubts, *doubts))
@@ -653,7 +646,7 @@ class Vaccines:
 
     def _outdated(self, patient: bytes, dose: Dose) -> list[str]:
         """A report keeps the vaccine and the lot that it was sent with, and holds that lot."""
-        lots = (body.lot for *_, body in reported(self._node, [patient]))
+        lots = (body.lot for *_, body in standing(self._node, [patient]))
         said = say(
             "A reaction was reported with the earlier entry. Report it again, and ask the county "
             "to give the first report the result entered-in-error."
@@ -663,8 +656,9 @@ class Vaccines:
     @act(example="77c0")
     async def undo(self, dose: Record) -> Receipt:
         """Retract a dose that was recorded by mistake, such as for the wrong child."""
-        _, before = await self._dose(dose)
+        child, before = await self._dose(dose)
         receipt = await self._node.patients.retract(dose, reason="typing-error")
+        await self._events.retract_later(dose_id(self._node, child.patient, dose))
         if before.vial and not before.not_given:
             await self.recount(before.vial, -1)
         await self._rebook(before, -1)

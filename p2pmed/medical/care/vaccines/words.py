@@ -289,5 +289,6 @@ def events(answer: Mapping[str, Any]) -> list[str]:
                 stand.replace("-", " "),
             )
         )
+        lines += [say("  {0}", say("Withdrawn"))] if each["withdrawn"] else []
         lines += [say("  {0}", detail) for detail in each["details"]]
     return lines or [say("no adverse event is known")]

@@ -108,9 +108,18 @@ def given(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     yield from ((name, lot) for lot in lots or [""])
 
 
-def is_after(members: Mapping[str, Any], day: int) -> bool:
-    """Whether a record says that its medicine was handed out after ``day``."""
-    return _day_of(members, "whenHandedOver", "effectiveDateTime") > day_text(day)
+def given_on(members: Mapping[str, Any]) -> str:
+    """The day on which a record says that its medicine was handed out; empty if it says none."""
+    return _day_of(members, "whenHandedOver", "effectiveDateTime")
+
+
+def reports_in(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Each suspected medicine and the day, if it is a side effect that came with no dose."""
+    if members.get("resourceType") == "AdverseEvent" and not any(after_vaccine(members)):
+        names = [name for _, name, _ in suspected(members)]
+        # A trial's safety report has that date and no suspect, and is not counted.
+        for name in names or ([] if "recordedDate" in members else [""]):
+            yield name, _day_of(members, "date")
 
 
 def pieces(medicine: str) -> list[str]:

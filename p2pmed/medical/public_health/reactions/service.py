@@ -9,20 +9,20 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from datetime import date, datetime
 from functools import cache
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.asked import Day, Patient
-from p2pmed.functions.calendars import EPOCH
-from p2pmed.functions.finding import day_text, own_place
+from p2pmed.functions.finding import day_at, day_of, day_text, own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.care.vaccines.answers import AdverseEvent
-from p2pmed.medical.care.vaccines.events import SYMPTOMS_MAX, VOID, SeriousReaction
-from p2pmed.medical.care.vaccines.reactions import reported
+from p2pmed.medical.care.vaccines.doses import Dose
+from p2pmed.medical.care.vaccines.events import SYMPTOMS_MAX, SeriousReaction
+from p2pmed.medical.care.vaccines.reactions import standing
+from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.oversight.reports.sealing import Cell, Sums
 from p2pmed.medical.public_health.reactions import records, words
 from p2pmed.medical.public_health.reactions.answers import (
@@ -38,6 +38,7 @@ from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.naming import GONE, Names
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.sentences import say
+from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -45,10 +46,14 @@ if TYPE_CHECKING:
 DAYS: Final = 365
 AFTER_DOSE_DAYS: Final = 42
 """So long after a dose, a report about its vaccine is taken for the one that came with it."""
+LOT_DAYS: Final = 90
+"""A lot that was last handed out longer ago is not blamed unless somebody names it."""
+SAME_DAYS: Final = 30
 LOOK_S: Final = 3_600.0
 _PERIOD: Final = "reactions"
 _NOBODY: Final = Names(())
 """Takes telephones and names after a title out of what was typed as a medicine."""
+Members = Mapping[str, Any]
 _Key = tuple[str, str, str, bool | None]
 """Month, medicine, lot, and whether serious."""
 
@@ -78,89 +83,105 @@ class Reactions:
         node = self._node
         if not what.strip():
             raise ConfigError("nothing was answered")
-        began = await self._began(patient, day)
-        names = await node.people.sure_names(patient)
+        with node.reads.unnamed():  # it may go on as a report about a dose, which names nobody
+            began = await node.charts.lived_day(patient, day, or_last=True)
+            names, opened = await node.people.sure_names(patient), await node.charts.open(patient)
+        what, known = what.strip(), [members for _, members in opened.records]
         medicine, lot = self._listed(names.without(medicine.strip())), names.without(lot.strip())
-        standing = [members for _, members in (await node.charts.open(patient)).records]
-        first = self._first_report(standing, medicine, began, serious)
-        if first and serious and len(what := what.strip()) <= SYMPTOMS_MAX:
-            told = *first, lot, what, SeriousReaction(serious), day_text(began)
-            if sent := await node.vaccines.follow_up(patient, *told):
-                return ReactionKept(
-                    receipt=sent.receipt, medicine=first[0], lot=sent.held, lacks=()
-                )
-        earlier = (each for each in standing if not records.is_after(each, began))
-        given = [pair for members in earlier for pair in records.given(members)]
-        if medicine and not lot:
-            lots = {
-                of for name, of in given if self._listed(name).casefold() == medicine.casefold()
-            }
-            lot = lots.pop() if len(lots) == 1 else ""
+        dose = await self._dose(patient, medicine, lot, began)
+        is_graver = dose is not None and self._is_graver(known, dose, serious)
+        is_recorded = opened.died or serious != Seriousness.DEATH
+        is_told = len(what) <= SYMPTOMS_MAX and not hints_at(what)
+        if dose and is_graver and serious and is_told:
+            kept = await self._follow_up(dose, names.without(what), serious, began)
+            return replace(kept, lacks=() if is_recorded else (words.DEATH,))
+        given = [pair for each in known for pair in records.given(each)]
+        given += [(medicine, dose.lot)] if dose else []
+        lot = lot or (dose.lot if dose else self._lot_of(known, medicine, began))
         is_given = records.lot_key(lot) in {records.lot_key(of) for _, of in given}
-        said = patient, what.strip(), medicine, lot, serious or "", began
-        raw = records.event(*said, is_given=is_given)
+        is_known = dose or medicine in dict(given) or node.medicines.ingredients(medicine)
+        again = self._reported_on(known, medicine, began)
         asked = (
             (medicine, say("Find out which medicine it was.")),
             (lot, say("Find out its lot.")),
-            (
-                len(self._several(medicine)) == 1,
-                say("If these are several medicines, report each by itself to give its lot."),
-            ),
-            (
-                is_given or not records.may_name_somebody(lot),
-                say("This lot may be a telephone number or a name, so the county does not get it."),
-            ),
+            (len(self._several(medicine)) == 1, words.SEVERAL),
+            (is_given or not records.may_name_somebody(lot), words.NO_LOT),
             (serious, say("Find out whether it is serious.")),
+            (is_known or not medicine, words.NOT_LISTED),
+            (not again, words.same_event(again)),
+            (not dose or serious in (None, Seriousness.NOT), words.WITH_DOSE),
+            (is_recorded, words.DEATH),
         )
+        raw = records.event(patient, what, medicine, lot, serious or "", began, is_given=is_given)
         return ReactionKept(
             receipt=await node.patients.add(raw, patient=patient),
             medicine=medicine,
             lot=lot,
-            lacks=tuple(question for known, question in asked if not known),
+            lacks=tuple(question for is_clear, question in asked if not is_clear),
         )
 
-    async def _began(self, patient: bytes, day: int | None) -> int:
-        """The day of a side effect; if nobody says it, the last on which it can have been."""
-        today = self._node.desk.days.this_day()
-        if day is not None and day > today:
-            raise ConfigError("day: that is in the future")
-        chart = await self._node.charts.show(patient)
-        died = chart.died[:10]
-        if day is None:
-            with suppress(ValueError):
-                return min(today, (date.fromisoformat(died) - EPOCH).days)
-            return today
-        if day_text(day) < chart.birth_date:
-            raise ConfigError("day: that is before the patient's birth")
-        if died[:4].isdecimal() and died < day_text(day)[: len(died)]:
-            raise ConfigError("the record says that this patient had died by then")
-        return day
+    async def _follow_up(self, dose: Dose, what: str, serious: str, began: int) -> ReactionKept:
+        """Tell the county that the reaction to a dose has become graver."""
+        sent = await self._node.vaccines.reaction(
+            dose.record,
+            what[:SYMPTOMS_MAX],
+            serious=SeriousReaction(serious),
+            began=day_text(began),
+        )
+        return ReactionKept(receipt=sent.receipt, medicine=dose.name, lot=sent.held, lacks=())
 
-    def _first_report(
-        self, standing: Iterable[Mapping[str, Any]], medicine: str, day: int, serious: str | None
-    ) -> tuple[str, str] | None:
-        """The vaccine and the day of a dose whose reported reaction has become graver.
+    async def _dose(self, patient: bytes, medicine: str, lot: str, day: int) -> Dose | None:
+        """The last dose of that vaccine and lot in the weeks up to ``day``, if it is a vaccine."""
+        first, wanted = day_text(day - AFTER_DOSE_DAYS), self._substance(medicine)
+        doses = (
+            replace(each, name=names[0])
+            for each, names in (await self._node.vaccines.given(patient) if medicine else ())
+            if each.day and first <= str(each.day) <= day_text(day)
+            if wanted in map(self._substance, names)
+            if records.lot_key(lot) in ("", records.lot_key(each.lot))
+        )
+        return max(doses, key=lambda each: str(each.day), default=None)
+
+    def _is_graver(self, known: Sequence[Members], dose: Dose, serious: str | None) -> bool:
+        """Whether a reaction to this dose was reported, and has become graver.
 
         Raises ``ConfigError`` if it has not: the county gets no names, so it would count both.
         """
-        found = None
-        first, grave = day_text(day - AFTER_DOSE_DAYS), records.gravity(serious) if serious else 0
-        for name, on, was in (each for one in standing for each in records.after_vaccine(one)):
-            is_same = medicine and self._substance(name) == self._substance(medicine)
-            if not (is_same and first <= on <= day_text(day)):
-                continue
-            if was >= grave:
-                raise ConfigError(
-                    say("a reaction to the dose of {0} is reported already", on),
-                    hint="for another one, see `p2pmed vaccines reaction`",
-                )
-            found = name, on
-        return found
+        reports = (each for one in known for each in records.after_vaccine(one))
+        was = [grave for *about, grave in reports if about == [dose.name, str(dose.day)]]
+        if was and max(was) >= (records.gravity(serious) if serious else 0):
+            raise ConfigError(
+                say("a reaction to the dose of {0} is reported already", str(dose.day)),
+                hint="for another one, see `p2pmed vaccines reaction`",
+            )
+        return bool(was)
+
+    def _lot_of(self, known: Sequence[Members], medicine: str, day: int) -> str:
+        """The only lot of a medicine that was handed out up to ``day``, if that was lately."""
+        lots = [
+            (lot, on)
+            for each in (known if medicine else ())
+            for name, lot in records.given(each)
+            if self._listed(name).casefold() == medicine.casefold()
+            if (on := records.given_on(each)) <= day_text(day)
+        ]
+        is_recent = any(not on or on >= day_text(day - LOT_DAYS) for _, on in lots)
+        return lots[0][0] if is_recent and len(dict(lots)) == 1 else ""
+
+    def _reported_on(self, known: Sequence[Members], medicine: str, day: int) -> str:
+        """A nearby day with a report that may be about the same event; empty if there is none."""
+        near, wanted = range(day - SAME_DAYS, day + SAME_DAYS + 1), self._substance(medicine)
+        for name, on in (each for one in known for each in records.reports_in(one)):
+            is_same = self._substance(name) == wanted
+            is_counted_once = is_same and day_of(on) == day
+            if day_of(on) in near and (is_same or not name) and not is_counted_once:
+                return on
+        return ""
 
     async def suspects(self, patient: bytes) -> Suspects:
         """The medicines and lots that a patient's record says were handed out."""
-        standing = (await self._node.charts.open(patient)).records
-        every = (pair for _, members in reversed(standing) for pair in records.given(members))
+        known = (await self._node.charts.open(patient)).records
+        every = (pair for _, members in reversed(known) for pair in records.given(members))
         return Suspects(given=tuple(dict.fromkeys(every)))
 
     @act(words=words.counted)
@@ -221,7 +242,7 @@ class Reactions:
         """The reports about each dose of a vaccine that count, the newest last."""
         found = defaultdict(list)
         for each in sorted(self._node.vaccines.events().events, key=lambda each: each.number):
-            if (each.classified or each.found) not in VOID:
+            if not each.withdrawn:
                 found[each.first].append(each)
         return found
 
@@ -263,14 +284,14 @@ class Reactions:
         linked = {each: person_of(self._node.state(), each) for each in patients}
         every = dict.fromkeys(one for some in linked.values() for one in some)
         worst: dict[bytes, int] = {}
-        reports = sorted(reported(self._node, every), key=lambda each: each[1].envelope.hlc)
+        reports = sorted(standing(self._node, every), key=lambda each: each[1].envelope.hlc)
         for patient, entry, body in reports:
             grave = records.gravity(body.serious) if body.serious else 0
             if grave <= worst.get(body.sealed.key_id, 0):  # not serious, or told before
                 continue
             worst[body.sealed.key_id] = grave
-            written = datetime.fromtimestamp((entry.envelope.hlc >> 16) / 1_000).date().isoformat()
-            day = max(written, day_text(body.day))  # it has the day of the dose, and not its own
+            written = day_at(self._node.desk.days, entry.envelope.hlc >> 16)
+            day = day_text(max(written, body.day))  # it has the day of the dose, and not its own
             for each in linked.get(patient) or person_of(self._node.state(), patient):
                 found[each].append((day, grave))
         return {each: found[each] for each in linked if found.get(each)}
@@ -284,19 +305,20 @@ class Reactions:
             JOIN registration USING (patient) WHERE is_own AND day >= ? ORDER BY lot = ''"""
         substance, several, sure = cache(self._substance), cache(self._several), set[str]()
         same: dict[tuple[Any, ...], list[tuple[str, str, int | None]]] = defaultdict(list)
-        for *about, medicine, lot, serious, is_given in views.query(
+        for person, day, category, medicine, lot, serious, is_given in views.query(
             REACTIONS, sql, (self._since(),)
         ):
+            about = person, day, not secrets and category in SENSITIVE
             sure.update([records.lot_key(lot)] if is_given else ())
             is_one = lot or (*about, substance(medicine)) in same  # a lot is of one product
             for one in [medicine] if is_one else several(medicine):
                 same[(*about, substance(one))].append((one, lot, serious))
         doses = {e.event: substance(e.vaccine) for some in self._of_doses().values() for e in some}
         vaccines = frozenset(doses.values())
-        for (person, day, category, of), said in same.items():
+        async for (person, day, is_closed, of), said in self._node.desk.paced(same.items(), 20):
             if of in vaccines and self._came_with_dose(person, day, of, said, doses):
                 continue
-            if not secrets and category in SENSITIVE:
+            if is_closed:
                 closed += 1
                 continue
             names = Names(() if secrets else self._terms(person), shapes=False)
@@ -333,7 +355,7 @@ class Reactions:
             and day_text(body.day) <= day <= day_text(body.day + AFTER_DOSE_DAYS)
             and lots <= {records.lot_key(body.lot)}
             and (body.serious or not is_serious)
-            for _, entry, body in reported(node, person_of(node.state(), person))
+            for _, entry, body in standing(node, person_of(node.state(), person))
         )
 
 

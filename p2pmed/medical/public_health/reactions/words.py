@@ -8,6 +8,17 @@ from typing import Any
 from p2pmed.functions.columns import columns, verdict_lines
 from p2pmed.sentences import say
 
+SEVERAL = say("If these are several medicines, report each by itself to give its lot.")
+NO_LOT = say("This lot may be a telephone number or a name, so the county does not get it.")
+NOT_LISTED = say("No table knows this medicine. If it is misspelled, withdraw and report again.")
+WITH_DOSE = say("Report it with the vaccine's dose too: that tells the county and holds the lot.")
+DEATH = say("Record the death in the patient's details.")
+
+
+def same_event(day: str) -> str:
+    """Asks about a report of a nearby day."""
+    return say("If the report of {0} is about the same event, withdraw one: both count.", day)
+
 
 def kept(answer: Mapping[str, Any]) -> list[str]:
     """What was written, and what it lacks."""

@@ -251,3 +251,42 @@ async def test_each_of_two_suspects_is_counted_on_a_possible_day(opened_at):
         await mu.reactions.report(mei, "shock", day=today)
     await mu.reactions.report(mei, "shock", serious="death")
     assert (day_text(today - 40), 3) in (await mu.reactions.serious([mei]))[mei]
+
+
+async def test_a_report_about_a_dose_can_be_withdrawn(opened_at, meet):
+    """With its dose or alone: it leaves counts and chart, and its lot stays held."""
+    county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    await county.vaccines.publish(since=0)
+    await meet(county, mu)
+    mei, li = await person(mu), await person(mu, "Li Na")
+    dose, other = [await mu.vaccines.give(e, "td", lot="T1", because="needed") for e in (mei, li)]
+    for each in (dose, other):
+        sent = await mu.vaccines.reaction(each.receipt.id, "fit", serious=SeriousReaction.HOSPITAL)
+    dose = await mu.vaccines.correct(dose.receipt.id, lot="T2")
+    await mu.vaccines.undo(dose.receipt.id)
+    assert await lines(mu) == {("T1", 1, 1)}
+    assert not (await mu.charts.show(mei)).must_not_have.lines
+    await meet(county, mu)
+    assert await lines(county) == {("T1", 2, 2)}
+    with pytest.raises(ConfigError, match="no such report"):
+        await county.vaccines.retract(sent.receipt.id)
+    await mu.vaccines.retract(sent.receipt.id)
+    assert await mu.desk.held_back.release() == 1
+    await meet(county, mu)
+    assert await lines(county) == set()
+    assert await mu.reactions.serious([mei, li]) == {}
+    assert [(e.withdrawn, e.held) for e in county.vaccines.events().events] == [(True, True)] * 2
+    kept = await mu.reactions.report(li, "shock", medicine="td", serious="death")
+    assert (kept.lot, kept.lacks) == ("T1", (words.WITH_DOSE, words.DEATH))
+
+
+async def test_what_may_be_a_slip_is_asked_about(opened_at):
+    """A misspelled medicine, and the same event on another day."""
+    mu = await opened_at("Mu")
+    mei, today = await person(mu), mu.desk.days.this_day()
+    said = {"lot": "A1", "serious": "not-serious"}
+    report = mu.reactions.report
+    assert (await report(mei, "rash", medicine="amxcilin", **said)).lacks == (words.NOT_LISTED,)
+    assert not (await report(mei, "rash", medicine="ibuprofen", day=today - 1, **said)).lacks
+    [asked] = (await report(mei, "rash", medicine="ibuprofen", **said)).lacks
+    assert day_text(today - 1) in asked
