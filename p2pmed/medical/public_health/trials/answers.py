@@ -47,6 +47,8 @@ class TrialCounts(Value, kw_only=True):
     erased: int = 0
     other_withheld: int = 0
     """Protocols, consents, reasons, safety reports, and what was retracted."""
+    unenrolled: int = 0
+    """Enrolments that their site took back; they are not among ``enrolled``."""
 
 
 class TrialGap(Value, kw_only=True):
@@ -140,6 +142,8 @@ class TrialVisit(Value, kw_only=True):
     state: str
     before_withdrawal: bool = False
     """The participant has withdrawn since, and its form may still be typed in."""
+    before_version: bool = False
+    """It was planned before the version that the participant has not consented to yet."""
 
 
 class TrialWritten(Value, kw_only=True):
@@ -173,6 +177,8 @@ class TrialParticipant(Discreet, kw_only=True):
     """The earlier participant who is the same person, linked after both had enrolled."""
     visits: tuple[TrialVisit, ...]
     entries: tuple[TrialWritten, ...] = ()
+    has_died: bool = False
+    """The record says so, and the trial has no withdrawal yet."""
 
 
 class TrialParticipants(Discreet, kw_only=True):
@@ -199,6 +205,8 @@ class SafetyReport(Discreet, kw_only=True):
     may_forward: bool
     retracted: str = ""
     """Why its site took it back; ``?`` if the reason does not open. It then has no deadline."""
+    began: str = ""
+    """The day of the event, if the site gave it; ``day`` is that of the report."""
 
 
 class SafetyReports(Discreet, kw_only=True):

@@ -58,17 +58,17 @@ def _entries(node: Records, patient: bytes) -> list[Entry]:
     return [each for each in every if each.kind.startswith("trial.") and not each.is_blank]
 
 
-async def grades(node: Records, patient: bytes, reports: Iterable[bytes]) -> list[tuple[int, str]]:
-    """The day and grade of those of a participant's safety ``reports`` that open here."""
+async def grades(
+    node: Records, patient: bytes, reports: Iterable[bytes]
+) -> list[tuple[str, str, str]]:
+    """Of each safety report that opens here: the event's day or "", its own day, and its grade."""
     entries = [each for each in map(node.find, reports) if each and not each.is_blank]
     if not entries:
         return []
     with node.reads.unnamed():
         notes = await _notes(node, patient, entries)
-    return [
-        ((each.occurred_ms or 0) // DAY_MS, parse(each.resource, "record")["seriousness"]["text"])
-        for each in notes
-    ]
+    said = (parse(each.resource, "record") for each in notes)
+    return [(e.get("detected", ""), e["recordedDate"], e["seriousness"]["text"]) for e in said]
 
 
 def _board_of(node: Records, row: TrialRow, name: bytes) -> Board:
@@ -119,7 +119,9 @@ def _fhir(body: TrialEntry, title: str, said: Mapping[str, Any], patient: bytes)
             "actuality": "actual",
             "event": {"text": f"{said['text']} ({title})"},
             "subject": subject,
-            "date": day,
+            "date": said.get("began") or day,
+            "detected": said.get("began"),
+            "recordedDate": day,
             "seriousness": {"text": said["grade"].replace("-", " ")},
         }
     if body.what == What.CONSENT:

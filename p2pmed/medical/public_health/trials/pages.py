@@ -153,9 +153,14 @@ def _chosen(typed: Form, name: str, kind: type[Any]) -> Any:
     return found
 
 
+def _day(site: Site, typed: Form, name: str) -> int | None:
+    return calendar_day(site.node.desk.days, typed[name], "day") if typed[name] else None
+
+
 async def _consent(site: Site, typed: Form) -> Told:
     version, by = _number(typed["version"]), _chosen(typed, "by", ConsentBy)
-    return told_of(await site.node.trials.consent(*_whose(site, typed), version, by))
+    day = _day(site, typed, "signed")
+    return told_of(await site.node.trials.consent(*_whose(site, typed), version, by, day=day))
 
 
 async def _missing(site: Site, typed: Form) -> Told:
@@ -164,7 +169,8 @@ async def _missing(site: Site, typed: Form) -> Told:
 
 
 async def _withdraw(site: Site, typed: Form) -> Told:
-    return told_of(await site.node.trials.withdraw(*_whose(site, typed), typed["why"]))
+    day = _day(site, typed, "left")
+    return told_of(await site.node.trials.withdraw(*_whose(site, typed), typed["why"], day=day))
 
 
 async def _retract(site: Site, typed: Form) -> Told:
@@ -174,7 +180,8 @@ async def _retract(site: Site, typed: Form) -> Told:
 
 async def _safety(site: Site, typed: Form) -> Told:
     said = *_whose(site, typed), _chosen(typed, "grade", SafetyGrade), typed["text"]
-    return told_of(await site.node.trials.safety(*said, expected=bool(typed["expected"])))
+    expected, day = bool(typed["expected"]), _day(site, typed, "began")
+    return told_of(await site.node.trials.safety(*said, expected=expected, day=day))
 
 
 async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:
@@ -182,7 +189,8 @@ async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:
     trials, person = site.node.trials, await site.person(request, strip=True)
     trial = site.handles.patient(request.match_info["trial"])
     visit, fields = _number(request.match_info["visit"]), await request.post()
-    _, one = (await trials.site(trial)).may_fill(person.patient, visit)
+    here = await trials.site(trial)
+    _, one = here.may_fill(person.patient, visit)
     seen, reason = frozenset(map(str, fields.getall("seen", []))), str(fields.get("reason", ""))
     answers = answers_of(fields)
     if another := str(fields.get("another", "")):
@@ -203,5 +211,6 @@ async def _case_form(site: Site, request: web.Request) -> web.StreamResponse:
         shown=answer_shown,
         corrects=bool(one.visit(visit, What.FORM)),
         has_withdrawn=one.standing.what == What.WITHDRAWAL,
+        is_behind=one.standing.about != here.in_force().id,
         reason=reason,
     )

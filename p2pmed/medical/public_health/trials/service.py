@@ -356,10 +356,12 @@ class Trials:
             return await (await self.site(trial)).missing(patient, visit, reason)
 
     @act(example="9c1e 3f2a")
-    async def withdraw(self, patient: Patient, trial: TrialId, reason: Reason = "") -> Receipt:
+    async def withdraw(
+        self, patient: Patient, trial: TrialId, reason: Reason = "", *, day: Day | None = None
+    ) -> Receipt:
         """Record that a participant leaves a trial; what was committed stays counted."""
         async with self._writing:
-            return await (await self.site(trial)).withdraw(patient, reason)
+            return await (await self.site(trial)).withdraw(patient, reason, day)
 
     @act(example="9c1e 3f2a 77c0 'wrong participant'", does="Take back")
     async def retract(
@@ -382,10 +384,11 @@ class Trials:
         text: Reason,
         *,
         expected: Annotated[bool, Says(help="the protocol names it as a known effect")] = False,
+        day: Annotated[Day | None, Says(help="when it began")] = None,
     ) -> Receipt:
         """Report an adverse event to the sponsor and the board, ahead of all other traffic."""
         return await (await self.site(trial)).safety(
-            patient, text, SafetyGrade(grade), expected=expected
+            patient, text, SafetyGrade(grade), expected=expected, day=day
         )
 
     # --- how ----------------------------------------------------------------------------------

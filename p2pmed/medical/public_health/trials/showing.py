@@ -153,4 +153,5 @@ def _shown(desk: Desk, board: Board, entry: Entry, day: int, said: dict[str, Any
         overdue=bool(days and not is_done and desk.days.this_day() > day + days),
         may_forward=desk.key == board.sponsor and not is_done and not why,
         retracted=why,
+        began=str(said.get("began", ""))[:10],
     )

@@ -6,11 +6,13 @@ an entry with the pseudonym, so the record is read without naming the patient.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
 from p2pmed.functions.finding import built, day_text, find_one, own_place
 from p2pmed.kinds.fields import DAY_MS
@@ -27,7 +29,7 @@ from p2pmed.medical.public_health.trials.rules import (
     TrialSafety,
     What,
 )
-from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant, retractable
+from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant
 from p2pmed.medical.record.access.medicine_names import free_name, sealing_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.links import person_of
@@ -102,21 +104,36 @@ class TrialSite:
     ) -> Receipt:
         """Enrol a patient, or record the consent to a later version."""
         board, seat = self._board, self.seat(patient)
-        if seat is None and (state := board.state(self._today)) != "enrolling":
+        state = board.state(self._today if day is None else day)
+        if seat is None and (state != "enrolling" or board.state(self._today) == "overdue"):
             raise ConfigError(words.STATES[state if state == "registered" else "closed"])
-        in_force = self.in_force()
-        if version != (number := board.number_of(in_force.id)):
-            raise ConfigError(say("the patient must consent to version {0}", number))
+        signed = self._signed(version, day)
         one = board.participants[seat.name] if seat else None
-        if one and (one.standing.what, one.standing.about) == (What.CONSENT, in_force.id):
+        is_same = one and (one.standing.what, one.standing.about) == (What.CONSENT, signed.id)
+        if one and is_same and day in (None, one.standing.day):
             raise ConfigError("this consent is recorded already")
         if day is not None:
-            _must_follow(day, in_force, one)
-        await self._must_be_able(patient, how)
-        ours = (e.first.number for e in board.participants.values() if e.first.place == self._place)
+            _must_follow(day, one)
+            if day < (signed.hlc >> 16) // DAY_MS - 1:  # the site's day may be behind the sponsor's
+                raise ConfigError("day: that is before this version was written")
+        await self._must_be_able(patient, how, day)
+        ours = (e.number for e in board.entries if (e.what, e.place) == (What.CONSENT, self._place))
         count = one.first.number if one else max(ours, default=0) + 1
         seat = seat or self._new_seat(patient, count)
-        return await self._write(seat, What.CONSENT, count, day, {"how": how.value})
+        return await self._write(seat, What.CONSENT, count, day, {"how": how.value}, signed)
+
+    def _signed(self, number: int, day: int | None) -> Step:
+        """The version in force, or an earlier one that held on the day of a paper."""
+        board, in_force = self._board, self.in_force()
+        for each in board.versions[number - 1 : number] if number > 0 else ():
+            held = day is not None and board.held_on(each.id, day) and self._place in each.sites
+            if held or each.id == in_force.id:
+                return each
+        raise self._must_consent()
+
+    def _must_consent(self, hint: str = "") -> ConfigError:
+        number = self._board.number_of(self.in_force().id)
+        return ConfigError(say("the patient must consent to version {0}", number), hint=hint)
 
     async def form(
         self, patient: bytes, visit: int, response: Mapping[str, Any], reason: str
@@ -125,11 +142,12 @@ class TrialSite:
         seat, one = self.may_fill(patient, visit)
         if one.visit(visit, What.FORM) and not reason.strip():
             raise ConfigError("this visit has a form: say why it is corrected")
-        if one.standing.what == What.WITHDRAWAL and not reason.strip():
-            raise ConfigError(
-                "this participant has withdrawn",
-                hint="if the visit took place before that, say so as the reason",
-            )
+        if not reason.strip():
+            hint = "if the visit took place before that, say so as the reason"
+            if one.standing.what == What.WITHDRAWAL:
+                raise ConfigError("this participant has withdrawn", hint=hint)
+            if one.standing.about != self.in_force().id:
+                raise self._must_consent(hint)
         if not one.visit(visit, What.FORM):
             await self._must_have_lived(patient, self._planned(one, visit) - FORM_DAYS)
         names = await self._names(seat)
@@ -152,46 +170,59 @@ class TrialSite:
 
         A form is corrected in its own version, also after a withdrawal: it stays counted, so a
         value that is known to be false must not have to stay with it. A visit up to the day of a
-        withdrawal takes the version that was consented to last.
+        withdrawal, or before a new version, takes the version that was consented to last.
         """
-        first = [each.about for each in one.visit(visit, What.FORM)[:1]]
-        if own := next((each for each in self._board.versions if each.id in first), None):
-            return own
-        if one.standing.what == What.WITHDRAWAL:
-            agreed = one.consent_for(self._planned(one, visit))
-            if own := next(
-                (e for e in self._board.versions if agreed and e.id == agreed.about), None
-            ):
-                return own
+        board, planned = self._board, self._planned(one, visit)
+        forms = one.visit(visit, What.FORM)
+        if (agreed := forms[0] if forms else one.consent_for(planned)) is None:
             raise ConfigError("this participant has withdrawn")
-        if one.standing.about != (version := self.in_force()).id:
-            number = self._board.number_of(version.id)
-            raise ConfigError(say("the patient must consent to version {0}", number))
-        return version
+        own = next((each for each in board.versions if each.id == agreed.about), None)
+        is_over = forms or one.standing.what == What.WITHDRAWAL
+        if own and (is_over or own.id == self.in_force().id or board.held_on(own.id, planned)):
+            return own
+        raise self._must_consent()
 
     async def missing(self, patient: bytes, visit: int, reason: str) -> Receipt:
         """Declare that a visit has no form."""
         seat, one = self._visited(patient, visit)
         if one.visit(visit, What.FORM):
             raise ConfigError("this visit has a form")
+        if one.consent_for(self._planned(one, visit)) is None:
+            raise ConfigError("this participant has withdrawn")
         return await self._write(seat, What.MISSING, visit, None, {"reason": _said(reason)})
 
-    async def withdraw(self, patient: bytes, reason: str) -> Receipt:
+    async def withdraw(self, patient: bytes, reason: str, day: int | None = None) -> Receipt:
         """End a participant's consent; nobody has to say why."""
         self._seated(patient)
         every = self._board.participants
         seats = [e for e in self._seats(patient) if every[e.name].standing.what != What.WITHDRAWAL]
         if not seats:
             raise ConfigError("this participant has withdrawn")
+        if day is None:  # today, or the day of the death
+            last = await self._node.charts.lived_day(patient, None, or_last=True)
+            day = max(last, *(every[each.name].standing.day for each in seats))
+            day = None if day >= self._today else day
+        else:
+            for each in seats:
+                _must_follow(day, every[each.name])
         said = {"reason": reason.strip() or "no reason given"}
-        receipts = [await self._write(each, What.WITHDRAWAL, 0, None, said) for each in seats]
+        receipts = [await self._write(each, What.WITHDRAWAL, 0, day, said) for each in seats]
         return receipts[0]
 
     async def safety(
-        self, patient: bytes, text: str, grade: SafetyGrade, *, expected: bool
+        self,
+        patient: bytes,
+        text: str,
+        grade: SafetyGrade,
+        *,
+        expected: bool,
+        day: int | None = None,
     ) -> Receipt:
         """Report an adverse event, whatever has become of the consent or the trial."""
-        said = {"text": _said(text), "grade": grade.value, "expected": expected}
+        said: dict[str, Any] = {"text": _said(text), "grade": grade.value, "expected": expected}
+        if day is not None and day > self._today:
+            raise ConfigError("day: that is in the future")
+        said |= {} if day is None else {"began": day_text(day)}
         first = self._seated(patient)[0]
         return await self._write(self._own(patient) or first, What.SAFETY, 0, None, said)
 
@@ -203,10 +234,13 @@ class TrialSite:
         step = ours[find_one(ours, digits, "number", "see `p2pmed patient timeline`")]
         if step.id in board.retracted:
             raise ConfigError("this entry was taken back already")
-        if step not in retractable(board.entries):
+        if step.what == What.RETRACTION:
+            raise ConfigError("a retraction cannot be taken back", hint="write the entry again")
+        one = board.participants[step.name]
+        if step == one.first and any(e.what != What.RETRACTION for e in one.steps if e != step):
             raise ConfigError(
-                "an enrolment or a retraction cannot be taken back",
-                hint="withdraw the participant and say why, or write the entry again",
+                "an enrolment cannot be taken back while other entries stand",
+                hint="take those back first, or withdraw the participant",
             )
         said = {"entry": step.id.hex(), "reason": _said(reason)}
         return await self._write(seats[step.name], What.RETRACTION, 0, None, said, target=step)
@@ -239,6 +273,7 @@ class TrialSite:
                 )
                 since = await self._owes(one, who, died, serious.get(who, []))
                 is_late = bool(since) and since < day_text(self._today - REPORT_DAYS)
+                shown = replace(shown, has_died=bool(died and shown.version))
                 shown = replace(
                     shown, must_report=bool(since), report_since=since, is_overdue=is_late
                 )
@@ -252,7 +287,7 @@ class TrialSite:
         died: str,
         serious: list[tuple[str, int]],
     ) -> str:
-        """The day of the first event during the trial without a later report as grave, if any."""
+        """The day of the first event during the trial without a report of its own, if any."""
         gravity = self._node.reactions.gravity
         began, end = day_text(one.first.day), one.standing
         left = day_text(end.day + WATCHED_DAYS) if end.what == What.WITHDRAWAL else "9999"
@@ -267,18 +302,14 @@ class TrialSite:
             steps = self._board.participants[seat.name].steps
             reports = (each.id for each in steps if each.what == What.SAFETY)
             sent += await grades(self._node, seat.patient, reports)
-        owed = (
-            day
-            for day, grave in events
-            if not any(day_text(on) >= day and gravity(grade) >= grave for on, grade in sent)
-        )
-        return min(owed, default="")
+        return min(unreported(events, [(a, b, gravity(grade)) for a, b, grade in sent]), default="")
 
     def shown(self, one: Participant, patient: bytes | None, name: str = "") -> TrialParticipant:
         """A participant with the state of each visit."""
         board, is_in = self._board, one.standing.what == What.CONSENT and not one.is_erased
         visits, name_of = board.visits(one, self._today), one.first.name
         has_some = any(each.what == What.RETRACTION for each in one.steps)
+        is_behind = is_in and bool(board.in_force and board.in_force.id != one.standing.about)
         gone = (
             [e for e in board.entries if e.name == name_of and e.id in board.retracted]
             if has_some
@@ -289,13 +320,14 @@ class TrialSite:
             patient=patient,
             name=name,
             version=board.number_of(one.standing.about) if is_in else 0,
-            must_consent=is_in and bool(board.in_force and board.in_force.id != one.standing.about),
+            must_consent=is_behind,
             visits=tuple(
                 TrialVisit(
                     number=number,
                     day=day_text(at),
                     state=state,
                     before_withdrawal=not (is_in or one.is_erased) and bool(one.consent_for(at)),
+                    before_version=is_behind and board.held_on(one.standing.about, at),
                 )
                 for number, at, state in visits
             ),
@@ -307,7 +339,8 @@ class TrialSite:
                     day=day_text(each.day),
                     retracted=each.id in board.retracted,
                 )
-                for each in retractable(sorted((*one.steps, *gone), key=lambda e: (e.hlc, e.id)))
+                for each in sorted((*one.steps, *gone), key=lambda e: (e.hlc, e.id))
+                if each.what != What.RETRACTION
             ),
         )
 
@@ -320,12 +353,12 @@ class TrialSite:
                 return patient
         return None
 
-    async def _must_be_able(self, patient: bytes, how: ConsentBy) -> None:
+    async def _must_be_able(self, patient: bytes, how: ConsentBy, day: int | None) -> None:
+        charts = self._node.charts
+        on = EPOCH + timedelta(days=await charts.lived_day(patient, day))
         with self._node.reads.unnamed():
-            chart = await self._node.charts.show(patient)
-        if chart.died:
-            raise ConfigError("the record says that this patient had died by then")
-        if how != ConsentBy.GUARDIAN and (chart.months is None or chart.months[0] < ADULT_MONTHS):
+            age = (await charts.read(patient, day=on)).age
+        if how != ConsentBy.GUARDIAN and (not age.is_known or age.youngest < ADULT_MONTHS):
             raise ConfigError(
                 "the record does not show that this patient is 18 or older",
                 hint="correct the date of birth, or let a guardian consent",
@@ -333,8 +366,7 @@ class TrialSite:
 
     async def _must_have_lived(self, patient: bytes, day: int) -> None:
         """A form of a visit after the death is somebody else's."""
-        with self._node.reads.unnamed():
-            died = (await self._node.charts.show(patient)).died[:10]
+        died = await self._node.charts.died(patient, unnamed=True)
         if died[:4].isdecimal() and died < day_text(day)[: len(died)]:
             raise ConfigError("the record says that this patient had died by then")
 
@@ -431,14 +463,25 @@ class TrialSite:
         return tuple(packets.wrapped(each, seat.patient, seat.name) for each in readers)
 
 
-def _must_follow(day: int, version: Step, one: Participant | None) -> None:
+def unreported(events: Iterable[tuple[str, int]], sent: list[tuple[str, str, int]]) -> list[str]:
+    """The days of ``events`` without a report; a report settles one day, so it hides no other.
+
+    An event is its day and gravity; a report is its event's day or "", its own day and gravity.
+    """
+    owed = dict(sorted(events))  # the gravest of each day
+    for began, written, grave in sorted(sent, key=lambda e: (not e[0], e[1], e[2])):
+        fitting = [d for d, was in owed.items() if began[: len(d)] <= d <= written and was <= grave]
+        if fitting:
+            del owed[fitting[0] if began else max(fitting, key=lambda day: (owed[day], day))]
+    return list(owed)
+
+
+def _must_follow(day: int, one: Participant | None) -> None:
     """A paper that is typed in late must not undo what the participant has said since."""
     if one and day < one.standing.day:
         raise ConfigError(
             say("day: this participant decided again on {0}", day_text(one.standing.day))
         )
-    if day < (version.hlc >> 16) // DAY_MS - 1:  # the site's day may be behind the sponsor's
-        raise ConfigError("day: that is before this version was written")
 
 
 def _answers(value: Any) -> list[Any]:

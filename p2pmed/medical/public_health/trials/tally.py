@@ -48,34 +48,41 @@ class Participant(Value):
         A withdrawal ends it, but for the visits up to its day: their paper may be typed later.
         """
         steps = self.steps[: self.steps.index(before)] if before else self.steps
-        for each in reversed(steps):
-            if each.what == What.CONSENT:
-                return each
-            if each.what == What.WITHDRAWAL and each.day < day:
-                break
-        return None
+        consents = [each for each in steps if each.what == What.CONSENT]
+        return consents[-1] if consents and not _is_out(steps, day) else None
 
     def visit(self, number: int, what: What) -> list[Step]:
         """All forms of a visit, or all declarations that it is missing."""
         return [each for each in self.steps if (each.what, each.number) == (what, number)]
 
 
-def retractable(entries: Iterable[Step]) -> Iterator[Step]:
-    """All but enrolments and retractions: nobody leaves the counts, and no retraction does."""
-    enrolled = set[bytes]()
-    for each in entries:
-        if each.what == What.CONSENT and each.name not in enrolled:
-            enrolled.add(each.name)
-        elif each.what != What.RETRACTION:
-            yield each
+def _is_out(steps: Iterable[Step], day: int, *, on_the_day: bool = False) -> bool:
+    """Whether a visit's ``day`` is after a withdrawal, and no new consent came in time for it."""
+    is_out = False
+    for each in steps:
+        if each.what == What.WITHDRAWAL and each.day < day + on_the_day:
+            is_out = True
+        elif each.what == What.CONSENT and each.day <= day + FORM_DAYS:
+            is_out = False
+    return is_out
 
 
-def _retractions(entries: Sequence[Step]) -> Iterator[tuple[bytes, Step]]:
-    """Those of a site about its own entry under the same name, the newest first."""
-    whose = {each.id: (each.name, each.place) for each in retractable(entries)}
-    for each in reversed(entries):
-        if each.what == What.RETRACTION and whose.get(each.about) == (each.name, each.place):
-            yield each.about, each
+def _retractions(entries: Sequence[Step]) -> dict[bytes, Step]:
+    """Those of a site about its own entry under the same name.
+
+    An enrolment stands while anything else of its name does, so that no form leaves the counts.
+    """
+    whose = {e.id: (e.name, e.place) for e in entries if e.what != What.RETRACTION}
+    found = {
+        each.about: each
+        for each in reversed(entries)
+        if each.what == What.RETRACTION and whose.get(each.about) == (each.name, each.place)
+    }
+    enrolments = {e.name: e.id for e in reversed(entries) if e.what == What.CONSENT}
+    for entry, (name, _) in whose.items():
+        if entry not in found:
+            found.pop(enrolments.get(name, b""), None)
+    return found
 
 
 class Board:
@@ -84,6 +91,7 @@ class Board:
     def __init__(self, row: TrialRow, steps: Iterable[Step], erased: Container[bytes]) -> None:
         """``erased`` are the names of participants who were erased."""
         self.id, self.sponsor, self.terms = row.id, row.sponsor, row.terms
+        self._erased = erased
         self._steps = sorted(steps, key=lambda e: (e.hlc, e.id))
         self.versions = self.steps(What.VERSION, (row.sponsor,))
         self.approved = {each.about for each in self.steps(What.APPROVAL, (row.terms.board,))}
@@ -95,7 +103,7 @@ class Board:
         self.sites = {site for each in self.versions for site in each.sites}
         self.entries = [e for e in self._steps if e.what in OF_SITES and e.place in self.sites]
         by_name: dict[bytes, list[Step]] = defaultdict(list)
-        self.retracted = dict(_retractions(self.entries))
+        self.retracted = _retractions(self.entries)
         """By the id of an entry that should not have been written: the first step that says so."""
         for each in self.entries:
             if each.id not in self.retracted:
@@ -114,6 +122,12 @@ class Board:
     def in_force(self) -> Step | None:
         """The newest version that the board approved."""
         return next((each for each in reversed(self.versions) if each.id in self.approved), None)
+
+    def held_on(self, version: bytes, day: int) -> bool:
+        """Whether a version is approved, and no later one was until after ``day``."""
+        later = {each.id for each in self.versions[self.number_of(version) :]}
+        ends = (e for e in self.steps(What.APPROVAL, (self.terms.board,)) if e.about in later)
+        return version in self.approved and all(day < (e.hlc >> 16) // DAY_MS for e in ends)
 
     def number_of(self, version: bytes) -> int:
         """A version's number, from 1; 0 if it is not known here."""
@@ -141,14 +155,14 @@ class Board:
 
     def visits(self, one: Participant, today: int) -> Iterator[tuple[int, int, str]]:
         """Each visit's number, day and state."""
-        left = one.standing.day if one.standing.what == What.WITHDRAWAL else None
+        decided = [e for e in one.steps if e.what in (What.CONSENT, What.WITHDRAWAL)]
         for number, days in enumerate(self.terms.visits, 1):
             day = one.first.day + days
             if one.visit(number, What.FORM):
                 state = "committed"
             elif one.visit(number, What.MISSING):
                 state = "missing"
-            elif (left is not None and day >= left) or one.is_erased:
+            elif one.is_erased or _is_out(decided, day, on_the_day=True):
                 state = "withdrawn"
             else:
                 state = "silent" if today > day + FORM_DAYS else "awaited"
@@ -173,10 +187,12 @@ class Board:
                 if state in ("silent", "withheld"):
                     gaps.append(TrialGap(participant=one.label, visit=number, state=state))
         for each in self.committed if shown is not None else ():
-            who = self.participants.get(each.name)
-            is_counted = who and (who.is_erased or self._is_form(each))
+            is_form = each.name in self.participants and self._is_form(each)
+            is_counted = is_form or each.name in self._erased
             n["other_withheld"] += not is_counted and each.id not in (shown or ())
         n["retracted"] = len(self.retracted)
+        ever = {each.name for each in self.entries if each.what == What.CONSENT}
+        n["unenrolled"] = len(ever) - len(self.participants)
         n["enrolled"] = len(self.participants)
         n["due"] = n["committed"] + n["missing"] + n["silent"]
         return TrialCounts(**n), gaps

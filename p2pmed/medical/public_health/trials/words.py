@@ -33,6 +33,7 @@ def flow(n: Mapping[str, int]) -> list[str]:
         (n["late"], say("Forms committed late: {0}", n["late"])),
         (n["corrected"], say("Forms that were corrected: {0}", n["corrected"])),
         (n["retracted"], say("Entries that their site took back: {0}", n["retracted"])),
+        (n["unenrolled"], say("Enrolments that their site took back: {0}", n["unenrolled"])),
         (n["unconsented"], say("Forms without consent to their version: {0}", n["unconsented"])),
     )
     return [due, *(line for count, line in more if count)]
@@ -118,10 +119,12 @@ def participants(answer: Mapping[str, Any]) -> list[str]:
     ]
     again = (one["participant"] for one in answer["participants"] if one["must_consent"])
     owed = (one["participant"] for one in answer["participants"] if one["must_report"])
+    dead = (one["participant"] for one in answer["participants"] if one["has_died"])
     return [
         *columns(rows, empty=say("nothing")),
         *(say("{0} must consent to the new version.", each) for each in again),
         *(say("{0} needs a safety report.", each) for each in owed),
+        *(say("{0} has died: record the withdrawal.", each) for each in dead),
         *(
             say("{0} is the same person as {1}.", one["participant"], one["same_as"])
             for one in answer["participants"]
@@ -143,10 +146,15 @@ def deadline(report: Mapping[str, Any]) -> str:
     return say("The regulator must have it by {0}", report["until"]) if report["until"] else ""
 
 
+def told(report: Mapping[str, Any]) -> str:
+    """What happened, and when."""
+    return ": ".join(filter(None, (report["began"], report["text"])))
+
+
 def reports(answer: Mapping[str, Any]) -> list[str]:
     """A line for each."""
     rows = [
-        (e["report"][:8], e["participant"], e["day"], say_code(e["grade"]), e["text"], deadline(e))
+        (e["report"][:8], e["participant"], e["day"], say_code(e["grade"]), told(e), deadline(e))
         for e in answer["reports"]
     ]
     return columns(rows, empty=say("nothing"))

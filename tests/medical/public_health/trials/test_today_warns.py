@@ -53,6 +53,12 @@ async def test_an_owed_report_and_a_withdrawn_answer(net, meet, later):  # noqa:
         fields = dict(re.findall(r'name="(for|trial|entry)" value="([^"]+)"', await clinic(hers)))
         assert "disabled" in await clinic(hers, act="retract", mistake="another's", **fields)
         assert "unreported" in await clinic("/today")
+        assert "Has died" in await clinic("/trials")
+        died = day_text(mu.desk.days.this_day() - 2)
+        await clinic(hers, act="safety", grade="death", text="at home", began=died, **fields)
+        await clinic(hers, act="withdraw", left=died, **fields)
+        [one] = (await mu.trials.participants(trial)).participants
+        assert (one.must_report, one.has_died, one.entries[-1].day) == (False, False, died)
 
         wrong = re.search(r'name="wrong" value="([^"]+)"', await specialist(path))[1]
         await specialist(path, act="withdraw", wrong=wrong, instead="50 mg")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from codecs import BOM_UTF8
+from functools import partial
 from itertools import combinations
 from types import SimpleNamespace
 
@@ -19,7 +20,7 @@ from p2pmed.medical import Demographics, PatientName, SeriousReaction, ShredReas
 from p2pmed.medical.clinic_time import ClinicDays
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.public_health.trials import packets, rules, words
-from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade
+from p2pmed.medical.public_health.trials.site import ConsentBy, SafetyGrade, unreported
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
 from tests.medical.patient.erasure.test_erasure import answered
@@ -431,14 +432,16 @@ async def test_an_entry_under_the_wrong_participant_is_taken_back_in_sight(net, 
     report = await site.safety(mei, trial, SafetyGrade.SERIOUS, "a stroke")
     left = await site.withdraw(mei, trial)
     assert await site.owed() == []
+    with pytest.raises(ConfigError, match="other entries stand"):
+        await site.retract(mei, trial, enrolled.id.hex(), "wrong")
     for each in (form, report, left):
         taken = await site.retract(mei, trial, each.id.hex()[:8], "not Wang Mei")
-    for each, why in ((form, "already"), (enrolled, "cannot"), (taken, "cannot")):
+    for each, why in ((form, "already"), (taken, "cannot")):
         with pytest.raises(ConfigError, match=why):
             await site.retract(mei, trial, each.id.hex(), "wrong")
     [one] = await site.owed()
     assert (one.version, one.visits[0].state) == (1, "awaited")
-    assert [each.retracted for each in one.entries] == [True] * 3
+    assert [each.retracted for each in one.entries] == [False, True, True, True]
     gone = {each.id for each in await net.mu.timelines.of(mei) if each.withdrawal}
     assert gone == {form.id, report.id, left.id}
     await site.fill(mei, trial, 1, {"healed": "yes"})
@@ -463,7 +466,7 @@ async def test_a_late_paper_or_a_wrong_link_moves_nobody(net, later):
         await site.fill(li, trial, 1, {"healed": "no"})
     await site.safety(li, trial, SafetyGrade.NOT, "itch")
     await net.mu.linking.unlink(link.id, reason="sisters")
-    assert [len(e.entries) for e in (await site.participants(trial)).participants] == [0, 1]
+    assert [len(e.entries) for e in (await site.participants(trial)).participants] == [1, 2]
     await net.mu.patients.put_right(li, died=day_text(today))
     later(30)
     await site.fill(li, trial, 1, {"healed": "no"})
@@ -510,3 +513,66 @@ async def test_the_paper_of_a_visit_before_the_withdrawal_is_still_taken(net, la
     await site.fill(patient, trial, 2, {"healed": "no"}, reason="before she withdrew")
     counts = (await site.show(trial)).counts
     assert (counts.committed, counts.unconsented, counts.late) == (1, 0, 0)
+
+
+async def test_a_wrong_enrolment_is_taken_back_in_sight(net, meet):
+    """Its number is not used again, and the sponsor must still reveal it."""
+    trial, site, mei = await net.begin(), net.mu.trials, await person(net.mu)
+    enrolled = await site.consent(mei, trial, 1, ConsentBy.PATIENT)
+    await site.retract(mei, trial, enrolled.id.hex(), "her sister signed")
+    assert (await site.participants(trial)).participants == ()
+    assert [each.id for each in await net.mu.timelines.of(mei) if each.withdrawal] == [enrolled.id]
+    await site.consent(mei, trial, 1, ConsentBy.WITNESS)
+    [one] = (await site.participants(trial)).participants
+    assert one.participant.startswith("shan/mu 2-")
+    await meet(net.mu, net.sponsor)
+    whole = await net.sponsor.trials.file(trial)
+    found = await site.checked(whole)
+    assert (found.good, found.counts.enrolled, found.counts.unenrolled) == (True, 1, 1)
+    assert not (await site.checked(without(whole, lambda said: '"how":"patient"' in said))).good
+
+
+async def test_each_paper_counts_from_its_own_day(net, meet, later, monkeypatch):
+    """Consent, form, withdrawal and event, typed after a death, a pause or a new version."""
+    trial, site, start = await net.begin(), net.mu.trials, net.mu.desk.days.this_day()
+    mei, li, sai = [await person(net.mu) for _ in range(3)]
+    await site.consent(mei, trial, 1, "patient")
+    later(70)
+    await site.withdraw(mei, trial, day=start + 10)
+    await site.consent(mei, trial, 1, "patient")
+    for act in (site.fill(mei, trial, 2, {"healed": "no"}), site.missing(mei, trial, 2, "away")):
+        with pytest.raises(ConfigError, match="withdrawn"):
+            await act
+    monkeypatch.setattr(
+        net.mu.charts, "deaths", partial(dead_since, li, day_text(start + 20))
+    )  # the record takes no date that lies ahead of the real clock
+    with pytest.raises(ConfigError, match="had died"):
+        await site.consent(li, trial, 1, "patient")
+    await site.consent(li, trial, 1, "patient", day=start)
+    await site.withdraw(li, trial)
+    listed = (await site.participants(trial)).participants
+    assert [[each.state[0] for each in one.visits] for one in listed] == [[*"swwa"], [*"swww"]]
+    await site.safety(li, trial, "death", "at home", day=start + 20)
+    await net.sponsor.trials.amend(trial, "a new risk", consent="I know of the liver.")
+    await meet(net.mu, net.sponsor, net.board)
+    assert net.board.trials.reports().reports[0].began == day_text(start + 20)
+    await net.board.trials.approve(trial, 2)
+    await meet(net.mu, net.board)
+    board = await site.board(trial)
+    assert [board.held_on(trial, day) for day in (start - 2, start + 2)] == [True, False]
+    with pytest.raises(ConfigError, match="version 2"):
+        await site.consent(sai, trial, 1, "patient", day=start + 2)
+
+
+async def dead_since(patient, day, patients, **_):
+    return {patient: day} if patient in patients else {}
+
+
+def test_one_report_does_not_hide_another_event():
+    """A stroke on the first and a fall on the fifth need a report each."""
+    events = [("2027-03-01", 1), ("2027-03-05", 1), ("2027-03-05", 2)]
+    assert unreported(events, [("", "2027-03-06", 2)]) == ["2027-03-01"]
+    assert unreported(events, [("", "2027-03-06", 1)]) == ["2027-03-05"]
+    assert unreported(events, [("2027-03-01", "2027-03-06", 3)]) == ["2027-03-05"]
+    assert unreported(events[:1], [("2027-03-04", "2027-03-06", 3)]) == ["2027-03-01"]
+    assert unreported(events, [("", "2027-03-06", 1), ("", "2027-03-06", 3)]) == []
