@@ -40,6 +40,8 @@ class CaseDraft(Discreet, kw_only=True):
     files: tuple[DraftFile, ...]
     confidential: bool
     """Then it is for this device alone."""
+    warnings: tuple[str, ...] = ()
+    """What has changed in the record since the question was asked."""
 
 
 class CasePublished(Written, Discreet, kw_only=True):

@@ -5,10 +5,13 @@ from __future__ import annotations
 from base64 import b64decode
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.calendars import EPOCH
+from p2pmed.functions.finding import day_at
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.consultations.service import Consultation, attachments_of
 from p2pmed.medical.care.consultations.teaching import OLDEST_YEARS
@@ -67,11 +70,13 @@ async def material_of(node: Records, found: Consultation) -> Material:
     terms = [term for each in people for term in of_person(each)]
     terms += (each.name for each in node.consultations.specialists(found))
     terms += _of_carers(node, found.row.place, [found.row.author, *(e.author for e in answers)])
-    age = spoken_age(plain(patient.get("birthDate")), today(node))
+    born, asked = plain(patient.get("birthDate")), node.find(found.id)
+    then = day_at(node.desk.days, asked.envelope.hlc >> 16) if asked else None
+    age = spoken_age(born, today(node) if then is None else EPOCH + timedelta(days=then))
     old = "{} {}".format(*age).replace("about", "years (about)") if age else ""
+    if (now := spoken_age(born, today(node))) and now[0] > OLDEST_YEARS:
+        terms.append(born[:4])
     old = f"over {OLDEST_YEARS} years" if age and age[0] > OLDEST_YEARS else old
-    if age and age[0] > OLDEST_YEARS:
-        terms.append(plain(patient.get("birthDate"))[:4])
     who = ", ".join(filter(None, (plain(patient.get("gender")).replace("unknown", ""), old)))
     findings = (describe(e).line() for e in copies if e.get("resourceType") not in NO_FINDINGS)
     replies = [each.reply.words for each in answers if not each.withdrawn]

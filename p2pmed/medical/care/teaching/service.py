@@ -244,6 +244,7 @@ class Teaching:
             doubtful=doubtful(text),
             files=tuple(files),
             confidential=material.is_confidential or bool(hints_at(text)),
+            warnings=self._node.consultations.warnings(consult),
         )
 
     @act(

@@ -10,7 +10,7 @@ from p2pmed.sentences import say
 
 def draft(answer: Mapping[str, Any]) -> list[str]:
     """The text, and what its reader must look for."""
-    lines = [*answer["text"].splitlines(), ""]
+    lines = [*answer["text"].splitlines(), "", *answer["warnings"]]
     if answer["doubtful"]:
         lines.append(say("are these names? {0}", ", ".join(answer["doubtful"])))
     for each in answer["files"]:

@@ -155,6 +155,8 @@ class Feedback:
             raise Denied(say("this box is another facility's"))
         if row.answers and self._account(row):
             raise ConfigError("this box has results, so its numbers can no longer be changed")
+        if drawn + void > row.slips:
+            raise ConfigError(say("this box has only {0} slips", row.slips))
         body = rules.FeedbackAccount(box=box, drawn=drawn, void=void, visits=visits)
         return await self._desk.submit(built(lambda: body))
 

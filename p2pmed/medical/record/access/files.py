@@ -46,6 +46,8 @@ async def attached(
                 beside = await node.attachments.add(each)
                 content, kind = beside.document(patient), FHIR_TYPE
             each = Attachment(name=each.name, type=kind, content=content)
+        if not isinstance(each, Attachment):
+            raise ConfigError("attachments: each is an Attachment or a Path")
         found.append(each)
     return tuple(found)
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+from datetime import date, timedelta
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -10,10 +12,12 @@ from typing import Any
 import pytest
 
 from p2pmed.errors import ConfigError, Denied
+from p2pmed.functions.finding import day_text
 from p2pmed.identity.stretching import CHEAP
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical import Condition, Demographics, PatientName, ShredReason
 from p2pmed.medical.care.consultations.rules import ConsultWithdraw
+from p2pmed.medical.care.teaching import material
 from p2pmed.medical.care.teaching.rules import case_stands
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.keyring import Category
@@ -265,3 +269,18 @@ async def test_a_specialist_is_told_that_a_copy_is_out_of_date(at: Any) -> None:
     )
     with pytest.raises(Denied, match="withdrawn"):
         await asks.teaching_copy(asked)
+
+
+async def test_a_case_has_the_age_of_its_question(opened_at: Any, monkeypatch: Any) -> None:
+    """Jaundice at three days is another lesson than at eight months."""
+    mu = await opened_at("Mu")
+    born, names = day_text(mu.desk.days.this_day() - 3), (PatientName(text=NAME),)
+    who = Demographics(patient=mu.patients.new_pseudonym(), names=names, birth_date=born)
+    made = await mu.cards.enrol(who, cost=CHEAP)
+    ask = partial(mu.consultations.ask, made.patient, mu.keys.box_public, "Jaundice")
+    with pytest.raises(ConfigError, match="Attachment"):
+        await ask(attachments=[("a.jpg", "image/jpeg", b"")])
+    asked = await ask()
+    await mu.teaching.consent(asked.id, card=await mu.cards.open(made.card.text))
+    monkeypatch.setattr(material, "today", lambda _: date.fromisoformat(born) + timedelta(240))
+    assert (await mu.teaching.draft(asked.id)).text.startswith("3 days")

@@ -65,6 +65,8 @@ async def test_a_box_from_printing_to_its_result(three, meet, tmp_path):
     await meet(*three)
     with pytest.raises(ConfigError, match="still draw"):
         await council.feedback.publish(box, 5)
+    with pytest.raises(ConfigError, match="has only"):
+        await mu.feedback.account(box, 400, 2, 30)
     await mu.feedback.account(box, 40, 2, 30)
     await meet(*three)
     await council.feedback.publish(box, 5)
