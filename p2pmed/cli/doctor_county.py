@@ -160,13 +160,16 @@ def check_store(patient: Patient) -> Iterator[Line]:
     if not Extra.S3.is_installed:
         raise Extra.S3.missing()
     from p2pmed.county import store_backups as seats
-    from p2pmed.county.store_keeping import noted_troubles
+    from p2pmed.county.store_keeping import OWED, noted_troubles
     from p2pmed.county.store_shelf import files_in, marks_in
     from p2pmed.storage.shelf import FOLDER, NAMED, PART, held_in
 
     home = patient.home
     for says, do in noted_troubles(home):
         yield Line("store", FAIL, says, do)
+    if (home / OWED).exists():
+        do = "let the seat run: it replaces them with a new one"
+        yield Line("store", WARN, "its backups still hold what was erased", do)
     store, began = seats.store_of(home, patience_s=PATIENCE_S), time.monotonic()
     store.folders("seats")
     if (took_s := time.monotonic() - began) > SLOW_S:

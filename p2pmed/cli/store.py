@@ -32,6 +32,7 @@ def add(commands: Any) -> None:
     verbs = group(commands, "store", "keep a seat's attachments and backups in an S3 store")
     file = "/media/stick/shan.toml"
     connect = command(verbs, "connect", _connect, f"--home seat-1 {file}", add_home)
+    command(verbs, "disconnect", _disconnect, "--home seat-1", add_home)
     listing = command(verbs, "list", _list, file, add_json)
     restore = command(verbs, "restore", _restore, f"{file} seat-1 /srv/seat-1", add_json)
     forget = command(verbs, "forget", _forget, f"{file} seat-1", add_json)
@@ -80,6 +81,19 @@ def _connect(parsed: argparse.Namespace) -> int:
         )
     then = "lock the file away, since no backup opens without it; then: p2pmed run"
     return show(parsed, connect(home, parsed.file), then=then)
+
+
+def _disconnect(parsed: argparse.Namespace) -> int:
+    """Bring a stopped seat's attachments back to its disk, and stop using the store."""
+    need_store()
+    from p2pmed.county.store_backups import disconnect
+    from p2pmed.node.home.backup import is_running
+
+    home = home_of(parsed)
+    if is_running(home):
+        raise ConfigError("its node is running", hint="stop it for the move; the other seats go on")
+    then = "back it up, then run `p2pmed store forget`: erasures no longer reach the store"
+    return show(parsed, disconnect(home), then=then)
 
 
 def _list(parsed: argparse.Namespace) -> int:

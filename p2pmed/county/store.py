@@ -20,8 +20,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import timedelta
 from functools import partial
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated, Final
+from urllib.parse import urlsplit
 
 import msgspec
 from nacl import bindings as sodium
@@ -62,6 +64,16 @@ _CAUSES: Final = (
         "give the bucket more room",
     ),
     (
+        "(?i:redirect)|30[17] [A-Z]",
+        "the store says that the bucket is elsewhere",
+        "correct `url` and `region`",
+    ),
+    (
+        "413 [A-Z]|EntityTooLarge",
+        "the store, or a proxy before it, refuses so large a request",
+        "let it take 16 MB and more",
+    ),
+    (
         "InvalidAccessKeyId|SignatureDoesNotMatch|AuthorizationHeaderMalformed|401 Unauth",
         "the store refuses the credentials",
         "correct `access_key`, `secret_key` and `region`",
@@ -71,7 +83,11 @@ _CAUSES: Final = (
         "the store denies access",
         "check the bucket's quota, and that this key may list, read, write and delete",
     ),
-    ("(?i)timed ?out|SlowDown", "the store is too slow", "look at its load, and the way to it"),
+    (
+        "(?i)timed ?out|SlowDown|429 Too",
+        "the store is too slow",
+        "look at its load, and the way to it",
+    ),
     ("(?i)certificate", "the store's certificate is not trusted", "install its authority here"),
     (
         r"\b5[0-9][0-9] [A-Z]",
@@ -82,6 +98,8 @@ _CAUSES: Final = (
     ("", "the store's answer is not that of S3", "check `url`"),
 )
 """What obstore's message contains, the cause, and what to do; the first that fits counts."""
+_NAMES: Final = re.compile(r"https?://\S+|<(Bucket\w*|Key|Resource)>[^<]*|(host|path): \S+")
+"""A bucket may be called ``certificates``, which must not pass for a cause."""
 _ENVIRONMENT: Final = threading.Lock()
 _Word = Annotated[str, msgspec.Meta(pattern=r"^[!-~]{1,256}\Z")]
 
@@ -92,6 +110,10 @@ class StoreError(StorageError):
 
 class NoSuchObject(StoreError):
     """The store answered that it has no such object."""
+
+
+class Unreadable(StoreError):
+    """An encrypted object is damaged, or was written with another key."""
 
 
 class Access(Value, forbid_unknown_fields=True):
@@ -125,12 +147,24 @@ def read_access(path: Path) -> Access:
         raise ConfigError(say("{0}: {1}", path, error)) from None
     except msgspec.ValidationError as error:
         raise ConfigError(say("{0}: {1}", path, in_words(str(error), Access))) from None
-    if not _ADDRESS.fullmatch(access.url):
+    if not _is_address(access.url):
         raise ConfigError(
             say("{0}: `url` does not name a server and a bucket", path),
             hint="such as https://store.example:8333/shan",
         )
     return access
+
+
+def _is_address(url: str) -> bool:
+    """obstore does not raise an error for a wrong host or port: it panics."""
+    try:
+        parts = urlsplit(url)
+        host = parts.hostname or ""
+        if re.search(r"(\A|\.)(\d+|0x\w*)\.?\Z", host):
+            ip_address(host)
+        return bool(_ADDRESS.fullmatch(url) and parts.port != 0 and host.encode("idna"))
+    except ValueError:
+        return False
 
 
 class Store:
@@ -248,7 +282,7 @@ class Store:
                     piece, tag = pull(self.read(name, at, min(each, size - at)))
                     yield piece
         if tag != sodium.crypto_secretstream_xchacha20poly1305_TAG_FINAL:
-            raise StoreError(
+            raise Unreadable(
                 say("{0} in the store is damaged, or was written with another key", name),
                 hint="use the file with which the first seat was connected",
             )
@@ -292,7 +326,7 @@ def _asking() -> Iterator[None]:
     try:
         yield
     except (BaseError, OSError) as error:
-        said = str(error)
+        said = _NAMES.sub("", str(error))
         if isinstance(error, FileNotFoundError | NotFoundError) and "NoSuchBucket" not in said:
             raise NoSuchObject("the store has no such object", hint="check `url`") from None
         cause, hint = next((c, h) for sign, c, h in _CAUSES if re.search(sign, said))

@@ -19,8 +19,8 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from p2pmed.county.store import PATIENCE_S, NoSuchObject, Store, StoreError, read_access
-from p2pmed.county.store_shelf import files_in, marks_in
+from p2pmed.county.store import PATIENCE_S, NoSuchObject, Store, StoreError, Unreadable, read_access
+from p2pmed.county.store_shelf import MARKS, StoreShelf, files_in, marks_in
 from p2pmed.errors import ConfigError
 from p2pmed.identity.credentials import open_credential
 from p2pmed.identity.manifest import open_manifest
@@ -113,14 +113,36 @@ def _refuse_to_abandon(home: Path, store: Store) -> None:
         )
 
 
+def disconnect(home: Path) -> dict[str, Any]:
+    """Bring a stopped home's attachments back to its disk, and take the store from its settings.
+
+    Raises ``ConfigError`` or ``StorageError``; it then keeps the store, and can be repeated.
+    """
+    settings, store = read_home(home, HomeFile.CONFIG), store_of(home)
+    room = read_config(settings).attachments.cap_bytes
+    fetched = StoreShelf(home, store, seat_of(home), room).bring_back()
+    write_home(home, HomeFile.CONFIG, with_setting(settings, "store", ""))
+    shutil.rmtree(home / MARKS, ignore_errors=True)
+    return {"store": store.access.url, "attachments": fetched}
+
+
 def _name_store(home: Path, store: Store) -> None:
     replace_file(home / FILE, store.access.text())
     write_home(home, HomeFile.CONFIG, with_setting(read_home(home, HomeFile.CONFIG), "store", FILE))
 
 
-def _name_of(store: Store, seat: str) -> str:
-    with suppress(NoSuchObject):
-        return b"".join(store.opened(f"{seat}/name")).decode(errors="replace")
+def _name_of(store: Store, seat: str, backups: list[Backup]) -> str:
+    """Empty if it is lost. Raises ``Unreadable`` if neither it nor a backup's beginning opens."""
+    fault = None
+    for name in (f"{seat}/name", *(each.name(seat) for each in reversed(backups))):
+        try:
+            with suppress(NoSuchObject):
+                first = next(store.opened(name))
+                return first.decode(errors="replace") if name == f"{seat}/name" else ""
+        except Unreadable as error:
+            fault = fault or error
+    if fault is not None:
+        raise fault
     return ""
 
 
@@ -131,12 +153,23 @@ def backups_of(store: Store, seat: str) -> list[Backup]:
 
 
 def seats_in(store: Store) -> list[dict[str, Any]]:
-    """Each seat that has something in the store, with the times of its backups."""
-    found = []
+    """Each seat that has something in the store, with the times of its backups.
+
+    Raises ``Unreadable`` if the key opens nothing; one seat's damage does not hide the others.
+    """
+    found, faults = [], []
     for device in store.folders("seats"):
-        made = [each.made for each in backups_of(store, f"seats/{device}")]
-        if (name := _name_of(store, f"seats/{device}")) or made:
-            found.append({"device": device, "home": name, "backups": made})
+        name, backups = "", backups_of(store, f"seats/{device}")
+        try:
+            name = _name_of(store, f"seats/{device}", backups)
+        except Unreadable as error:
+            faults.append(error)
+        else:
+            if not (name or backups):
+                continue
+        found.append({"device": device, "home": name, "backups": [e.made for e in backups]})
+    if faults and len(faults) == len(found):
+        raise faults[0]
     return found
 
 
@@ -201,6 +234,11 @@ def restore(store: Store, seat: str, home: Path, *, older: int = 0) -> dict[str,
                 file.write(piece)
             file.keep()
         answer = restore_home(file.path, home)
+    except Unreadable:  # the key has opened something when the seat was found
+        raise Unreadable(
+            say("the backup of {0} is damaged", backup.made),
+            hint="take an earlier one with --older; see `p2pmed store list`",
+        ) from None
     finally:
         shutil.rmtree(scratch, ignore_errors=True)
     _name_store(home, store)

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.aio.threads import in_thread
-from p2pmed.county.store import StoreError
+from p2pmed.county.store import NoSuchObject, Unreadable
 from p2pmed.county.store_backups import SCRATCH, Backup, back_up, backups_of, probe, thin_out
 from p2pmed.county.store_shelf import StoreShelf
 from p2pmed.errors import P2pmedError
@@ -31,7 +31,7 @@ from p2pmed.mesh.files import FILES
 from p2pmed.node.home.backup import MADE
 from p2pmed.node.home.daily_backup import DUE_S
 from p2pmed.node.shredding import erasure_mark
-from p2pmed.storage.files import read_file, replace_file
+from p2pmed.storage.files import FILE_MODE, read_file, replace_file
 from p2pmed.sync.attachments import events
 
 if TYPE_CHECKING:
@@ -45,6 +45,8 @@ WAITING: Final = {
     "attachments": "attachments wait to be uploaded or deleted",
     "backup": "the backup waits, and older ones may hold what was erased since",
 }
+OWED: Final = "store-erasure"
+"""An empty file in a home: the store's backups may hold what was erased since."""
 LOOK_S: Final = 5.0
 COMPARE_S: Final = 3_600.0
 REST: Final = 10
@@ -62,6 +64,7 @@ async def keep_store(node: Node, home: Path) -> None:
                 await asyncio.Event().wait()
             finally:
                 keeper.shelf.store.closing.set()
+                keeper.note_erasure()
     finally:
         shutil.rmtree(home / SCRATCH, ignore_errors=True)
 
@@ -102,10 +105,19 @@ class Keeper:
         self._compare_at = 0.0
         self._newest: Backup | None = None
         """Known to be in the store, with none beside it that must go."""
+        self._erasures = erasure_mark(self._desk.disk)
+        """The mark at the start, or that of the newest backup."""
         shutil.rmtree(home / SCRATCH, ignore_errors=True)  # after a kill it has loose keys
+
+    def note_erasure(self) -> None:
+        """Leave word for ``doctor`` if something was erased since the last backup."""
+        with suppress(P2pmedError, OSError):
+            if erasure_mark(self._desk.disk) != self._erasures:
+                (self._home / OWED).touch(FILE_MODE)
 
     async def move(self) -> float:
         """Delete, upload and evict attachments; after a failure, compare with the store first."""
+        self.note_erasure()
         compare_at, self._compare_at = self._compare_at, 0.0
         if time.monotonic() >= compare_at or self.shelf.has_failed:
             differences, count = self.shelf.compare(), 0
@@ -149,17 +161,19 @@ class Keeper:
         elif not (self._home / MADE).exists():  # the home was restored from it
             await in_thread(replace_file, self._home / MADE, newest.made.encode())
         await in_thread(thin_out, store, seat, newest)
-        self._newest = newest
+        self._newest, self._erasures = newest, erasures
+        (self._home / OWED).unlink(missing_ok=True)
+        self.note_erasure()
         return max(LOOK_S, (time.monotonic() - began) * REST)
 
     async def _opens(self, backup: Backup) -> bool:
         """Whether a backup is whole; one that an earlier run left may not have been read back."""
         store, name = self.shelf.store, backup.name(self.shelf.seat)
-        if len(await in_thread(backups_of, store, self.shelf.seat)) > 1:
-            try:
-                await in_thread(lambda: sum(map(len, store.opened(name))))
-            except StoreError:
-                return False
+        try:
+            await in_thread(lambda: sum(map(len, store.opened(name))))
+        except (NoSuchObject, Unreadable):
+            await in_thread(store.delete, name)  # else it would count as one of those kept
+            return False
         return True
 
 

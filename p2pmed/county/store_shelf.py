@@ -20,14 +20,16 @@ import os
 import re
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import Final
 
 from p2pmed.county.store import PART_BYTES, NoSuchObject, Store, StoreError, pieces_of
-from p2pmed.errors import StorageError
+from p2pmed.errors import ConfigError, StorageError
+from p2pmed.sentences import say
 from p2pmed.storage.files import FILE_MODE, FOLDER_MODE, disk_error, flush_folder
 from p2pmed.storage.scratch import Scratch
 from p2pmed.storage.shelf import FOLDER, PART, UNTOLD, Shelf
@@ -54,6 +56,8 @@ REST_S: Final = 30.0
 """After a failed read others fail at once, so that threads stay free for the disk."""
 MOVE_S: Final = 30.0
 """After so long ``move`` gives deletions and backups their turn."""
+FAULTS_MAX: Final = 3
+"""After so many failed steps ``move`` takes the store to be down."""
 _NAME: Final = re.compile("[0-9a-f]{64}")
 
 
@@ -206,9 +210,31 @@ class StoreShelf(Shelf):
     def move(self) -> bool:
         """Delete, upload, and make room on the disk; whether anything was done.
 
-        What the store has is evicted even if it takes nothing more.
+        What the store has is evicted even if it takes nothing more, and a deletion or a file that
+        it refuses holds up no other. Raises the first ``StoreError``.
         """
-        end, done = time.monotonic() + MOVE_S, False
+        end, done, faults = time.monotonic() + MOVE_S, False, list[StoreError]()
+        for step in self._steps(end):
+            try:
+                done |= step()
+            except StoreError as error:
+                faults.append(error)
+                if len(faults) == FAULTS_MAX or time.monotonic() > end:
+                    break
+        if faults:
+            raise faults[0]
+        return done
+
+    def _steps(self, end: float) -> Iterator[Callable[[], bool]]:
+        waiting = sorted(self._waiting().items(), key=lambda each: each[1])
+        yield self._delete
+        yield partial(self._evict, end)
+        for file, size in waiting:
+            if time.monotonic() < end and not self._path(file, UNTOLD).exists():
+                yield partial(self._upload, file, size)
+
+    def _delete(self) -> bool:
+        done = False
         for file in self._gone:
             self.store.delete(self._object(file))
             with self._marking():
@@ -216,11 +242,38 @@ class StoreShelf(Shelf):
                     self._mark(file, what).unlink(missing_ok=True)
                 self._gone.pop(file, None)
             done = True
-        done |= self._evict(end)
-        for file, size in self._waiting().items():
-            if time.monotonic() < end and not self._path(file, UNTOLD).exists():
-                done |= self._upload(file, size)
         return done
+
+    def bring_back(self) -> int:
+        """Finish all deletions, and fetch each file that only the store has; how many.
+
+        Raises ``ConfigError`` without room for all, and ``StoreError``.
+        """
+        self._delete()
+        here = self._here()
+        there = files_in(self.store, self.seat)
+        away = {file: size for file, size in there.pairs() if file not in here}
+        if lost := sum(file not in here and file not in there for file in self._stored):
+            raise StoreError(
+                say("this store lacks {0} attachments that have left the disk", lost),
+                hint="run the seat, and see `p2pmed doctor`",
+            )
+        needed, used = (sum(map(stored_bytes, each.values())) for each in (away, here))
+        if away and needed > min(super().room(), self._cache_bytes - used):
+            raise ConfigError(
+                say("the attachments need {0} MB on this disk", (needed + used) // 2**20 + 1),
+                hint="make room, and raise store_mb",
+            )
+        for file, size in away.items():
+            self.begin(file, size)
+            for at, piece in enumerate(self.store.pieces(self._object(file), stored_bytes(size))):
+                self.write(file, at * PART_BYTES, piece)
+            if self.begin(file, size)[1]:
+                raise StoreError(
+                    "the store does not give back what it was given", hint="look at its disks"
+                )
+            self.finish(file)
+        return len(away)
 
     def answered(self) -> None:
         """The store works: readers may ask it again."""

@@ -476,3 +476,90 @@ async def test_credentials_that_may_not_delete_are_refused(run, seaweed, tmp_pat
         monkeypatch.setattr(Store, "delete", denied)
         refused = await run("store", "connect", "--home", home, tmp_path / "file")
         assert "denies access" in refused["error"]
+
+
+def spoil(store: Store, name: str) -> None:
+    raw = raw_copy(store)[name]
+    store.put(name, [raw[:-1] + bytes([raw[-1] ^ 1])], 0)
+
+
+async def test_a_seat_mends_its_backup_and_can_leave_the_store(run, access, tmp_path, monkeypatch):
+    """A damaged name hides no backup, an erasure before a stop is named, all files come back."""
+    file = tmp_path / "shan.toml"
+    async with seat_home(run, access, file) as home:
+        store, seat = Store(read_access(file)), seats.seat_of(home)
+        async with open_node(home, passphrase=PASSPHRASE) as node:
+            await node.found_mesh()
+            erased, kept = await register(node), await register(node)
+            added = [await attach(node, kept, tmp_path) for _ in range(4)]
+            await eventually(lambda: len(held_in(home / "files")) == 2, "1 MiB of cache")
+            await eventually(lambda: (home / "backed-up").exists(), "the first backup")
+        [first] = seats.backups_of(store, seat)
+        spoil(store, f"{seat}/name")
+        [listed] = (await run("store", "list", file))["seats"]
+        assert listed["backups"] == [first.made]
+        seats.probe(store, home)
+        spoil(store, first.name(seat))
+        failed = await run("store", "restore", file, home.name, tmp_path / "again")
+        assert f"the backup of {first.made} is damaged" in failed["error"]
+
+        monkeypatch.setattr(store_keeping, "REST", 10_000)
+        async with open_node(home, passphrase=PASSPHRASE) as node:
+            await eventually(lambda: max(seats.backups_of(store, seat) or [first]) > first, "new")
+            staff = [PersonKeys.generate(node.inner.world.entropy) for _ in range(2)]
+            await node.erasure.shred(erased, (), reason=ShredReason.WRONG_PATIENT, staff=staff)
+        assert "still hold what was erased" in await doctor(run, home)
+
+        assert "need 2 MB" in (await run("store", "disconnect", "--home", home))["error"]
+        settings = home / "p2pmed.toml"
+        settings.write_text(settings.read_text().replace("store_mb = 1", "store_mb = 9"))
+        assert (await run("store", "disconnect", "--home", home))["attachments"] == 2
+        assert not await doctor(run, home)
+        seats.forget(store, seat)
+        async with open_node(home, passphrase=PASSPHRASE) as node:
+            assert [await read(node, link) for link, _ in added] == [each for _, each in added]
+
+
+def test_a_refused_deletion_holds_up_no_upload(access, tmp_path, monkeypatch):
+    """The fault is still raised, for ``doctor``."""
+
+    def refuse(name: str) -> None:
+        raise StoreError("the store denies access")
+
+    shelf, file, _, _ = shelved(tmp_path, access)
+    shelf.drop(bytes(32))
+    monkeypatch.setattr(shelf.store, "delete", refuse)
+    with pytest.raises(StoreError, match="denies"):
+        shelf.move()
+    assert [*raw_copy(shelf.store)] == [f"seats/a/files/{file.hex()}"]
+
+
+@pytest.mark.parametrize(
+    "server", ["127.0.0.1:99999", "127.0.0.1.5", "127.0.0.300", "a..b", "[:::]", "[1]"]
+)
+def test_a_mistyped_server_is_refused(server, tmp_path):
+    """Before any request is made."""
+    (tmp_path / "a.toml").write_bytes(Access(f"http://{server}/shan", "a", "b").text())
+    with pytest.raises(ConfigError, match="does not name a server"):
+        read_access(tmp_path / "a.toml")
+
+
+@pytest.mark.parametrize(
+    ("status", "said"),
+    [(301, "elsewhere"), (413, "so large"), (429, "too slow"), (500, "fails"), (0, "not answer")],
+)
+def test_a_buckets_name_is_no_cause(status, said):
+    """A proxy's answers, which SeaweedFS does not give; status 0 is a server that has stopped."""
+
+    class Proxy(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(status)
+            self.end_headers()
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as server:
+        url = f"http://127.0.0.1:{server.server_port}/certificates-timeout"
+        threading.Thread(target=server.handle_request if status else None).start()
+        if not status:
+            server.server_close()
+        with pytest.raises(StoreError, match=said):
+            Store(Access(url, "a", "b", key="0" * 64)).folders("seats")
