@@ -18,6 +18,7 @@ from uuid import UUID
 import msgspec
 
 from p2pmed.county.database import Database, Sql, fetch
+from p2pmed.county.rulings import ruled_packs
 from p2pmed.functions.hooks import load
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.stored import DurableState
@@ -160,13 +161,17 @@ class Facts:
         elif not self._uncompared:
             await sql.execute("DELETE FROM p2pmed.fact WHERE view <> ALL(%s)", ([*self._sources],))
 
+    def _fields(self, row: Any) -> Any:
+        is_discrepancy = isinstance(row, Discrepancy)
+        return _plain(row) | ruled_packs(self._node, row) if is_discrepancy else _plain(row)
+
     async def _put(self, sql: Sql, rows: list[tuple[str, bytes, bytes | None]]) -> None:
         views, keys, fields = [], [], []
         for view, key, raw in rows:
             table = self._sources[view]
             views.append(view)
             keys.append(key[len(table.prefix) :])
-            fields.append(raw and msgspec.json.encode(_plain(table.read(raw))).decode())
+            fields.append(raw and msgspec.json.encode(self._fields(table.read(raw))).decode())
         await sql.execute(
             """WITH new AS (SELECT * FROM unnest(%b::text[], %b::bytea[], %b::text[])
                 AS new (view, key, fields)),

@@ -154,13 +154,22 @@ SELECT convert_from(substr(key, 1, 14), 'UTF8') AS gtin,
 FROM p2pmed.fact WHERE view = 'recalled lots' AND fields->>'recall' <> ''
     AND ((fields->>'official')::boolean OR fields->>'maker' IN ('', fields->>'recalled_by'));
 
+-- A pack whose last step was overruled shows the side that stands (rulings.py).
 CREATE VIEW county.packs AS
+WITH ruled AS (
+    SELECT DISTINCT ON (named) decode(named, 'hex') AS key, fields
+    FROM p2pmed.fact, jsonb_array_elements_text(fields->'packs') AS named
+    WHERE view = 'discrepancies' ORDER BY named, (fields->>'time')::bigint DESC, fact.key)
 SELECT convert_from(substr(pack.key, 1, 14), 'UTF8') AS gtin,
-    convert_from(substr(pack.key, 15), 'UTF8') AS serial, pack.fields->>'lot' AS lot,
-    county.day(pack.fields->>'expiry') AS expiry, pack.fields->>'state' AS state,
-    decode(pack.fields->>'holder', 'hex') AS device, device.fields->>'place' AS place
-FROM p2pmed.fact pack LEFT JOIN p2pmed.fact device
-    ON device.view = 'devices' AND device.key = decode(pack.fields->>'holder', 'hex')
+    convert_from(substr(pack.key, 15), 'UTF8') AS serial, stands.fields->>'lot' AS lot,
+    county.day(stands.fields->>'expiry') AS expiry, stands.fields->>'state' AS state,
+    decode(stands.fields->>'holder', 'hex') AS device, device.fields->>'place' AS place,
+    ruled.fields->>'ruling' AS ruling
+FROM p2pmed.fact pack LEFT JOIN ruled USING (key)
+CROSS JOIN LATERAL (SELECT CASE WHEN ruled.fields->'overruled' @> (pack.fields->'last')
+    THEN pack.fields || ruled.fields ELSE pack.fields END AS fields) stands
+LEFT JOIN p2pmed.fact device
+    ON device.view = 'devices' AND device.key = decode(stands.fields->>'holder', 'hex')
 WHERE pack.view = 'packs';
 
 CREATE VIEW county.stock_moves AS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 import pytest
-from counties import all_views, ask, eventually, ids_of, packs
+from counties import GTIN, all_views, ask, eventually, ids_of, packs
 from msgspec.structs import replace
 
 from p2pmed.county import entries, facts, feeder, months, moving
@@ -14,6 +14,8 @@ from p2pmed.county.entries import Place, place_of
 from p2pmed.county.export import export
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import sign_entry
+from p2pmed.mesh.discrepancies import Ruling
+from p2pmed.testing import until
 
 
 def _own(node):
@@ -168,3 +170,33 @@ async def test_an_interrupted_move_goes_on_where_it_was(county, monkeypatch):
     rows = await county.database.rows("SELECT id, xmin::text FROM p2pmed.entry")
     assert set(first) < set(rows)
     assert sorted(row[0] for row in rows) == sorted(ids_of(seat))
+
+
+async def test_the_view_of_packs_follows_a_ruling(county):
+    """Two villages took in one pack; a pack beside it is not touched."""
+    seat = await county.seat()
+    mu, li = await county.village(), await county.village(name="Li")
+    made = [
+        (await village.drugs.commission(GTIN, lot, "2040-03-31", serials)).receipt
+        for village, lot, serials in ((mu, "L1", ["A1", "A2"]), (li, "L2", ["A1"]))
+    ]
+    for village, receipt in zip((mu, li), made, strict=True):
+        await receipt.final()
+        await seat.import_entries([entry.raw for entry in _own(village)[1]])
+        await until(lambda: seat.final_place(seat.find(receipt.id)), "ordered")
+    [found] = seat.contradictions.unresolved().discrepancies
+    query = "SELECT lot, state, device, ruling FROM county.packs ORDER BY serial"
+    for ruling, state, device in (
+        (Ruling.SECOND_STANDS, "held", li.key),
+        (Ruling.NEITHER_STANDS, "unknown", None),
+        (Ruling.BOTH_STAND, "held", mu.key),
+        (Ruling.FIRST_STANDS, "held", mu.key),
+    ):
+        await (await seat.contradictions.resolve(found.id, ruling, "counted")).receipt.final()
+
+        async def follows() -> bool:
+            rows = await county.database.rows(query)
+            lot = "L2" if device == li.key else "L1"
+            return rows == [(lot, state, device, ruling.value), ("L1", "held", mu.key, None)]
+
+        await eventually(follows, ruling.value)
