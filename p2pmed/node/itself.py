@@ -13,6 +13,7 @@ from p2pmed.functions.desk import Desk, Receipt
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.keys import short_id
 from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
+from p2pmed.kinds.reasons import Rejection
 from p2pmed.node.core.pruning import keepers
 from p2pmed.node.holdings import Holdings, holdings_lines, holdings_of, revoked_lines
 from p2pmed.node.lookup import find_any_device, find_entry_id
@@ -97,8 +98,10 @@ class Itself:
         """Show a transaction's progress and verdict.
 
         Its envelope and the packs or visits that it names are told, never a sealed body's contents.
+        If the county refused what a village had applied, the verdict is the county's.
         """
         from p2pmed.medical.oversight.discrepancies.service import things_named
+        from p2pmed.node.proving import Prover
 
         entry_id = find_entry_id(self._node, id)
         if (absent := self._absent(entry_id)) is not None:
@@ -106,9 +109,18 @@ class Itself:
         receipt = self._node.receipt(entry_id)
         entry = self._node.find(receipt.id)
         assert entry is not None
-        envelope = entry.envelope
+        envelope, told = entry.envelope, outcome(receipt)
+        is_passed = receipt.verdict.applied or receipt.verdict.code == Rejection.CARRIED
+        if is_passed and (refused := Prover(self._node).refusal(entry)):
+            told |= {
+                "verdict": refused.code,
+                "contradicts": refused.other.hex() or None,
+                "meaning": self._node.meaning(refused.code),
+                "refused_by": "county",
+                "verdict_here": receipt.verdict.code,
+            }
         return {
-            **outcome(receipt),
+            **told,
             "kind": envelope.kind,
             "author": entry.author.hex(),
             "seq": entry.seq,

@@ -26,7 +26,7 @@ from p2pmed.node.functions import all_functions
 from p2pmed.node.home.setup import read_retirements
 from p2pmed.node.itself import TransactionDigits
 from p2pmed.node.lookup import find_entry_id
-from p2pmed.node.proving import prove
+from p2pmed.node.proving import Prover, prove
 from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
 from p2pmed.values import Value, field
@@ -85,7 +85,7 @@ class Proofs:
         since = ""
         row = record_row(node.state(), entry.id)
         hooks = (load(each.undone) for each in all_functions(medicine=True) if each.undone)
-        if (row and row.retracted) or any(undone(node.state(), entry.id) for undone in hooks):
+        if (row and row.retracted) or any(undone(node.desk, entry) for undone in hooks):
             since = Mark.RETRACTED.value
         elif rivals_of(node.state(), entry.id):
             since = Mark.SUPERSEDED.value
@@ -100,7 +100,8 @@ def _doubts(node: Records, checked: Checked) -> Iterator[str]:
     entry, state = checked.record.entry, node.state()
     place = node.final_place(entry)
     verdicts = {checked.record.verdict, place.verdict.code if place else APPLIED}
-    if checked.refused_by_county or verdicts - {APPLIED, Rejection.CARRIED.value}:
+    by_county = checked.refused_by_county or Prover(node).refusal(entry)
+    if by_county or verdicts - {APPLIED, Rejection.CARRIED.value}:
         yield "refused"
     if checked.record.verdict == Rejection.CARRIED:
         yield "carried"

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.consensus.interface import Header, header_digest
@@ -32,7 +32,8 @@ from p2pmed.ledger.transaction import Entry, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
 from p2pmed.medical import medical_registry
 from p2pmed.medical.oversight.cases.proof import Anchored, Opened, Ordered, RecordProof
-from p2pmed.mesh.county import ANCHOR, Anchor
+from p2pmed.mesh.county import ANCHOR, Anchor, Refused
+from p2pmed.mesh.discrepancies import decided_discrepancies, open_discrepancies
 from p2pmed.mesh.membership import LogOpen
 from p2pmed.node.known_roots import known_retirements, standing_chain, standing_founding
 from p2pmed.sentences import say
@@ -125,6 +126,59 @@ class Prover:
                     )
                     return Anchored(headers=self._headers(anchor, height), anchor=ordered)
         return None
+
+    def refusal(self, entry: Entry) -> Refused | None:
+        """Why a county refused a village's transaction, as far as this node can know."""
+        desk, ledger = self._node.desk, entry.envelope.ledger
+        for other, refused, code in desk.told_by_county():
+            if refused == entry.id:
+                return Refused(refused, code, other)
+        if (overtaken := self._overtaken(entry)) is not None:
+            return overtaken
+        height = self._villages.height_of(ledger, entry) if ledger else None
+        for county, watch in desk.counties.items() if height else ():
+            if height and county != ledger and watch.village_height(ledger) >= height:
+                anchors = self._anchors_after(county, watch.height, entry)
+                covering = filter(None, (self._covers(each, ledger, height) for each in anchors))
+                if (anchor := next(covering, None)) is not None:
+                    return next((each for each in anchor.refused if each.id == entry.id), None)
+        return None
+
+    def _overtaken(self, entry: Entry) -> Refused | None:
+        """The refusal of a transaction that every ledger executes itself; no anchor lists it.
+
+        If the home ledger refused a rival of the same type for coming second, then a county that
+        ordered the rival first has refused this one.
+        """
+        node, state = self._node, self._node.state()
+        for row in (*open_discrepancies(state), *decided_discrepancies(state)):
+            rival = node.find(row.second) if row.first == entry.id else None
+            if rival is None or rival.kind != entry.kind or (body := node.body(rival)) is None:
+                continue
+            if (
+                node.desk.kind_of(body).everywhere
+                and node.receipt(rival.id).verdict.other == entry.id
+            ):
+                counties = (each for each in node.desk.counties if each != node.ledger)
+                if any(self._is_before(county, rival, entry) for county in counties):
+                    return Refused(entry.id, row.reason, rival.id)
+        return None
+
+    def _is_before(self, ledger: bytes, one: Entry, other: Entry) -> bool:
+        first, second = (self._villages.height_of(ledger, each) for each in (one, other))
+        if not first or not second or first != second:
+            return bool(first and second and first < second)
+        blocks = self._villages.blocks(ledger, first - 1, first)
+        ids = (each.id for block in blocks for each in block.entries)
+        return next((each for each in ids if each in (one.id, other.id)), None) == one.id
+
+    def _anchors_after(self, county: bytes, top: int, entry: Entry) -> Iterator[Entry]:
+        """A county orders a transaction before it anchors it, so older blocks are not read."""
+        if first := self._villages.height_of(county, entry):
+            for block in self._villages.blocks(county, first - 1, top):
+                yield from block.entries
+        for proof in self._node.desk.anchor_proofs.proofs(county, entry.envelope.ledger):
+            yield open_entry(proof.entry, network=self._node.network)
 
     def _headers(self, anchor: Anchor, height: int) -> tuple[Header, ...]:
         """The village's headers above ``height``, up to the one that the anchor names."""

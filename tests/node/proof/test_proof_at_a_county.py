@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from p2pmed.errors import LocalProtocolError
+from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.node import proof_words, words
 from p2pmed.node.node import Node
 from p2pmed.node.operations import Arguments, operation_of
 from p2pmed.node.proofs import check_file
 from p2pmed.node.proving import Prover
+from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing import local_network, until
 
 GTIN = "09506000134352"
@@ -53,7 +58,11 @@ async def test_a_proof_hides_no_refusal_and_invents_none(tmp_path, monkeypatch) 
         await until(li.discrepancies, "the contradiction at the village")
         place, [watch] = li.final_place(li.find(twice.id)), li.desk.counties.values()
         await until(lambda: watch.village_height(place.ledger) >= place.height, "its anchor")
+        for node, own in ((li, "applied"), (county, "unit_exists")):
+            shown = node.service("itself").show(twice.id.hex())
+            assert (shown["verdict"], shown.get("verdict_here", own)) == ("unit_exists", own)
         told, file = await proven(li, twice.id, path)
+        assert "has refused" in told
         assert "contradicts another" in told
         assert (file["record"]["verdict"], file["county_refused"]) == ("applied", "")
         assert "that the county applied it" in " ".join(proof_words.proof(file))
@@ -85,3 +94,29 @@ async def test_a_proof_hides_no_refusal_and_invents_none(tmp_path, monkeypatch) 
         assert file["record"]["verdict"] == "carried"
         assert "ask a device of that ledger" in told
         assert "revoked" in told
+
+
+@pytest.mark.parametrize("mesh", [{}, {"hold": "shan/li", "own_part": True}])
+async def test_a_refusal_without_a_contradiction_and_an_undone_pack_are_told(tmp_path, mesh):
+    """The county knows the lot with another expiry; the village's own verdict is kept beside."""
+    async with local_network() as network:
+        county = await network.open(network.home("hospital", place="shan"))
+        await county.found_mesh(name="Shan")
+        await (await county.drugs.commission(GTIN, "L1", "2040-03-31", ["A1"])).receipt.final()
+        home = network.home("pharmacy", place="shan/li")
+        li = await network.open(home, connect=False, mesh=MeshPolicy(follow=False, **mesh))
+        await li.found_mesh(name="Li")
+        await (await li.drugs.commission(GTIN, "L1", "2041-03-31", ["B1"])).receipt.final()
+        patient = bytes.fromhex((await ask(li, "patient.register", family="Aung"))["patient"])
+        given = (await li.drugs.dispense(GTIN, "B1", patient, because="known")).receipt
+        await given.final()
+        assert "taken back" not in (await proven(li, given.id, tmp_path / "a.proof"))[0]
+        li.dial(f"127.0.0.1:{county.port}")
+        await given.anchored(timeout=60)
+        for node in (county, li):
+            show = partial(node.service("itself").show, given.id.hex())
+            await until(lambda: show()["verdict"] == "unit_unknown", "the county's verdict")
+        assert (show()["refused_by"], show()["verdict_here"]) == ("county", "applied")
+        back = ReturnPack(gtin=GTIN, serial="B1", reason="undone", on_counter=True)
+        await (await li.submit(back)).final()
+        assert "taken back" in (await proven(li, given.id, tmp_path / "a.proof"))[0]

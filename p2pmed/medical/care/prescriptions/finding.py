@@ -14,6 +14,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one, own_place
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.kinds.roles import Role, roles
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.care.prescriptions.bodies import TAG_BYTES, PrescriptionIssue
 from p2pmed.medical.care.prescriptions.contents import Prescribed, open_prescribed, told_key
 from p2pmed.medical.care.prescriptions.rows import (
@@ -178,3 +179,13 @@ def written_at(desk: Desk, entry_id: bytes) -> int:
     """Where a transaction stands in the order of writing; 0 if it is not here any more."""
     entry = desk.find(entry_id)
     return entry.envelope.hlc if entry is not None else 0
+
+
+def is_taken_back(desk: Desk, entry: Entry) -> bool:
+    """Whether this is a prescription that was cancelled, or a supply of one that was undone."""
+    if entry.kind not in ("prescription.issue", "prescription.give"):
+        return False
+    facts = facts_of(desk.state(), getattr(desk.body(entry), "prescription", entry.id))
+    if entry.id == facts.id:
+        return any(row.cancelled for _, row in facts.ended)
+    return any(name == entry.id and row.undone for name, row in facts.written)

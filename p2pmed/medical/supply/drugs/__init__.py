@@ -59,4 +59,5 @@ FUNCTION: Final = Function(
         f"p2pmed.medical.supply.drugs.views:{each}" for each in ("PACKS", "UNDER_WAY", "RECALLED")
     ),
     timeline="p2pmed.medical.supply.drugs.dispensed:TIMELINE",
+    undone="p2pmed.medical.supply.drugs.undoing:is_taken_back",
 )

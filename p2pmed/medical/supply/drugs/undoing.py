@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
+from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -20,7 +21,7 @@ from p2pmed.medical.supply.drugs.codes import PackCode
 from p2pmed.medical.supply.drugs.ending import ReturnPack
 from p2pmed.medical.supply.drugs.handing import HandOver
 from p2pmed.medical.supply.drugs.queries import pedigree
-from p2pmed.medical.supply.drugs.rows import UNITS, UnitState, unit_key
+from p2pmed.medical.supply.drugs.rows import SHIPMENTS, UNITS, UnitState, unit_key
 from p2pmed.medical.supply.drugs.tracing import patient_of
 from p2pmed.sentences import say
 
@@ -111,3 +112,20 @@ def is_undone(node: Records, handed: Entry, gtin: str, serial: str) -> bool:
         body = node.body(entry) if entry else None
         return isinstance(body, ReturnPack) and body.on_counter and body.part in (b"", handed.id)
     return False
+
+
+def is_taken_back(desk: Desk, entry: Entry) -> bool:
+    """Whether a pack or part that was booked never left the counter, or a shipment its sender."""
+    state, body = desk.state(), desk.body(entry)
+    if (shipment := SHIPMENTS.get(state, entry.id)) is not None:
+        return shipment.to == shipment.sender != getattr(body, "to", None)
+    if entry.kind not in ("drug.dispense", "drug.part"):
+        return False
+    life = pedigree(state, getattr(body, "gtin", ""), getattr(body, "serial", ""))
+    later = map(desk.find, life[life.index(entry.id) + 1 :] if entry.id in life else ())
+    waiting = (each for each in desk.held_back.entries() if entry.id in each.envelope.refs)
+    parts = (entry.id,) if entry.kind == "drug.part" else (b"", entry.id)
+    backs = (desk.body(each) for each in (*later, *waiting) if each is not None)
+    return any(
+        isinstance(each, ReturnPack) and each.on_counter and each.part in parts for each in backs
+    )

@@ -143,7 +143,7 @@ FUNCTION: Final = Function(
     needs=("medicines",),
     kinds=("p2pmed.medical.supply.stockbook.rules",),
     views=("p2pmed.medical.supply.stockbook.views:BOOK",),
-    undone="p2pmed.medical.supply.stockbook.rows:is_taken_back",
+    undone="p2pmed.medical.supply.stockbook.views:is_taken_back",
     pages=("p2pmed.medical.supply.stockbook.pages:add_supplies",),
     menu=(Link("/supplies", "Supplies", "storeroom"),),
 )

@@ -136,12 +136,6 @@ def add(view: View, entry_id: bytes, row: BookRow) -> None:
     _sum(view, row.moves, 1)
 
 
-def is_taken_back(state: Readable, entry_id: bytes) -> bool:
-    """Whether this is an entry of the book that was undone."""
-    row = MOVED.get(state, entry_id)
-    return row is not None and bool(row.undone)
-
-
 def take_back(view: View, entry_id: bytes, by: bytes) -> None:
     """All of an entry goes back; a second time changes no sum."""
     row = MOVED.get(view, entry_id)

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
+from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, Move
 from p2pmed.medical.supply.stockbook.queries import history
 from p2pmed.medical.supply.stockbook.rows import MOVED, BookRow, held_in
@@ -86,3 +87,9 @@ def moves_since(
         came, went = passed(move, place)
         before[move.item, move.lot] -= move.quantity * (came - went)
     return before, moves
+
+
+def is_taken_back(desk: Desk, entry: Entry) -> bool:
+    """Whether this is an entry of the book that was undone."""
+    row = MOVED.get(desk.state(), entry.id)
+    return row is not None and bool(row.undone)
