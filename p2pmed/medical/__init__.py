@@ -262,6 +262,7 @@ _KINDS_IN: Final = (
     "p2pmed.medical.record.delegation",
     "p2pmed.medical.record.custody",
     "p2pmed.medical.record.cards",
+    "p2pmed.medical.record.withdrawn_certificates",
     "p2pmed.medical.record.facilities",
     "p2pmed.medical.record.emergency",
     "p2pmed.medical.record.emergency_asks",

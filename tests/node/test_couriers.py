@@ -266,3 +266,19 @@ async def test_images_without_room_are_named_at_both_ends(network, tmp_path, mon
     assert not road(village).no_room_there
     monkeypatch.setattr("p2pmed.node.couriers.service.IN_A_FOLDER_MAX", 1)
     assert "not read: 3" in (await ours.take(tmp_path)).left[0]
+
+
+async def test_an_overtaken_parcel_and_one_that_is_too_large_change_nothing(network, tmp_path):
+    """Nobody waits for an answer to the first; the second never left."""
+    village, county = await pair(network)
+    early = await pack(village, COUNTY, tmp_path)
+    await register(village)
+    await county.service("couriers").take(await pack(village, COUNTY, tmp_path))
+    await village.service("couriers").take(await pack(county, MU, tmp_path))
+    before = road(county)
+    assert (await county.service("couriers").take(early)).whole
+    assert road(county) == before
+    with pytest.raises(ConfigError, match="too large"):
+        await village.service("couriers").pack_at_most(COUNTY, tmp_path / "a.parcel", size=9)
+    assert not road(village).out
+    assert not (tmp_path / "a.parcel").exists()

@@ -14,8 +14,12 @@ import pytest
 from msgspec.structs import replace
 
 from p2pmed.errors import ConfigError, CredentialError, Denied
+from p2pmed.functions.answers import plain
+from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.record.shredding import ShredReason
+from p2pmed.medical.record.withdrawn_certificates import CertificateNotice, certificate_notices
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.medical.supply.drugs.tracing import lot_standing
 from p2pmed.medical.supply.medicines.rules import MedicineRecall, is_recalled
@@ -23,9 +27,9 @@ from p2pmed.mesh.discrepancies import Ruling
 from p2pmed.mesh.membership import is_revoked
 from p2pmed.mesh.qualifications import QualificationNotice
 from p2pmed.node.node import Node
-from p2pmed.node.province import at_county
+from p2pmed.node.province import answers, at_county
 from p2pmed.node.province.at_province import ProvinceBooks
-from p2pmed.node.province.letters import CONTROL, Control, Head, Mark, Report, Use
+from p2pmed.node.province.letters import CONTROL, Answer, Control, Head, Mark, Report, Rows, Use
 from p2pmed.node.province.spends import spent_twice
 from p2pmed.node.stick.parcel import Packer, Parcel
 from p2pmed.testing import LocalNetwork, local_network, until
@@ -136,6 +140,18 @@ async def test_what_two_counties_spent_is_a_discrepancy_in_both(land: Land) -> N
     assert adopted.decided is None
     assert land.east.contradictions.decided().discrepancies[0].decided is not None
     assert len(land.province.service("province").show().spent_twice) == 1
+
+    # Both decide the other one before they hear of each other; then West gives in.
+    ends, name = (land.province, land.east, land.west), shown.spent_twice[1].id
+    for county, ruling in ((land.east, Ruling.FIRST_STANDS), (land.west, Ruling.NEITHER_STANDS)):
+        await (await county.contradictions.resolve(name, ruling, "seen")).receipt.final()
+    await land.letters()
+    for status in (each.service("province").show() for each in ends):
+        assert [each.rulings for each in status.spent_twice] == [("first_stands", "neither_stands")]
+        assert "shan/west: neither_stands); one must" in " ".join(answers.status(plain(status)))
+    await (await land.west.contradictions.resolve(name, Ruling.FIRST_STANDS, "yes")).receipt.final()
+    await land.letters(land.west, land.east)
+    assert not any(each.service("province").show().spent_twice for each in ends)
 
 
 async def test_heads_recalls_and_revocations_pass_over_http(land: Land) -> None:
@@ -387,3 +403,91 @@ async def test_a_referral_across_the_border_brings_no_ledger(land: Land, tmp_pat
     await until(lambda: mu.desk.describe(land.province.key).name, "the province is known")
     with pytest.raises(ConfigError, match="authority's place"):
         await mu.service("couriers").pack("shan", tmp_path)
+
+    # Only a parcel tells them of an erasure, which also closes what is still open.
+    erased, couriers = await patient_at(mu), mu.service("couriers")
+    second = (await mu.referrals.send(erased, "shan/west", reason="cough")).receipt.id
+    await ward.service("couriers").take(Path((await couriers.pack("shan/west", tmp_path)).file))
+    await ward.catch_up()
+    assert [each.id for each in ward.referrals.not_closed()] == [second]
+    staff = [PersonKeys.generate(mu.inner.world.entropy) for _ in range(2)]
+    for each in (await patient_at(mu), erased):
+        await mu.erasure.shred(each, (), reason=ShredReason.PATIENT_WISH, staff=staff)
+    assert [each.untold for each in couriers.road().places] == [1]
+    await ward.service("couriers").take(Path((await couriers.pack("shan/west", tmp_path)).file))
+    await ward.catch_up()
+    assert [each.untold for each in couriers.road().places] == [0]
+    assert not ward.referrals.not_closed()
+    assert all(each.closed for each in (await ward.referrals.overview()).referrals)
+    with pytest.raises(Denied, match="closed"):
+        await ward.referrals.accept(second)
+
+
+async def test_a_lost_card_and_a_withdrawn_certificate_are_refused_everywhere(land: Land) -> None:
+    """Where they are known, unknown, or become known later; no letter names the patient."""
+    mu, nam, west = land.mu, land.nam, land.west
+    who = Demographics(patient=mu.patients.new_pseudonym(), names=(PatientName(text="Wang"),))
+    made = await mu.cards.enrol(who)
+    void, good = [await mu.certificates.fit(made.patient, each) for each in ("ship", "mine")]
+    before = [each.raw for each in mu.desk.logs.entries(mu.desk.own_log, 0, 99)]
+    await west.import_entries(before)
+    await west.catch_up()
+    assert west.cards.scan(made.card.text).good
+    await mu.cards.revoke(made.card.card)
+    await anchored(await mu.certificates.withdraw(void.receipt.id))
+    report = Parcel(land.province, BytesIO(await land.east.service("province")._report()))._label
+    assert made.patient not in report
+    far = await land.node("county", "shan/north")
+    await far.service("province").join(land.invitation)
+    await land.letters(land.east, west, far)
+    assert land.province.desk.logs.next_seq(land.province.desk.own_log) == 3  # each once
+
+    async def refuses(node: Node) -> None:
+        with pytest.raises(Denied, match="reported lost"):
+            await node.cards.open(made.card.text)
+        assert (await node.certificates.check(void.code)).standing == "withdrawn"
+
+    await refuses(far)
+    await far.import_entries(before)
+    await far.catch_up()
+    await until(lambda: nam.cards.scan(made.card.text).revoked, "the other county's village")
+    for node in (far, west):
+        await refuses(node)
+        assert node.cards.known(made.patient)[made.card.card].revoked
+        assert node.cards.scan(made.family.text).good
+        assert (await node.certificates.check(good.code)).standing == "genuine"
+
+    # One county does not withdraw another's certificate.
+    false = CertificateNotice(bytes.fromhex(good.number), mu.key, "shan/east/mu")
+    letter = replace(await at_county.report(west), certificates=(false,))
+    await land.province.service("province").answered(
+        Packer(west, [land.province.keys.box_public], letter).seal()
+    )
+    assert not certificate_notices(land.province.state(), false.number)
+
+
+async def test_a_county_that_lost_blocks_reports_those_that_it_makes_again(land: Land) -> None:
+    """The province has a later block of a history that the restored county no longer has."""
+    east, books = land.east, ProvinceBooks(land.province)
+    await land.letters(east)
+    head = books.heads.get(east.ledger)
+    lost = replace(head, height=east.desk.chains.height(east.ledger) + 3, digest=bytes(32))
+    books.heads.put(lost, east.ledger)
+    await land.letters(east)
+    for lot in "ABCD":
+        await (await east.submit(Recall(gtin=GTIN, lot=lot, reason="sterility"))).final()
+        await land.letters(east)
+        assert lot_standing(land.province.state(), GTIN, lot)[1]
+    [shown] = east.service("province").show().counties
+    assert shown.forked
+    assert shown.digest == at_county.header_digest(
+        east.desk.chains.block_at(east.ledger, shown.height).block.header
+    )
+
+    old = replace(at_county.last_answer(east), heads=(replace(head, heard_ms=1),))
+    Rows(east.desk.disk, "answer", Answer).put(old)
+    assert "NO NEWS from" in " ".join(answers.status(plain(east.service("province").show())))
+    await east.service("province").report(own := land.file())
+    for file, said in ((own, "for another device"), (land.invitation, "no report and no answer")):
+        with pytest.raises(ConfigError, match=said):
+            await east.service("province").take(file)

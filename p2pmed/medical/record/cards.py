@@ -24,7 +24,7 @@ from p2pmed.identity import sealing
 from p2pmed.identity.stretching import Cost, stretch
 from p2pmed.kinds.reasons import Rejection
 from p2pmed.kinds.registry import Act, Kind, Refusal, always
-from p2pmed.kinds.roles import CARERS, OVERSEERS
+from p2pmed.kinds.roles import CARERS, OVERSEERS, Role, roles
 from p2pmed.kinds.tables import Table
 from p2pmed.ledger.state import Readable, View
 from p2pmed.medical.record.custody import MASTER_WRAP_BYTES
@@ -124,6 +124,12 @@ class CardRevoke(Wire):
     reason: Annotated[str, msgspec.Meta(pattern=r"\A[a-z][a-z0-9-]{1,31}\Z")]
 
 
+class CardNotice(Wire):
+    """``card.notice``: a province repeats that a card was revoked, without whose it is."""
+
+    card: Bytes16
+
+
 class CardRow(Wire):
     """State of a card."""
 
@@ -145,6 +151,8 @@ PATIENT_CARDS: Final = Table("patient_card", NumberRow, b"pa")
 """Key: pseudonym (16) + card id (16)."""
 NUMBERS: Final = Table("card_number", NumberRow, b"cn")
 """Key: fallback number (4) + card id (16)."""
+_NOTICED: Final = Table("card_notice", NumberRow, b"Cn")
+"""Key: card id (16)."""
 
 
 # --- the card's key -------------------------------------------------------------------------
@@ -259,6 +267,11 @@ def card_row(view: Readable, card: bytes) -> CardRow | None:
     return CARDS.get(view, card)
 
 
+def is_card_noticed(view: Readable, card: bytes) -> bool:
+    """Whether a province has said that a card is revoked; the card itself may be unknown here."""
+    return _NOTICED.get(view, card) is not None
+
+
 def cards_of(view: Readable, patient: bytes) -> dict[bytes, CardRow]:
     """Every card of ``patient`` by its id, revoked ones too."""
     rows = ((name, card_row(view, name)) for name, _ in PATIENT_CARDS.scan(view, patient))
@@ -298,6 +311,7 @@ def _apply_issue(act: Act[CardIssue], view: View) -> None:
         card_key=body.card_key,
         entry=entry.id,
         custody=body.custody,
+        revoked=is_card_noticed(view, body.card),  # never before edition 6
     )
     CARDS.put(view, row, body.card)
     PATIENT_CARDS.put(view, NumberRow(), row.patient, body.card)
@@ -320,6 +334,12 @@ def _apply_revoke(act: Act[CardRevoke], view: View) -> None:
     CARDS.put(view, msgspec.structs.replace(row, revoked=True), act.body.card)
 
 
+def _apply_notice(act: Act[CardNotice], view: View) -> None:
+    _NOTICED.put(view, NumberRow(), act.body.card)
+    if (row := card_row(view, act.body.card)) is not None:
+        CARDS.put(view, msgspec.structs.replace(row, revoked=True), act.body.card)
+
+
 KINDS: Final[tuple[Kind[Any], ...]] = (
     Kind(
         name="card.issue",
@@ -339,5 +359,15 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         ordered=False,
         roles=CARERS | OVERSEERS,
         rules="Refused unless it names a card of the patient.",
+    ),
+    Kind(
+        name="card.notice",
+        body=CardNotice,
+        check=lambda act, view: None,
+        apply=_apply_notice,
+        ordered=False,
+        roles=roles(Role.AUTHORITY),
+        since=6,
+        rules="Never refused. It revokes the card, also one that becomes known later.",
     ),
 )

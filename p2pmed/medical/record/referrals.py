@@ -8,9 +8,11 @@ from typing import Annotated, Final
 import msgspec
 
 from p2pmed.kinds.tables import Table
+from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.case_keys import PARTIES_MAX
 from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.sealed import Sealed
+from p2pmed.medical.record.shredding import shreds
 from p2pmed.wire.codec import Bytes32, OptionalId, Text, TimeMs, Wire
 
 REFERRAL_PURPOSE: Final = "referral"
@@ -64,3 +66,11 @@ class ReferralRow(Wire):
 
 REFERRALS: Final = Table("referral", ReferralRow, b"rl")
 """Key: pseudonym (16) + id of the send transaction (32)."""
+
+
+def as_it_stands(state: Readable, key: bytes, row: ReferralRow) -> ReferralRow:
+    """A row of ``REFERRALS``; the erasure of its patient, or of its letter, has closed it."""
+    for name, shred in () if row.closed else shreds(state, key[:16]).items():
+        if not shred.records or key[16:] in shred.records:
+            return msgspec.structs.replace(row, closed=name)
+    return row

@@ -67,6 +67,9 @@ class Road(Value, kw_only=True):
     """Attachments from there for which this disk had no room, and that are still missing."""
     no_room_there: int = 0
     """The same of those from here, as its last parcel said."""
+    untold: int = 0
+    """Of a place in another county: patients who were referred there, and whose erasure or ended
+    access no parcel has taken along."""
 
 
 class Roads(Value):

@@ -93,6 +93,8 @@ class Route(Wire):
     """The device that packed ``last``, and its X25519 key: its log may not be here."""
     unfit: tuple[Bytes32, ...] = ()
     """Attachments from there for which there was no room."""
+    sent: Reaches = ()
+    """To a place in another county: all logs here when the last parcel was packed."""
 
 
 def routes(disk: Disk) -> Iterator[tuple[str, Route]]:

@@ -17,9 +17,11 @@ from p2pmed.errors import ConfigError, CredentialError
 from p2pmed.functions.asked import Facility
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
 from p2pmed.ledger.lane import is_anchor_log
 from p2pmed.ledger.transaction import LaneKey
+from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.mesh.membership import MEMBERS, is_revoked, member
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core.county import COUNTY_ROLES
@@ -93,13 +95,19 @@ class Couriers:
         ] = False,
     ) -> PackedParcel:
         """Seal all that a place has not confirmed into a file that only its devices open."""
+        return await self.pack_at_most(to, file, attachments=attachments)
+
+    async def pack_at_most(
+        self, to: str, file: Path, *, attachments: bool = False, size: int | None = None
+    ) -> PackedParcel:
+        """As ``pack``. Raises ``ConfigError`` beyond ``size`` bytes, and forgets the parcel."""
         node, readers = self._node, self._readers(to)
         theirs = route_to(node.desk.disk, to).last
         if theirs is not None and not self._lacking(theirs):
             await self._anchored(theirs.ledger)
         await node.desk.give_way()
         known, first_only = self._wanted(theirs)
-        if self._is_in_another_county(to):  # it would execute our blocks, and anchor them
+        if is_abroad := self._is_in_another_county(to):  # it would execute and anchor our blocks
             known = Known(known.lanes, dict(node.inner.replica.chains.heads()), known.files)
             first_only |= {lane for lane, _ in node.desk.logs.frontier() if is_anchor_log(lane)}
         label = self._label(to, known, first_only)
@@ -114,7 +122,10 @@ class Couriers:
             attachments=attachments,
             seal=(await in_thread(Packer, node, readers, label)).seal,
         )
-        route = route_to(node.desk.disk, to)
+        if size is not None and told["bytes"] > size:
+            await in_thread(path.unlink)
+            raise ConfigError("the file is too large", hint="use `p2pmed courier pack`")
+        route = replace(route_to(node.desk.disk, to), sent=label.logs if is_abroad else ())
         out = (*route.out, Packed(label.id, label.made_ms, told["entries"], own))
         await self._keep(to, replace(route, out=out[-PARCELS_MAX:], is_answered=True))
         return PackedParcel(
@@ -263,12 +274,12 @@ class Couriers:
         whole = told["complete"] and not told["refusals"] and not lacking
         route = route_to(node.desk.disk, sender.place)
         arrived = [at for at, each in enumerate(route.out, 1) if each.id in label.took]
-        is_new = label.id not in route.took
+        is_new = label.id not in route.took and not self._is_late(label, device, route)
         if is_new:
             route = replace(route, last=label, heard_ms=node.desk.clock.wall_ms())
             route = replace(route, sender=(device, sender.box_key))
             route = replace(route, is_answered=whole and not self._is_answered_here())
-        took = (*route.took, label.id) if whole and is_new else route.took
+        took = (*route.took, label.id) if whole and label.id not in route.took else route.took
         route = replace(route, out=route.out[max(arrived, default=0) :], took=took[-PARCELS_MAX:])
         if missing := self._missing((*unfit, *route.unfit)):
             route = replace(route, is_answered=route.is_answered and not (is_new and unfit))
@@ -282,6 +293,16 @@ class Couriers:
             details=tuple(imported(told)[1:]),
             no_room=len(unfit),
         )
+
+    def _is_late(self, label: Label, device: bytes, route: Route) -> bool:
+        """Whether the same device packed the last parcel after this one, and had no less then."""
+        last = route.last
+        if last is None or route.sender is None or route.sender[0] != device:
+            return False
+        if not label.made_ms < last.made_ms < self._node.desk.clock.wall_ms() + DAY_MS:
+            return False
+        ends = last.known.lanes
+        return all(each.end <= ends.get(each.lane, 0) for each in label.logs)
 
     def _missing(self, names: Iterable[bytes]) -> tuple[bytes, ...]:
         """Those of some attachments that are neither here nor deleted."""
@@ -329,7 +350,25 @@ class Couriers:
                 awaits_answer=not route.is_answered,
                 no_room_here=len(self._missing(route.unfit)),
                 no_room_there=route.last.no_room if route.last else 0,
+                untold=self._untold(place, route),
             )
+
+    def _untold(self, place: str, route: Route) -> int:
+        """Across a border only a parcel ends what a referral opened: a province names nobody."""
+        if not route.sent:
+            return 0
+        desk, sent = self._node.desk, {each.lane: each.end for each in route.sent}
+        registry = self._node.inner.replica.registry
+        kinds = [kind.name for kind in registry if kind.ends and kind.name != "shred.receipt"]
+        patients = {
+            entry.envelope.subject: None
+            for lane, end in desk.logs.frontier()
+            if end > sent.get(lane, 0) and desk.describe(lane.author).place != place
+            for entry in desk.logs.of_kinds(lane, sent.get(lane, 0), end, kinds)
+            if entry.envelope.subject
+        }
+        state = desk.state()
+        return sum(any(r.to == place for _, r in REFERRALS.scan(state, e)) for e in patients)
 
     def _is_anchored(self, place: str, parcel: Packed) -> bool:
         """Whether a county that sits there has anchored what was written here, by whatever way."""

@@ -64,5 +64,11 @@ def _road(road: Mapping[str, Any]) -> Iterator[str]:
         yield say("{0}: {1}", place, _no_room(road["no_room_here"]))
     if road["no_room_there"]:
         yield say("{0} had NO ROOM for images and documents: {1}", place, road["no_room_there"])
+    if road["untold"]:
+        yield say(
+            "{0} needs a parcel: patients who were erased, or whose access ended: {1}",
+            place,
+            road["untold"],
+        )
     if road["awaits_answer"]:
         yield say("{0} waits for a parcel back", place)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.functions.columns import columns, when
 from p2pmed.sentences import joined, say
 from p2pmed.values import Value
 
 __all__ = ["CountyHead", "Letter", "ProvinceStatus", "SpentTwice"]
+
+SILENT_DAYS: Final = 2
 
 
 class Letter(Value):
@@ -31,14 +33,18 @@ class CountyHead(Value, kw_only=True):
     device: bytes = b""
     """That reported last."""
     revoked: bool = False
+    silent_days: int = 0
+    """At the province: whole days since its last report."""
 
 
 class SpentTwice(Value, kw_only=True):
-    """A discrepancy between two counties that is not decided."""
+    """A discrepancy between two counties that is not decided, or is decided differently."""
 
     id: bytes
     reason: str
     counties: tuple[str, ...]
+    rulings: tuple[str, ...] = ()
+    """Those of ``counties``, if they have decided it differently."""
 
 
 class ProvinceStatus(Value, kw_only=True):
@@ -57,11 +63,18 @@ class ProvinceStatus(Value, kw_only=True):
     """The file that goes back to the county."""
     more: bool = False
     """At a county: the last answer did not hold all recalls and revocations."""
+    silent_days: int = 0
+    """At a county: whole days since the province wrote the last answer that was taken."""
 
 
 def written(answer: Mapping[str, Any]) -> list[str]:
     """Where the file is."""
     return [say("written: {0}", answer["file"])]
+
+
+def _rulings(twice: Mapping[str, Any]) -> str:
+    sides = zip(twice["counties"], twice["rulings"], strict=True)
+    return joined(", ", [say("{0}: {1}", *each) for each in sides])
 
 
 def status(answer: Mapping[str, Any]) -> list[str]:
@@ -80,6 +93,19 @@ def status(answer: Mapping[str, Any]) -> list[str]:
     twice = [
         say("{0}  spent twice ({1}): {2}", e["id"][:12], e["reason"], joined(", ", e["counties"]))
         for e in answer["spent_twice"]
+    ]
+    twice += [
+        say("DECIDED DIFFERENTLY: {0} ({1}); one must decide again", e["id"][:12], _rulings(e))
+        for e in answer["spent_twice"]
+        if e["rulings"]
+    ]
+    silent = [
+        say("NO NEWS from {0}; days: {1}", name, each["silent_days"])
+        for name, each in (
+            (answer["province"], answer),
+            *((e["name"], e) for e in answer["counties"]),
+        )
+        if each["silent_days"] >= SILENT_DAYS
     ]
     devices = [
         say("REVOKED: {0} no longer reports; another of its devices must join", each["name"])
@@ -102,6 +128,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         answer["province"],
         *columns(rows, empty=say("no report has been answered yet")),
         *devices,
+        *silent,
         *twice,
         *unchecked,
         *(line for name, line in more if answer[name]),

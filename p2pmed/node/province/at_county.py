@@ -14,6 +14,8 @@ from p2pmed.ledger.ordering import first_seq
 from p2pmed.ledger.state import APPLIED
 from p2pmed.ledger.transaction import Entry
 from p2pmed.limits import BATCH_BYTES_MAX, BATCH_ENTRIES_MAX
+from p2pmed.medical.record.cards import CardRevoke
+from p2pmed.medical.record.withdrawn_certificates import CertificateNotice, withdrawn_number
 from p2pmed.mesh.county import ANCHOR, Anchor
 from p2pmed.mesh.discrepancies import (
     DECIDED_ELSEWHERE,
@@ -28,10 +30,12 @@ from p2pmed.node.couriers.labels import Reach
 from p2pmed.node.ports import Operator
 from p2pmed.node.province import spends
 from p2pmed.node.province.letters import (
+    CONFLICTS_MAX,
     CONTROL,
     FULL_BYTES,
     Answer,
     Control,
+    Head,
     Mark,
     Report,
     Rows,
@@ -42,7 +46,8 @@ from p2pmed.values import replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
-_READ: Final = (*CONTROL, *spends.KINDS, ANCHOR, RESUME)
+_TOLD: Final = ("card.revoke", "record.retract", "discrepancy.resolve")
+_READ: Final = (*CONTROL, *_TOLD, *spends.KINDS, ANCHOR, RESUME)
 
 
 def county_ledger(node: Operator) -> bytes:
@@ -62,44 +67,100 @@ def last_answer(node: Operator) -> Answer:
 
 
 def reported_height(node: Operator) -> int:
-    """Up to which the province has confirmed this county's blocks."""
-    return next((each.height for each in last_answer(node).heads if each.ledger == node.ledger), 0)
+    """Up to which the province has confirmed this county's blocks.
+
+    After a restore the province may name a block that the county has lost, and makes again with
+    other contents. The last one on which both agreed then counts.
+    """
+    named = _own_head(node, last_answer(node))
+    heads = (named, Rows(node.desk.disk, "agreed", Head).get()) if named else ()
+    return next((each.height for each in heads if each and _is_ours(node, each)), 0)
+
+
+def _own_head(node: Operator, answer: Answer) -> Head | None:
+    return next((each for each in answer.heads if each.ledger == node.ledger), None)
+
+
+def _digest_at(node: Operator, height: int) -> bytes:
+    stored = node.desk.chains.block_at(node.ledger or b"", height) if height else None
+    return header_digest(stored.block.header) if stored else b""
+
+
+def _is_ours(node: Operator, head: Head) -> bool:
+    is_reached = head.ledger == node.ledger and head.height <= node.desk.chains.height(head.ledger)
+    return is_reached and _digest_at(node, head.height) in (head.digest, b"")
+
+
+class _News:
+    """What some blocks brought for the province, and about how many bytes that takes."""
+
+    def __init__(self, node: Operator, ledger: bytes) -> None:
+        self._node, self._ledger, self.size = node, ledger, 0
+        self.controls: list[Control] = []
+        self.marks: dict[bytes, Mark] = {}
+        self.cards: list[bytes] = []
+        self.certificates: list[CertificateNotice] = []
+        self.decided = [each.id for each in last_answer(node).conflicts]
+
+    def add(self, entry: Entry) -> None:
+        """One more transaction."""
+        node = self._node
+        if entry.kind in CONTROL:
+            if control := _control(node, self._ledger, entry):
+                self.controls.append(control)
+                self.size += len(codec.encode(control))
+        elif entry.kind in _TOLD:
+            if _is_applied(node, self._ledger, entry):
+                self._tell(entry)
+        elif mark := spends.mark_for(node.desk, node.final_state(), entry):
+            self.size += len(codec.encode(mark)) * (mark.thing not in self.marks)
+            self.marks[mark.thing] = mark
+
+    def _tell(self, entry: Entry) -> None:
+        body = self._node.body(entry)
+        if isinstance(body, CardRevoke):
+            self.cards.append(body.card)
+            self.size += len(body.card) + 1
+        elif isinstance(body, DiscrepancyResolve):
+            self.decided.append(body.discrepancy)
+        elif number := withdrawn_number(body):
+            place = self._node.desk.describe(entry.author).place or ""
+            self.certificates.append(CertificateNotice(number, entry.author, place))
+            self.size += len(codec.encode(self.certificates[-1]))
 
 
 async def report(node: Operator) -> Report:
     """All since the last confirmed block, as far as one letter takes it."""
     ledger, chains = county_ledger(node), node.desk.chains
     top = chains.height(ledger)
-    start = height = min(reported_height(node), top)
-    controls, marks, size = list[Control](), dict[bytes, Mark](), 0
-    while height < top and size < FULL_BYTES:
+    start = height = reported_height(node)
+    news = _News(node, ledger)
+    while height < top and news.size < FULL_BYTES:
         height += 1
         for entry in list(_brought(node, ledger, height)):
-            if entry.kind in CONTROL:
-                control = _control(node, ledger, entry)
-                controls += [control] if control else []
-                size += len(codec.encode(control)) if control else 0
-            elif mark := spends.mark_for(node.desk, node.final_state(), entry):
-                size += len(codec.encode(mark)) * (mark.thing not in marks)
-                marks[mark.thing] = mark
+            news.add(entry)
         await asyncio.sleep(0)
     head = lighten(lambda at: chains.block_at(ledger, at), height) if height else None
     founding, epochs = chains.founding(ledger), chains.epochs(ledger)
     if head is None or founding is None or epochs is None:
         raise ConfigError("the county has no certified block to report yet")
-    before, state = chains.block_at(ledger, start) if start else None, node.final_state()
-    rows = (find_discrepancy(state, each.id) for each in last_answer(node).conflicts)
+    named, state = _own_head(node, last_answer(node)), node.final_state()
+    rows = (find_discrepancy(state, each) for each in dict.fromkeys(news.decided))
+    decided = [(row.id, Ruling(row.ruling)) for row in rows if row and row.ruling]
     return Report(
         founding=founding,
         handovers=handovers_to(head.header.epoch, epochs, lambda at: chains.block_at(ledger, at)),
         head=head,
         start=start,
-        start_digest=header_digest(before.block.header) if before else b"",
-        controls=tuple(controls),
-        marks=tuple(marks.values()),
-        decided=tuple((row.id, Ruling(row.ruling)) for row in rows if row and row.ruling),
+        start_digest=_digest_at(node, start),
+        controls=tuple(news.controls),
+        marks=tuple(news.marks.values()),
+        decided=tuple(decided[:CONFLICTS_MAX]),
         logs=tuple(Reach(*lane, end) for lane, end in logs_of_authorities(node)),
         number=last_answer(node).number + 1,
+        cards=tuple(news.cards),
+        certificates=tuple(news.certificates),
+        compared=(named.height, _digest_at(node, named.height)) if named else (0, b""),
     )
 
 
@@ -155,6 +216,8 @@ async def heed(node: Operator, answer: Answer) -> int:
     await node.desk.submit_all(bodies)
     if _order(node, answer) >= _order(node, last_answer(node)):
         Rows(node.desk.disk, "answer", Answer).put(replace(answer, entries=()))
+        if (head := _own_head(node, answer)) and _is_ours(node, head):
+            Rows(node.desk.disk, "agreed", Head).put(head)
     await node.desk.flush()
     return new
 

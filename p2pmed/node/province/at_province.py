@@ -23,6 +23,8 @@ from p2pmed.kinds.roles import OVERSEERS, SUPERVISORS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.light import LightChain
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.cards import CardNotice, is_card_noticed
+from p2pmed.medical.record.withdrawn_certificates import certificate_notices
 from p2pmed.medical.supply.medicines.rules import MedicineRecall
 from p2pmed.mesh.membership import LogOpen, revocation_of, standing
 from p2pmed.mesh.qualifications import (
@@ -83,6 +85,10 @@ class ProvinceBooks:
         """By the revoked key."""
         self.open = Rows(disk, "open", Conflict)
         """By county and id, until that county reports a decision."""
+        self.differing = Rows(disk, "differing", Conflict)
+        """By county and id, with the other county's ruling, while that is not its own."""
+        self._decided = Rows(disk, "decided", Conflict)
+        """By county and id, with that county's ruling."""
         self._found = Rows(disk, "found", Conflict)
         self._marks = Rows(disk, "mark", Mark)
         """By thing and county."""
@@ -105,11 +111,14 @@ class ProvinceBooks:
         known = self.heads.get(county) or Head(county, name, sender.place, 0, b"", 0)
         for control in report.controls:
             await self._pass_on(control, known)
-        self._settle(county, report)
-        shown = {report.start: report.start_digest, header.height: digest}
-        forked = known.forked or shown.get(known.height, known.digest) != known.digest
-        heard_ms = self._node.desk.clock.wall_ms()
-        known = replace(known, forked=forked, heard_ms=heard_ms, device=device)
+        await self._pass_on_papers(report, sender)
+        shown = dict(
+            (report.compared, (report.start, report.start_digest), (header.height, digest))
+        )
+        if (shown.get(known.height) or known.digest) != known.digest:  # go on in its new history
+            known = replace(known, forked=True, height=report.start, digest=report.start_digest)
+        known = replace(known, heard_ms=self._node.desk.clock.wall_ms(), device=device)
+        self._settle(county, report, is_late=header.height < known.height)
         if report.start <= known.height < header.height:
             for number, mark in enumerate(report.marks, 1):
                 self._compare(county, mark)
@@ -125,6 +134,7 @@ class ProvinceBooks:
             entries=tuple(entries),
             number=report.number,
             more=more,
+            differing=tuple(e for _, e in islice(self.differing.under(county), CONFLICTS_MAX)),
         )
 
     def _check(self, report: Report, device: bytes, sender: Member) -> None:
@@ -171,6 +181,23 @@ class ProvinceBooks:
                 return
         draft = Draft(body=body, is_repeated=True)
         await node.submit_drafts([draft], local=lambda ids: [(passed, b""), (_AGAIN + ids[0], b"")])
+
+    async def _pass_on_papers(self, report: Report, sender: Member) -> None:
+        """Repeat lost cards and withdrawn certificates once; the latter not of another county."""
+        state = self._node.state()
+        others = [head.place for _, head in self.heads.under()]
+
+        def is_theirs(place: str) -> bool:
+            return covers(sender.place, place) or not any(covers(each, place) for each in others)
+
+        cards = dict.fromkeys(report.cards)
+        bodies: list[Wire] = [CardNotice(e) for e in cards if not is_card_noticed(state, e)]
+        bodies += [
+            each
+            for each in dict.fromkeys(report.certificates)
+            if is_theirs(each.place) and each not in certificate_notices(state, each.number)
+        ]
+        await self._node.desk.submit_all(bodies)
 
     def _notice(
         self,
@@ -265,10 +292,19 @@ class ProvinceBooks:
             self.open.put(conflict, one + conflict.id)
             self.open.put(replace(conflict, other=one), other + conflict.id)
 
-    def _settle(self, county: bytes, report: Report) -> None:
-        """The county that decides first decides for both."""
+    def _settle(self, county: bytes, report: Report, *, is_late: bool) -> None:
+        """The county that decides first decides for both; two decisions that differ are told."""
         for name, ruling in report.decided:
-            if (own := self.open.get(county + name)) is not None:
-                self.open.put(None, county + name)
-                if (other := self.open.get(own.other + name)) is not None:
-                    self.open.put(replace(other, ruling=ruling), own.other + name)
+            before = self._decided.get(county + name)
+            own = self.open.get(county + name) or before
+            if own is None or (before and is_late):
+                continue
+            own, there = replace(own, ruling=ruling), own.other + name
+            self.open.put(None, county + name)
+            self._decided.put(own, county + name)
+            if (other := self.open.get(there)) is not None:
+                self.open.put(replace(other, ruling=ruling), there)
+            elif (other := self._decided.get(there)) is not None:
+                here, agree = replace(own, ruling=other.ruling), other.ruling == ruling
+                self.differing.put(None if agree else here, county + name)
+                self.differing.put(None if agree else replace(other, ruling=ruling), there)

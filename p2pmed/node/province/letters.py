@@ -14,6 +14,7 @@ from p2pmed.kinds.registry import Member
 from p2pmed.ledger.genesis import Founding
 from p2pmed.ledger.light import Handover, LightBlock
 from p2pmed.ledger.transaction import Entry, LaneKey, open_entry
+from p2pmed.medical.record.withdrawn_certificates import CertificateNotice
 from p2pmed.mesh.discrepancies import Ruling, discrepancy_id
 from p2pmed.mesh.membership import member
 from p2pmed.node.couriers.labels import Reaches
@@ -79,6 +80,12 @@ class Report(Wire):
     """How far it has the logs of authorities."""
     number: Count = 0
     """One more than that of the last answer that it took."""
+    cards: tuple[Bytes16, ...] = ()
+    """That were revoked. The entries themselves name patients, and stay in the county."""
+    certificates: tuple[CertificateNotice, ...] = ()
+    """That were withdrawn."""
+    compared: tuple[Count, OptionalId] = (0, b"")
+    """Its own block at the height which the province last named for it, if it has one."""
 
 
 class Head(Wire):
@@ -126,6 +133,8 @@ class Answer(Wire):
     """That of the report."""
     more: bool = False
     """Further entries did not fit."""
+    differing: Annotated[tuple[Conflict, ...], msgspec.Meta(max_length=CONFLICTS_MAX)] = ()
+    """Those that the other county has decided otherwise, each with that county's ruling."""
 
 
 class Rows(Generic[RowT]):

@@ -7,17 +7,19 @@ from collections.abc import Sequence
 from contextlib import suppress
 from io import BytesIO
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeVar
 from urllib.parse import urlsplit
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, DecodeError, P2pmedError
 from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
+from p2pmed.kinds.fields import DAY_MS
+from p2pmed.kinds.registry import Member
 from p2pmed.limits import ENTRY_BYTES_MAX
-from p2pmed.mesh.discrepancies import is_decided
+from p2pmed.mesh.discrepancies import Ruling, find_discrepancy, is_decided
 from p2pmed.mesh.membership import revocation_of
 from p2pmed.node.province import answers, at_county
 from p2pmed.node.province.answers import CountyHead, Letter, ProvinceStatus, SpentTwice
@@ -26,7 +28,6 @@ from p2pmed.node.province.letters import (
     LETTER_BYTES_MAX,
     Answer,
     Conflict,
-    Head,
     Report,
     Rows,
     must_be_province,
@@ -34,7 +35,7 @@ from p2pmed.node.province.letters import (
     opener_of,
     signed,
 )
-from p2pmed.node.stick.parcel import Packer, Parcel
+from p2pmed.node.stick.parcel import MAGIC, NotOurs, Packer, Parcel
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
 from p2pmed.storage.new_file import write_new
@@ -52,6 +53,7 @@ LETTERS_MAX: Final = 64
 """In one go, while a county catches up."""
 NewFile = Annotated[Path, Says(help="a new file", form="new", find=local_path)]
 GivenFile = Annotated[Path, Says(form="path", find=local_path)]
+LetterT = TypeVar("LetterT", Report, Answer)
 
 
 class _Joined(Wire):
@@ -101,6 +103,9 @@ class Province:
                 say("{0} is no authority over this county's place", province.name),
                 hint="a province at `shan` has counties such as `shan/east`",
             )
+        if (before := self._joined.get()) is not None and before.device != opening.author:
+            Rows(node.desk.disk, "answer", Answer).put(None)  # the new one has confirmed nothing
+        self._fault = ""
         self._joined.put(_Joined(opening.author, province.box_key, province.name, _url(address)))
         await node.desk.flush()
         return self.show()
@@ -133,8 +138,10 @@ class Province:
         top = node.desk.chains.height(at_county.county_ledger(node))
         try:
             for _ in range(LETTERS_MAX):
+                before = at_county.reported_height(node)
                 await self._heed(await _post(address, await self._report()))
-                if at_county.reported_height(node) >= top and not at_county.last_answer(node).more:
+                now = at_county.reported_height(node)
+                if (now >= top or now == before) and not at_county.last_answer(node).more:
                     break
         except P2pmedError as error:
             self._fault = str(error)
@@ -149,18 +156,37 @@ class Province:
         if self._joined.get() is None and "authority" in myself(node).roles:
             return self._at_province()
         name, last, state = self._province().name, at_county.last_answer(node), node.state()
-        waiting = [(node.ledger or b"", e) for e in last.conflicts if not is_decided(state, e.id)]
-        behind = node.desk.chains.height(node.ledger or b"") - at_county.reported_height(node)
+        ledger = node.ledger or b""
+        waiting = [(ledger, e) for e in last.conflicts if not is_decided(state, e.id)]
+        differing = []
+        for each in last.differing:
+            if (row := find_discrepancy(state, each.id)) and row.ruling not in ("", each.ruling):
+                own = replace(each, other=ledger, ruling=Ruling(row.ruling))
+                differing += [(ledger, each), (each.other, own)]
         return _status(
-            name, last.heads, waiting, unreported=max(0, behind), fault=self._fault, more=last.more
+            name,
+            [CountyHead(**asdict(each)) for each in last.heads],
+            waiting,
+            differing,
+            unreported=node.desk.chains.height(ledger) - at_county.reported_height(node),
+            fault=self._fault,
+            more=last.more,
+            silent_days=self._days_since(max((each.heard_ms for each in last.heads), default=0)),
         )
+
+    def _days_since(self, moment_ms: int) -> int:
+        return max(0, self._node.desk.clock.wall_ms() - moment_ms) // DAY_MS if moment_ms else 0
 
     def _at_province(self, answer: str = "") -> ProvinceStatus:
         books, state = ProvinceBooks(self._node), self._node.state()
         return _status(
             myself(self._node).name,
-            books.all_heads(),
+            [
+                CountyHead(**asdict(each), silent_days=self._days_since(each.heard_ms))
+                for each in books.all_heads()
+            ],
             [(key[:32], each) for key, each in books.open.under() if not each.ruling],
+            [(key[:32], each) for key, each in books.differing.under()],
             unchecked=tuple(k for k, _ in books.unchecked.under() if not revocation_of(state, k)),
             answer=answer,
         )
@@ -170,7 +196,7 @@ class Province:
         node = self._node
         must_be_province(node)
         async with self._busy:
-            report, device, sender = await Parcel(node, BytesIO(letter)).label(Report)
+            report, device, sender = await self._opened(letter, Report)
             answer = await ProvinceBooks(node).answer(report, device, sender)
         return (await in_thread(Packer, node, [sender.box_key], answer)).seal()
 
@@ -192,9 +218,18 @@ class Province:
         report = await at_county.report(self._node)
         return (await in_thread(Packer, self._node, readers, report)).seal()
 
+    async def _opened(self, letter: bytes, kind: type[LetterT]) -> tuple[LetterT, bytes, Member]:
+        hint = "the province `answer`s a county's report; that county `take`s the answer"
+        if not MAGIC.startswith(letter[: len(MAGIC)]):
+            raise ConfigError("this file is no report and no answer", hint=hint)
+        try:
+            return await Parcel(self._node, BytesIO(letter)).label(kind)
+        except NotOurs:
+            raise NotOurs("this letter is sealed for another device", hint=hint) from None
+
     async def _heed(self, letter: bytes) -> None:
         province = self._province()
-        answer, device, _ = await Parcel(self._node, BytesIO(letter)).label(Answer)
+        answer, device, _ = await self._opened(letter, Answer)
         if device != province.device:
             raise ConfigError(say("this answer is not from {0}", province.name))
         async with self._busy:
@@ -202,20 +237,27 @@ class Province:
 
 
 def _status(
-    name: str, heads: Sequence[Head], waiting: Sequence[tuple[bytes, Conflict]], **more: Any
+    name: str,
+    heads: Sequence[CountyHead],
+    waiting: Sequence[tuple[bytes, Conflict]],
+    differing: Sequence[tuple[bytes, Conflict]],
+    **more: Any,
 ) -> ProvinceStatus:
+    """Conflicts come with the county that is told of them; ``differing`` has both counties."""
     names = {each.ledger: each.name for each in heads}
-    twice = {
-        each.id: SpentTwice(
+    rulings = {(each.id, each.other): each.ruling for _, each in differing}
+    twice = {}
+    for county, each in (*waiting, *differing):
+        sides = sorted((county, each.other), key=lambda at: names.get(at, ""))
+        twice[each.id] = SpentTwice(
             id=each.id,
             reason=each.reason,
-            counties=tuple(sorted(names.get(at, "") for at in (county, each.other))),
+            counties=tuple(names.get(at, "") for at in sides),
+            rulings=tuple(str(said) for at in sides if (said := rulings.get((each.id, at)))),
         )
-        for county, each in waiting
-    }
     return ProvinceStatus(
         province=name,
-        counties=tuple(CountyHead(**asdict(e)) for e in sorted(heads, key=lambda e: e.place)),
+        counties=tuple(sorted(heads, key=lambda each: each.place)),
         spent_twice=tuple(twice.values()),
         **more,
     )
@@ -244,7 +286,7 @@ async def _post(url: str, letter: bytes) -> bytes:
         ):
             while len(body) <= LETTER_BYTES_MAX and (more := await answer.content.readany()):
                 body += more
-    except (aiohttp.ClientError, TimeoutError) as error:
+    except (aiohttp.ClientError, TimeoutError, UnicodeError) as error:
         raise ConfigError(
             say("the province cannot be reached ({0})", type(error).__name__),
             hint="nothing is lost: the next report brings it all",

@@ -16,7 +16,7 @@ from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError
 from p2pmed.mesh.membership import MEMBERS
 from p2pmed.node.couriers.answers import TakenParcels
-from p2pmed.node.couriers.service import SUFFIX, Couriers, takes_parcels
+from p2pmed.node.couriers.service import IN_A_FOLDER_MAX, SUFFIX, Couriers, takes_parcels
 from p2pmed.node.stick.parcel import MAGIC
 from p2pmed.web.pages.offers import OFFERED_MS, Offers, ended, square_for
 from p2pmed.web.pages.site import Site
@@ -72,9 +72,9 @@ class _Pages:
 
     async def _packed(self, request: web.Request, to: str, images: bool) -> web.StreamResponse:
         with TemporaryDirectory(prefix="p2pmed-") as folder:
-            made = await self._couriers.pack(to, Path(folder), attachments=images)
-            if made.size > BYTES_MAX:
-                raise ConfigError("the file is too large", hint="use `p2pmed courier pack`")
+            made = await self._couriers.pack_at_most(
+                to, Path(folder), attachments=images, size=BYTES_MAX
+            )
             content = await in_thread(Path(made.file).read_bytes)
         at = self._offers.offer(content, made.number + SUFFIX)
         return await self.shown(request, made=made, at=at, square=square_for(self._site, at))
@@ -98,8 +98,9 @@ class _Pages:
                 files = [raw async for _, _, raw in parts(request, room, claims=False)]
             except (ConfigError, ValueError):
                 files = []
-            came = next((raw for raw in files if raw.startswith(MAGIC)), b"")
-            self._handed = [*self._handed[-15:], came] if came else self._handed
+            parcels = [raw for raw in files if raw.startswith(MAGIC)]
+            came = 0 < len(parcels) <= IN_A_FOLDER_MAX - len(self._handed)
+            self._handed += parcels if came else ()
         return self._site.show(request, "hand-in.html", staff="", for_patients=False, came=came)
 
 

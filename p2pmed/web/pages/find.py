@@ -77,7 +77,7 @@ def by_card(node: Node, typed: str) -> list[bytes]:
     """
     with contextlib.suppress(DecodeError):
         scanned = node.cards.scan(typed)
-        if scanned.row is not None and scanned.row.revoked:
+        if scanned.revoked:
             raise Denied(
                 "this card was reported lost",
                 hint="keep it, and find the person by name: who holds it may be somebody else",

@@ -30,7 +30,7 @@ from p2pmed.medical.care.certificates.papers import (
     sick_note,
     vaccination,
 )
-from p2pmed.medical.care.certificates.withdrawals import WITHDRAWN, withdrawn_by
+from p2pmed.medical.care.certificates.withdrawals import is_withdrawn
 from p2pmed.medical.care.visits.answers import Person
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -44,6 +44,7 @@ from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed_fields import fhir_json, record_named, reference
+from p2pmed.medical.record.withdrawn_certificates import WITHDRAWN
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Moment
@@ -218,18 +219,14 @@ class Certificates:
         except DecodeError:
             empty: Any = {"number": "", "title": "", "lines": (), "ended": False}
             return Read(standing=Standing.CHANGED, signer=None, news=None, **empty)
-        withdrawn = await withdrawn_by(node.desk, found.certificate.number)
+        withdrawn = await is_withdrawn(node.desk, found.certificate.number, found.signer)
         certificate, state = found.certificate, node.state()
         signer = member(state, found.signer)
         standing = Standing.GENUINE
         if signer is None or signer.revoked or certificate.network != node.network:
             standing = Standing.UNKNOWN_SIGNER
-        for by in withdrawn if signer and standing is Standing.GENUINE else ():
-            other = member(state, by)
-            same = by == found.signer or (
-                other and signer and signer.place and other.place == signer.place
-            )
-            standing = Standing.WITHDRAWN if same else standing
+        if withdrawn and (signer is None or standing is Standing.GENUINE):
+            standing = Standing.WITHDRAWN
         news = node.desk.news_ms()
         return Read(
             standing=standing,

@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterator
 from typing import Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.records import RecordRetract
-
-WITHDRAWN: Final = "certificate-"
-"""How the reason begins for which a certificate is taken back; its number follows."""
+from p2pmed.medical.record.withdrawn_certificates import certificate_notices, withdrawn_number
+from p2pmed.mesh.membership import member
 
 
 def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
-    body = desk.body(entry)
-    if isinstance(body, RecordRetract) and body.reason.startswith(WITHDRAWN):
-        with contextlib.suppress(ValueError):
-            number = bytes.fromhex(body.reason.removeprefix(WITHDRAWN).partition("-")[0])
-            yield "withdrawn_certificate", number, entry.author
+    if number := withdrawn_number(desk.body(entry)):
+        yield "withdrawn_certificate", number, entry.author
 
 
 WITHDRAWALS: Final = View(
@@ -32,8 +26,15 @@ WITHDRAWALS: Final = View(
 )
 
 
-async def withdrawn_by(desk: Desk, number: bytes) -> list[bytes]:
-    """The devices that have withdrawn the certificate of this number."""
+async def is_withdrawn(desk: Desk, number: bytes, signer: bytes) -> bool:
+    """Whether a certificate's signer, or a device of its place, has withdrawn it in any county."""
     await desk.views.refresh(WITHDRAWALS)
     sql = "SELECT device FROM withdrawn_certificate WHERE number = ?"
-    return [device for (device,) in desk.views.query(WITHDRAWALS, sql, (number,))]
+    state = desk.state()
+
+    def place_of(device: bytes) -> str:
+        return found.place if (found := member(state, device)) else ""
+
+    by = [(key, place_of(key)) for (key,) in desk.views.query(WITHDRAWALS, sql, (number,))]
+    by += [(each.device, each.place) for each in certificate_notices(state, number)]
+    return any(device == signer or place == place_of(signer) != "" for device, place in by)

@@ -91,6 +91,7 @@ from p2pmed.medical.record.referrals import (
     ReferralSend,
     ResultReturn,
     Urgency,
+    as_it_stands,
 )
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
@@ -158,9 +159,9 @@ class Referrals:
         return self._keyed(patient + key for key, row in rows if place in (None, row.to))
 
     def not_closed(self) -> list[Referral]:
-        """The referrals that nobody has closed, the urgent ones first."""
+        """The referrals that nobody has closed or erased, the urgent ones first."""
         keys = self._node.views.query(SENT, "SELECT key FROM referral WHERE closed = 0")
-        return self._keyed(key for (key,) in keys)
+        return [each for each in self._keyed(key for (key,) in keys) if not each.row.closed]
 
     def by_id(self, referral: bytes) -> Referral | None:
         """The referral that this transaction sent, if it is known here."""
@@ -179,6 +180,7 @@ class Referrals:
         state, found = self._node.state(), []
         for key in keys:
             if (row := REFERRALS.get(state, key)) is not None:
+                row = as_it_stands(state, key, row)
                 results = tuple(name for name, _ in RESULTS.scan(state, key[16:]))
                 found.append(Referral(id=key[16:], patient=key[:16], row=row, results=results))
         return sorted(found, key=lambda each: (bool(each.row.closed), -each.row.urgency, each.id))
@@ -458,8 +460,9 @@ class Referrals:
         not treat patients, and for a referral that is closed.
         """
         self._island.must_treat()
-        row = referral_row(self._node.state(), self._sent(referral)[0].envelope.subject, referral)
-        if row is not None and row.closed:
+        state, patient = self._node.state(), self._sent(referral)[0].envelope.subject
+        row = referral_row(state, patient, referral)
+        if row is not None and as_it_stands(state, patient + referral, row).closed:
             raise Denied("this referral is closed", hint="ask for a new one")
         return await self._about(referral, ReferralAccept(referral=referral), actor)
 

@@ -40,7 +40,7 @@ from p2pmed.medical.oversight.closure.goods import REASON, loose_moves, pack_mov
 from p2pmed.medical.oversight.closure.holdings import is_last_at_place, open_claims, packs_in
 from p2pmed.medical.oversight.closure.patients import WITHHELD, Patients, reader_key, sort_patients
 from p2pmed.medical.record.records import record_row
-from p2pmed.medical.record.referrals import REFERRALS
+from p2pmed.medical.record.referrals import REFERRALS, as_it_stands
 from p2pmed.medical.supply.drugs.custody import Ship
 from p2pmed.medical.supply.drugs.ending import DestroyPacks
 from p2pmed.medical.supply.drugs.queries import shelf_of
@@ -249,7 +249,7 @@ class Closure:
             yield say(
                 "give or end the prescriptions that only this place may fill: {0}", _some(named)
             )
-        referrals = REFERRALS.scan(state)
+        referrals = ((key, as_it_stands(state, key, r)) for key, r in REFERRALS.scan(state))
         if sent := [
             key[16:20].hex() for key, r in referrals if r.to == place != "" and not r.closed
         ]:
@@ -300,7 +300,8 @@ class Closure:
             yield say(
                 "open packs, which count as full if a mesh is not updated: {0}", _some(opened)
             )
-        if sent := sum(r.author in leaving and not r.closed for _, r in REFERRALS.scan(state)):
+        referrals = (as_it_stands(state, key, r) for key, r in REFERRALS.scan(state))
+        if sent := sum(r.author in leaving and not r.closed for r in referrals):
             yield say("referrals from here, whose results will not reach the successor: {0}", sent)
         if packs := packs_in(self._desk, leaving, UnitState.IN_TRANSIT):
             yield say("packs that were sent, and not received yet: {0}", len(packs))

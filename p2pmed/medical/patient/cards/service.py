@@ -67,6 +67,7 @@ from p2pmed.medical.record.cards import (
     cards_by_number,
     cards_of,
     fallback_number,
+    is_card_noticed,
     is_emergency,
     open_master,
     parse_card,
@@ -105,6 +106,8 @@ class Scanned(Discreet, kw_only=True):
     """The issuer is a member that is not revoked, as far as this node has heard."""
     row: CardRow | None
     """What the ledger knows of it; ``None``: nothing yet."""
+    revoked: bool = False
+    """It was reported lost, in this county or in another."""
 
     @property
     def good(self) -> bool:
@@ -178,6 +181,7 @@ class Cards:
             issuer=signed.issuer,
             trusted=issuer is not None and not issuer.revoked,
             row=row if row is not None and row.patient == signed.card.patient else None,
+            revoked=bool(row and row.revoked) or is_card_noticed(state, signed.card.card),
         )
 
     def is_from_elsewhere(self, scanned: Scanned) -> bool:
@@ -224,13 +228,13 @@ class Cards:
         many of them) or ``LocalProtocolError`` (what it opens has not reached this node yet).
         """
         scanned = self.scan(text)
+        if scanned.revoked:
+            raise Denied("this card was reported lost", hint="two custodians can make a new one")
         self.must_not_be_from_elsewhere(scanned)
         if scanned.row is None:
             raise LocalProtocolError(
                 "this node has not heard of that card yet", hint="bring it up to date first"
             )
-        if scanned.row.revoked:
-            raise Denied("this card was reported lost", hint="two custodians can make a new one")
         if not scanned.trusted:
             raise Denied("this card was issued by a device that is not trusted here")
         if scanned.row.kind != CardKind.PATIENT:
@@ -631,7 +635,7 @@ class Cards:
             issuer=self._node.desk.describe(seen.issuer),
             trusted=seen.trusted,
             known=seen.row is not None,
-            revoked=seen.row.revoked if seen.row else None,
+            revoked=seen.revoked if seen.row or seen.revoked else None,
             good=seen.good,
             emergencies=tuple(
                 f"{moment_text(event.row.opened)} {event.row.reason.value}, "
