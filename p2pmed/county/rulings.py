@@ -28,7 +28,7 @@ def ruled_packs(node: Node, row: Discrepancy) -> dict[str, Any]:
     if not row.ruling or row.reason not in _REASONS:
         return {}
     entries = filter(None, map(node.find, (row.first, row.second)))
-    named = [packs for entry in entries if (packs := _packs(node.body(entry)))]
+    named = [some for entry in entries if (some := _packs(node.body(entry)))]
     packs = sorted(frozenset.intersection(*named)) if named else []
     stands = {Ruling.FIRST_STANDS: row.first, Ruling.SECOND_STANDS: row.second}.get(
         Ruling(row.ruling)

@@ -268,7 +268,7 @@ class Function(Value, kw_only=True):
     unfinished: str = ""
     """A function that is given the ``Desk``, and lists what its place must do before it closes."""
     undone: str = ""
-    """Of a built-in function: given the ``Desk`` and a transaction, whether that was undone."""
+    """Of a built-in function: given the node and a transaction, whether that was undone."""
 
     @property
     def attributes(self) -> tuple[str, ...]:

@@ -85,7 +85,7 @@ class Proofs:
         since = ""
         row = record_row(node.state(), entry.id)
         hooks = (load(each.undone) for each in all_functions(medicine=True) if each.undone)
-        if (row and row.retracted) or any(undone(node.desk, entry) for undone in hooks):
+        if (row and row.retracted) or any(undone(node, entry) for undone in hooks):
             since = Mark.RETRACTED.value
         elif rivals_of(node.state(), entry.id):
             since = Mark.SUPERSEDED.value

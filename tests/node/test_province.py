@@ -18,6 +18,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.identity.revocation import Revocation, RevocationReason
 from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.prescriptions.rows import facts_of
 from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.medical.record.withdrawn_certificates import CertificateNotice, certificate_notices
 from p2pmed.medical.supply.drugs.packs import Recall
@@ -491,3 +492,32 @@ async def test_a_county_that_lost_blocks_reports_those_that_it_makes_again(land:
     for file, said in ((own, "for another device"), (land.invitation, "no report and no answer")):
         with pytest.raises(ConfigError, match=said):
             await east.service("province").take(file)
+
+
+async def test_a_county_with_a_new_ledger_takes_the_old_ones_place(land: Land) -> None:
+    """It hears of what its village spent, here a prescription that was cancelled and given."""
+    mu, nam = land.mu, land.nam
+    issued = await mu.prescriptions.issue(await patient_at(mu), "Amlodipine 5 mg", "1", days=5)
+    name = issued.receipt.id.hex()
+    await nam.import_entries([mu.desk.logs.entry(mu.desk.own_log, 0).raw])
+    await nam.catch_up()
+    gave = await nam.prescriptions.give(mu.prescriptions.sheet(name).code, box_empty=True)
+    ended = await mu.prescriptions.cancel(name, "allergy")
+    await anchored(gave.receipt, getattr(ended, "receipt", ended))
+    await land.letters()
+    [found] = land.west.contradictions.unresolved().discrepancies
+    assert (found.reason, found.second) == ("prescription_after_end", gave.receipt.id)
+    await (
+        await land.west.contradictions.resolve(found.id, Ruling.FIRST_STANDS, "ok")
+    ).receipt.final()
+    await land.letters(land.west)
+
+    new = await land.node("county", "shan/east")
+    await new.import_entries([e.raw for e in mu.desk.logs.entries(mu.desk.own_log, 0, 99)])
+    await until(lambda: facts_of(new.final_state(), issued.receipt.id).ended, "the village's log")
+    await new.service("province").join(land.invitation)
+    await land.letters(new)
+    assert [each.ruling for each in new.contradictions.decided().discrepancies] == ["first_stands"]
+    heads = land.province.service("province").show().counties
+    assert [each.ledger for each in heads if each.replaced] == [land.east.ledger]
+    await new.service("province").report(land.invitation, force=True)

@@ -33,6 +33,8 @@ class CountyHead(Value, kw_only=True):
     device: bytes = b""
     """That reported last."""
     revoked: bool = False
+    replaced: bool = False
+    """A new ledger has reported for its place since."""
     silent_days: int = 0
     """At the province: whole days since its last report."""
 
@@ -79,6 +81,7 @@ def _rulings(twice: Mapping[str, Any]) -> str:
 
 def status(answer: Mapping[str, Any]) -> list[str]:
     """Each county's head, and what waits for a person."""
+    heads = [each for each in answer["counties"] if not each["replaced"]]
     rows = [
         (
             each["name"],
@@ -88,7 +91,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
             when(each["heard_ms"]),
             say("FORKED: it has shown two histories") if each["forked"] else "",
         )
-        for each in answer["counties"]
+        for each in heads
     ]
     twice = [
         say("{0}  spent twice ({1}): {2}", e["id"][:12], e["reason"], joined(", ", e["counties"]))
@@ -103,7 +106,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         say("NO NEWS from {0}; days: {1}", name, each["silent_days"])
         for name, each in (
             (answer["province"], answer),
-            *((e["name"], e) for e in answer["counties"]),
+            *((e["name"], e) for e in heads),
         )
         if each["silent_days"] >= SILENT_DAYS
     ]
@@ -111,7 +114,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         say("REVOKED: {0} no longer reports; another of its devices must join", each["name"])
         if each["revoked"]
         else say("{0} reports by the device {1}", each["name"], each["device"])
-        for each in answer["counties"]
+        for each in heads
         if each["device"]
     ]
     unchecked = [

@@ -85,15 +85,14 @@ class ProvinceBooks:
         """By the revoked key."""
         self.open = Rows(disk, "open", Conflict)
         """By county and id, until that county reports a decision."""
-        self.differing = Rows(disk, "differing", Conflict)
-        """By county and id, with the other county's ruling, while that is not its own."""
-        self._decided = Rows(disk, "decided", Conflict)
-        """By county and id, with that county's ruling."""
+        self._differing = Rows(disk, "differing", Conflict)
+        """By county, id and other county, with the other's ruling, while that is not its own."""
         self._found = Rows(disk, "found", Conflict)
+        """By id and county, with that county's ruling once it has reported one."""
         self._marks = Rows(disk, "mark", Mark)
         """By thing and county."""
         self._lots = Rows(disk, "lot", _LotWord)
-        """By medicine, lot and county."""
+        """By medicine, lot and county's place."""
 
     def all_heads(self) -> tuple[Head, ...]:
         """Each county's, with whether its device may still report."""
@@ -103,12 +102,30 @@ class ProvinceBooks:
             replace(each, revoked=bool(revocation_of(state, each.device))) for each in heads
         )
 
+    def counties(self) -> list[bytes]:
+        """The ledgers that no newer one has replaced."""
+        return [ledger for ledger, head in self.heads.under() if not head.replaced]
+
+    def differing(self, county: bytes) -> list[Conflict]:
+        """What another county has decided otherwise than this one, with that county's ruling."""
+        current = self.counties()
+        return [each for _, each in self._differing.under(county) if each.other in current]
+
+    def _head_of(self, report: Report, place: str) -> Head:
+        """A county that lost its only device founds a new ledger, which replaces the old one."""
+        county = report.head.header.ledger
+        if (known := self.heads.get(county)) is not None:
+            return replace(known, replaced=False)
+        for ledger, head in list(self.heads.under()):
+            if head.place == place:
+                self.heads.put(replace(head, replaced=True), ledger)
+        return Head(county, report.founding.genesis.name, place, 0, b"", 0)
+
     async def answer(self, report: Report, device: bytes, sender: Member) -> Answer:
         """Take a report in, durably. Raises ``CredentialError`` if it does not hold."""
         self._check(report, device, sender)
-        header, name = report.head.header, report.founding.genesis.name
+        header, known = report.head.header, self._head_of(report, sender.place)
         county, digest = header.ledger, header_digest(header)
-        known = self.heads.get(county) or Head(county, name, sender.place, 0, b"", 0)
         for control in report.controls:
             await self._pass_on(control, known)
         await self._pass_on_papers(report, sender)
@@ -134,7 +151,7 @@ class ProvinceBooks:
             entries=tuple(entries),
             number=report.number,
             more=more,
-            differing=tuple(e for _, e in islice(self.differing.under(county), CONFLICTS_MAX)),
+            differing=tuple(self.differing(county)[:CONFLICTS_MAX]),
         )
 
     def _check(self, report: Report, device: bytes, sender: Member) -> None:
@@ -176,7 +193,7 @@ class ProvinceBooks:
         elif isinstance(body, MedicineRecall):
             if OVERSEERS.isdisjoint(author.roles):
                 return  # it holds at its author's place alone
-            if not self._counts(body, entry, county.ledger):
+            if not self._counts(body, entry, county.place.encode()):
                 node.desk.disk.stage(Space.LOCAL, passed, b"")
                 return
         draft = Draft(body=body, is_repeated=True)
@@ -279,32 +296,41 @@ class ProvinceBooks:
     # --- what was spent twice -----------------------------------------------------------------
 
     def _compare(self, county: bytes, mark: Mark) -> None:
-        self._marks.put(mark if mark.uses or mark.supply else None, mark.thing + county)
+        self._marks.put(
+            mark if mark.uses or mark.supply or mark.ended else None, mark.thing + county
+        )
         marks = dict(self._marks.under(mark.thing)) | {county: mark}
-        for twice in spent_twice(marks) if len(marks) > 1 else ():
-            self._open(twice)
+        if len(marks) > 1:
+            old = [at for at in marks if (head := self.heads.get(at)) and head.replaced]
+            current = {at: each for at, each in marks.items() if at == county or at not in old}
+            for twice in spent_twice(current) or spent_twice(marks):
+                self._open(twice)
 
     def _open(self, twice: Twice) -> None:
         (one, first), (other, second) = twice.first, twice.second
-        conflict = Conflict(first, second, twice.reason, other)
-        if self._found.get(conflict.id) is None:
-            self._found.put(conflict, conflict.id)
-            self.open.put(conflict, one + conflict.id)
-            self.open.put(replace(conflict, other=one), other + conflict.id)
+        for county, across in ((one, other), (other, one)):
+            conflict = Conflict(first, second, twice.reason, across)
+            told = dict(self._found.under(conflict.id))
+            if county not in told:
+                ruling = next((each.ruling for each in told.values() if each.ruling), None)
+                self._found.put(conflict, conflict.id + county)
+                self.open.put(replace(conflict, ruling=ruling), county + conflict.id)
 
     def _settle(self, county: bytes, report: Report, *, is_late: bool) -> None:
         """The county that decides first decides for both; two decisions that differ are told."""
         for name, ruling in report.decided:
-            before = self._decided.get(county + name)
-            own = self.open.get(county + name) or before
-            if own is None or (before and is_late):
+            told = dict(self._found.under(name))
+            own = told.pop(county, None)
+            if own is None or (own.ruling and is_late):
                 continue
-            own, there = replace(own, ruling=ruling), own.other + name
             self.open.put(None, county + name)
-            self._decided.put(own, county + name)
-            if (other := self.open.get(there)) is not None:
-                self.open.put(replace(other, ruling=ruling), there)
-            elif (other := self._decided.get(there)) is not None:
-                here, agree = replace(own, ruling=other.ruling), other.ruling == ruling
-                self.differing.put(None if agree else here, county + name)
-                self.differing.put(None if agree else replace(other, ruling=ruling), there)
+            self._found.put(replace(own, ruling=ruling), name + county)
+            for at, other in told.items():
+                if other.ruling is None:
+                    self.open.put(replace(other, ruling=ruling), at + name)
+                    continue
+                here = replace(own, other=at, ruling=other.ruling)
+                there = replace(other, other=county, ruling=ruling)
+                agree = other.ruling == ruling
+                self._differing.put(None if agree else here, county + name + at)
+                self._differing.put(None if agree else there, at + name + county)

@@ -53,6 +53,8 @@ class Mark(Wire):
     uses: Annotated[tuple[Use, ...], msgspec.Meta(max_length=1_024)]
     supply: tuple[Units, Units, Count] | None
     """Of a prescription whose issue is known there: quantity, supplies, days."""
+    ended: OptionalId = b""
+    """Of a prescription: a transaction that cancelled or closed it there."""
 
 
 class Control(Wire):
@@ -103,6 +105,8 @@ class Head(Wire):
     """That reported last."""
     revoked: bool = False
     """The province knows that device to be revoked."""
+    replaced: bool = False
+    """A new ledger has reported for its place since."""
 
 
 class Conflict(Wire):

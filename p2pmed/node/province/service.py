@@ -53,6 +53,7 @@ LETTERS_MAX: Final = 64
 """In one go, while a county catches up."""
 NewFile = Annotated[Path, Says(help="a new file", form="new", find=local_path)]
 GivenFile = Annotated[Path, Says(form="path", find=local_path)]
+Force = Annotated[bool, Says(help="replace the file if it is there")]
 LetterT = TypeVar("LetterT", Report, Answer)
 
 
@@ -73,12 +74,12 @@ class Province:
         self._fault = ""
 
     @act(example="shan.invitation", words=answers.written, does="Save")
-    async def invite(self, file: NewFile) -> Letter:
+    async def invite(self, file: NewFile, *, force: Force = False) -> Letter:
         """At the province: write the file by which counties join; it holds no secret."""
         must_be_province(self._node)
         opening = self._node.desk.logs.entry(self._node.desk.own_log, 0)
         assert opening is not None  # written when the node opened
-        await in_thread(write_new, file, opening.raw)
+        await _save(file, opening.raw, force)
         return Letter(str(file))
 
     @act(example="shan.invitation", words=answers.status, does="Save")
@@ -111,16 +112,18 @@ class Province:
         return self.show()
 
     @act(example="east.report", words=answers.written, does="Save")
-    async def report(self, file: NewFile) -> Letter:
+    async def report(self, file: NewFile, *, force: Force = False) -> Letter:
         """At a county: write what the province has not confirmed to a sealed file."""
-        await in_thread(write_new, file, await self._report())
+        await _save(file, await self._report(), force)
         return Letter(str(file))
 
     @act(example="east.report east.answer", words=answers.status, does="Save")
-    async def answer(self, report: GivenFile, file: NewFile) -> ProvinceStatus:
+    async def answer(
+        self, report: GivenFile, file: NewFile, *, force: Force = False
+    ) -> ProvinceStatus:
         """At the province: take in a county's report, and write the answer."""
         answer = await self.answered(await self._node.desk.file(str(report), LETTER_BYTES_MAX))
-        await in_thread(write_new, file, answer)
+        await _save(file, answer, force)
         return self._at_province(answer=str(file))
 
     @act(example="east.answer", words=answers.status, does="Take it in")
@@ -186,7 +189,7 @@ class Province:
                 for each in books.all_heads()
             ],
             [(key[:32], each) for key, each in books.open.under() if not each.ruling],
-            [(key[:32], each) for key, each in books.differing.under()],
+            [(county, each) for county in books.counties() for each in books.differing(county)],
             unchecked=tuple(k for k, _ in books.unchecked.under() if not revocation_of(state, k)),
             answer=answer,
         )
@@ -261,6 +264,10 @@ def _status(
         spent_twice=tuple(twice.values()),
         **more,
     )
+
+
+async def _save(file: Path, content: bytes, force: bool) -> None:
+    await in_thread(lambda: write_new(file, content, force=force))
 
 
 def _url(address: str) -> str:

@@ -8,7 +8,7 @@ counties both hold is one spend; what one county can see by itself is left to it
 from __future__ import annotations
 
 from collections.abc import Mapping
-from itertools import combinations
+from itertools import combinations, permutations
 from typing import Final
 
 from p2pmed.functions.desk import Desk
@@ -26,7 +26,7 @@ from p2pmed.wire.hashing import digest
 
 _HANDED: Final = ("drug.dispense", "drug.part")
 _OF_PACKS: Final = (*_HANDED, "drug.return")
-KINDS: Final = (*_OF_PACKS, "prescription.issue", "prescription.give", "prescription.undo")
+KINDS: Final = (*_OF_PACKS, *(f"prescription.{each}" for each in ("issue", "give", "undo", "end")))
 USES_MAX: Final = 1_024
 
 
@@ -53,6 +53,7 @@ def mark_for(desk: Desk, state: Readable, entry: Entry) -> Mark | None:
         False,
         tuple(Use(name, row.day, row.quantity) for name, row in facts.given),
         (terms.quantity, terms.supplies, terms.days) if terms else None,
+        next((name for name, _ in facts.ended), b""),
     )
 
 
@@ -74,12 +75,22 @@ def spent_twice(marks: Mapping[bytes, Mark]) -> list[Twice]:
     """What the marks of one thing, by county, contradict."""
     ids = {county: [use.id for use in mark.uses] for county, mark in sorted(marks.items())}
     if not all(mark.is_pack for mark in marks.values()):
-        return _given_twice(marks, ids)
+        return _given_twice(marks, ids) + _given_after_end(marks, ids)
     return [
         Twice(Rejection.UNIT_DISPENSED.value, (a, one), (b, other))
         for a, b in combinations(ids, 2)
         for one in [each for each in ids[a] if each not in ids[b]][:1]
         for other in [each for each in ids[b] if each not in ids[a]][:1]
+    ]
+
+
+def _given_after_end(marks: Mapping[bytes, Mark], ids: Mapping[bytes, list[bytes]]) -> list[Twice]:
+    """As within a county: a supply of which whoever ended the prescription did not know."""
+    return [
+        Twice(PrescriptionRefusal.AFTER_END.value, (a, marks[a].ended), (b, use))
+        for a, b in permutations(ids, 2)
+        if marks[a].ended and not marks[b].ended
+        for use in [each for each in ids[b] if each not in ids[a]][:1]
     ]
 
 

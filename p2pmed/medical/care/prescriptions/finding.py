@@ -7,7 +7,7 @@ device signed which may not prescribe is no prescription.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.desk import Desk
@@ -31,6 +31,9 @@ from p2pmed.mesh.membership import member, revocation_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
 from p2pmed.wire.hashing import digest
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
 
 PRESCRIBERS: Final = roles(Role.CLINIC, Role.HOSPITAL)
 SCAN_IT: Final = "scan the code on the sheet: it holds the whole prescription"
@@ -181,11 +184,11 @@ def written_at(desk: Desk, entry_id: bytes) -> int:
     return entry.envelope.hlc if entry is not None else 0
 
 
-def is_taken_back(desk: Desk, entry: Entry) -> bool:
+def is_taken_back(node: Records, entry: Entry) -> bool:
     """Whether this is a prescription that was cancelled, or a supply of one that was undone."""
     if entry.kind not in ("prescription.issue", "prescription.give"):
         return False
-    facts = facts_of(desk.state(), getattr(desk.body(entry), "prescription", entry.id))
+    facts = facts_of(node.state(), getattr(node.body(entry), "prescription", entry.id))
     if entry.id == facts.id:
         return any(row.cancelled for _, row in facts.ended)
     return any(name == entry.id and row.undone for name, row in facts.written)

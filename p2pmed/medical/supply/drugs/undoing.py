@@ -12,7 +12,6 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
-from p2pmed.functions.desk import Desk
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.display.parts import objects, plain
@@ -114,9 +113,9 @@ def is_undone(node: Records, handed: Entry, gtin: str, serial: str) -> bool:
     return False
 
 
-def is_taken_back(desk: Desk, entry: Entry) -> bool:
+def is_taken_back(node: Records, entry: Entry) -> bool:
     """Whether a pack or part that was booked never left the counter, or a shipment its sender."""
-    state, body = desk.state(), desk.body(entry)
+    desk, state, body = node.desk, node.state(), node.body(entry)
     if (shipment := SHIPMENTS.get(state, entry.id)) is not None:
         return shipment.to == shipment.sender != getattr(body, "to", None)
     if entry.kind not in ("drug.dispense", "drug.part"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.views import Row, View
@@ -12,6 +12,9 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.supply.stockbook.bodies import SHELVES, Move
 from p2pmed.medical.supply.stockbook.queries import history
 from p2pmed.medical.supply.stockbook.rows import MOVED, BookRow, held_in
+
+if TYPE_CHECKING:
+    from p2pmed.medical.ports import Records
 
 
 def passed(move: Move, place: str) -> tuple[bool, bool]:
@@ -89,7 +92,7 @@ def moves_since(
     return before, moves
 
 
-def is_taken_back(desk: Desk, entry: Entry) -> bool:
+def is_taken_back(node: Records, entry: Entry) -> bool:
     """Whether this is an entry of the book that was undone."""
-    row = MOVED.get(desk.state(), entry.id)
+    row = MOVED.get(node.state(), entry.id)
     return row is not None and bool(row.undone)
