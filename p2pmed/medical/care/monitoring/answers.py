@@ -58,8 +58,8 @@ class HomeAlarm(Discreet, kw_only=True):
     """Further readings that it stands for."""
     question: str = ""
     """What may have been meant, if the reading is in doubt."""
-    notes: tuple[str, ...] = ()
-    """What was said beside its readings, as others may see it on a list."""
+    notes: tuple[HomeReading, ...] = ()
+    """Those of its readings that came with a note; one for each different note."""
 
 
 class DueReading(Discreet, kw_only=True):

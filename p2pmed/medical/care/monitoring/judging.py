@@ -45,7 +45,7 @@ from p2pmed.values import Discreet, replace
 FACT: Final[msgspec.msgpack.Decoder[Fact]] = msgspec.msgpack.Decoder(Fact)
 ASK: Final = say("This reading may be wrong: ask, and correct it")
 NOTES_MAX: Final = 10
-"""One alarm shows so many different notes."""
+"""Readings in doubt with so many different notes make one alarm."""
 _READ: Final = frozenset({*TOLD_IN, "Patient", "Task", "CarePlan", "Condition", "Observation"})
 _OF_ONE: Final = {
     measure: [
@@ -71,8 +71,6 @@ class Raised(Discreet, kw_only=True):
     """All readings that it stands for."""
     median: str = ""
     """Of a trend."""
-    notes: tuple[str, ...] = ()
-    """Those that came with its reading; of readings in doubt, with each of them."""
 
 
 def rank(urgency: Urgency) -> int:
@@ -152,8 +150,19 @@ class History:
         return reading.record[:8].hex() in self._dealt
 
     def valid(self, measure: Measure) -> list[Taken]:
+        """The readings that count for a trend or a plan: none with a note that nobody has read."""
+        timed = self._timed(measure)
+        return [e for e in timed if not _has_open_note(e) or self.is_dealt_with(e)]
+
+    def _timed(self, measure: Measure) -> list[Taken]:
         """The readings that have a value and a time, the oldest first."""
         return [e for e in self.readings if e.measure is measure and e.values and not e.misdated]
+
+    def noted(self, alarm: Raised) -> list[Taken]:
+        """Of an alarm's readings, the newest with each note."""
+        covers = set(alarm.covers)
+        found = {e.origin.note: e for e in self.readings if e.origin.note and e.record in covers}
+        return list(found.values())
 
     def due(self, plan: Plan, measured: int = 0) -> int:
         """The day on which the next reading is due; ``measured``: the last day at a clinic."""
@@ -176,7 +185,12 @@ class History:
             for some in topics.values()
         ]
         shown = {(each.reading.record, each.reading.measure) for each in found}
-        found += self._doubts(e for e in new if e.doubted and (e.record, e.measure) not in shown)
+        covered = {(record, each.reading.measure) for each in found for record in each.covers}
+        found += self._doubts(
+            e
+            for e in new
+            if e.doubted and (e.record, e.measure) not in (covered if e.is_whole else shown)
+        )
         return sorted(found, key=lambda each: rank(each.urgency))
 
     def _doubts(self, readings: Iterable[Taken]) -> Iterator[Raised]:
@@ -187,7 +201,7 @@ class History:
             key: object = each.measure
             if not each.is_whole or _may_be_grave(each):
                 key = each.record, each.measure
-            elif needs_reading(each.origin.note):
+            elif _has_open_note(each):
                 key = notes.setdefault(each.origin.note, len(notes)) // NOTES_MAX
             elif each.misdated:
                 key = "time"
@@ -198,7 +212,6 @@ class History:
             yield replace(
                 _raised(Threshold(topic="", urgency=urgency, action=ASK, source=""), first),
                 covers=tuple(dict.fromkeys(each.record for each in some)),
-                notes=tuple(dict.fromkeys(each.origin.note for each in some)),
             )
 
     def is_alarming(self, reading: Taken) -> bool:
@@ -254,7 +267,7 @@ class History:
             yield _raised(line, reading)
 
     def _gains(self) -> Iterator[Raised]:
-        weights = self.valid(Measure.WEIGHT) if self._ill else []
+        weights = self._timed(Measure.WEIGHT) if self._ill else []
         for line in (each for each in THRESHOLDS if each.of == "gain"):
             first = 0
             for number, each in enumerate(weights):
@@ -268,7 +281,7 @@ class History:
 
     def _trends(self) -> Iterator[Raised]:
         for line in (each for each in THRESHOLDS if each.of == "median"):
-            readings = self.valid(Measure.of(next(iter(line.at_least))))
+            readings = self._timed(Measure.of(next(iter(line.at_least))))
             last = _last_of_two_days(readings)
             if not last or not _crosses(line, medians(last)):
                 continue
@@ -285,6 +298,10 @@ class History:
 
 def _crosses(line: Threshold, values: Mapping[str, Decimal]) -> bool:
     return any(line.is_crossed(name, value) for name, value in values.items())
+
+
+def _has_open_note(reading: Taken) -> bool:
+    return reading.doubted and needs_reading(reading.origin.note)
 
 
 def _may_be_grave(reading: Taken) -> bool:
@@ -313,7 +330,6 @@ def _raised(line: Threshold, reading: Taken) -> Raised:
         action=line.action,
         source=line.source,
         covers=(reading.record,),
-        notes=(reading.origin.note,),
     )
 
 

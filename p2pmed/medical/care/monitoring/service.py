@@ -541,6 +541,12 @@ def _reading(each: Taken) -> HomeReading:
     )
 
 
+def _listed(each: Taken) -> HomeReading:
+    """For a list that others may see."""
+    note = each.origin.note
+    return replace(_reading(each), note=IN_THE_RECORD if is_private(note) else note)
+
+
 def _question(reading: Taken, history: History) -> str:
     """Why it is in doubt; mostly what a visit would ask about this number."""
     if reading.text.startswith(tuple("<>≤≥")):
@@ -566,7 +572,7 @@ def _alarms(person: Person, history: History) -> tuple[HomeAlarm, ...]:
             median=each.median,
             more=len(each.covers) - 1,
             question=_question(each.reading, history) if each.reading.doubted else "",
-            notes=tuple(IN_THE_RECORD if is_private(e) else e for e in each.notes if e),
+            notes=tuple(map(_listed, history.noted(each))),
         )
 
     return tuple(map(told, history.alarms()))

@@ -41,7 +41,7 @@ def _alarms(answer: Answer) -> Iterator[str]:
         yield say("  {0}", _line(median, say(each["action"]), each["question"], source))
         if not each["median"] and each["more"]:
             yield say("  {0}", say("and {0} more", each["more"]))
-        yield from (say("  {0}", say("{0}: {1}", say("Note"), e)) for e in each.get("notes", ()))
+        yield from (say("  {0}", _reading(e)) for e in each.get("notes", ()))
 
 
 def _due(each: Answer) -> str:

@@ -655,7 +655,12 @@ async def test_a_files_notes_reach_a_person_and_a_wrong_file_is_taken_back(clini
     saved = await watch.upload(mei, f"date,BP,Notes,Irregular\n{lines}")
     [alarm] = saved.alarms
     assert (saved.saved, saved.doubted, saved.left_out.columns) == (5, 3, ())
-    assert set(alarm.notes) == {"my wife", "Irregular: 1", "Read it in the record"}
+    assert {each.note for each in alarm.notes} == {
+        "my wife",
+        "Irregular: 1",
+        "Read it in the record",
+    }
+    assert (await watch.show(mei)).trends[0].count == 2
     page = await clinic.get("/today")
     assert ("my wife" in page, "HIV" in page) == (True, False)
     closed = [e for e in await node.timelines.of(mei) if b"HIV" in e.resource]
@@ -673,3 +678,14 @@ def test_a_pressure_whose_parts_are_not_understood_reaches_a_person():
         b"r", sent | {"effectiveDateTime": day_text(DAY)}, written_ms=WRITTEN_MS, mine=True
     )
     assert [each.reading.text for each in History(facts).alarms()] == ["190/120"]
+
+
+def test_closing_an_alarm_about_notes_cannot_end_a_trend():
+    """The readings of a trend show their notes in its own alarm."""
+    noted = [
+        replace(each, doubted=True, origin=Origin(note=f"dizzy {each.day}"))
+        for each in taken("upper", *["165/100"] * 3)
+    ]
+    history = History([ADULT, *noted])
+    [alarm] = history.alarms()
+    assert (alarm.topic, len(history.noted(alarm))) == ("pressure", 3)
