@@ -187,7 +187,7 @@ class Cards:
     def is_from_elsewhere(self, scanned: Scanned) -> bool:
         """Whether a card is unknown here because this device does not fetch its issuer's log."""
         hold = self._node.desk.settings.mesh.hold
-        if scanned.row is not None or not hold:
+        if scanned.row is not None or scanned.revoked or not hold:
             return False
         issuer = member(self._node.state(), scanned.issuer)
         return issuer is None or not (issuer.revoked or covers(hold, issuer.place))
