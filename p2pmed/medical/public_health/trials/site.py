@@ -268,9 +268,7 @@ class TrialSite:
             if first and first.name != one.first.name:  # the mark stands at the first
                 shown = replace(shown, same_as=first.label)
             elif who and person:
-                died = next(
-                    (people[e].died for e in linked[who] if e in people and people[e].died), ""
-                )
+                died = max((people[e].died for e in linked[who] if e in people), key=len)
                 since = await self._owes(one, who, died, serious.get(who, []))
                 is_late = bool(since) and since < day_text(self._today - REPORT_DAYS)
                 shown = replace(shown, has_died=bool(died and shown.version))
@@ -291,8 +289,8 @@ class TrialSite:
         gravity = self._node.reactions.gravity
         began, end = day_text(one.first.day), one.standing
         left = day_text(end.day + WATCHED_DAYS) if end.what == What.WITHDRAWAL else "9999"
-        if died and not died[:4].isdecimal():  # on a day that is not known
-            died = began
+        is_undated = bool(died) and not died[:4].isdecimal()
+        died = began if is_undated else died
         every = [*serious, *([(died[:10], gravity("death"))] if died else ())]
         events = [(day, grave) for day, grave in every if began[: len(day)] <= day <= left]
         if not events:
@@ -302,7 +300,11 @@ class TrialSite:
             steps = self._board.participants[seat.name].steps
             reports = (each.id for each in steps if each.what == What.SAFETY)
             sent += await grades(self._node, seat.patient, reports)
-        return min(unreported(events, [(a, b, gravity(grade)) for a, b, grade in sent]), default="")
+        reported = [
+            ("" if is_undated and grade == SafetyGrade.DEATH else since, written, gravity(grade))
+            for since, written, grade in sent
+        ]
+        return min(unreported(events, reported), default="")
 
     def shown(self, one: Participant, patient: bytes | None, name: str = "") -> TrialParticipant:
         """A participant with the state of each visit."""

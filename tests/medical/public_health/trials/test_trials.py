@@ -16,7 +16,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical import Demographics, PatientName, SeriousReaction, ShredReason
+from p2pmed.medical import Correction, Demographics, PatientName, SeriousReaction, ShredReason
 from p2pmed.medical.clinic_time import ClinicDays
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.public_health.trials import packets, rules, words
@@ -288,13 +288,16 @@ async def test_names_stay_at_the_site_and_errors_can_be_corrected(net, meet, lat
     assert b"green pus on 2026-03-01" in raw
 
 
-async def test_a_death_asks_for_a_safety_report(net):
+@pytest.mark.parametrize("is_dated", [True, False])
+async def test_a_death_asks_for_a_safety_report(net, later, is_dated):
     """The list marks a participant who died, until the sponsor is told."""
     trial, site, mei = await net.begin(), net.mu.trials, await person(net.mu)
     await site.consent(mei, trial, 1, ConsentBy.PATIENT)
-    await net.mu.patients.put_right(mei, died=day_text(net.mu.desk.days.this_day()))
+    day = net.mu.desk.days.this_day()
+    await net.mu.patients.correct(mei, Correction(died=day_text(day) if is_dated else "yes"))
     assert (await site.participants(trial)).participants[0].must_report
-    await site.safety(mei, trial, SafetyGrade.DEATH, "died at home")
+    later(5)
+    await site.safety(mei, trial, SafetyGrade.DEATH, "at home", day=day if is_dated else day + 3)
     assert not (await site.participants(trial)).participants[0].must_report
 
 
