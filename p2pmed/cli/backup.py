@@ -37,7 +37,7 @@ def _backup(parsed: argparse.Namespace) -> int:
     home = home_of(parsed)
     running = is_running(home)
     if parsed.daily:
-        from p2pmed.node.home.daily_backup import daily_file, is_looked_for
+        from p2pmed.node.home.daily_backup import daily_file, is_looked_for, marked
 
         path, same_disk = daily_file(home, Path(parsed.file)), False
     else:
@@ -49,6 +49,7 @@ def _backup(parsed: argparse.Namespace) -> int:
     answer |= {"same_disk": same_disk, "daily": parsed.daily, "sealed": not open_passphrase(home)}
     if parsed.daily:
         answer["renewed"] = is_looked_for(path)
+        answer["file"] = str(marked(path, answer))
     return show_act(parsed, answer)
 
 
@@ -66,6 +67,11 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
     lacking = [f"not in the backup, load it again: {name}" for name in again or ()]
     if again is None:
         lacking = ["this older backup holds no forms, pathways or code systems: load yours again"]
+    if damaged := answer["damaged_rows"]:
+        lacking.append(
+            f"WARNING: damaged rows in this backup: {damaged}; run `p2pmed verify` on the new "
+            "home, or restore an older backup"
+        )
     return [
         f"restored to {answer['home']}",
         *lacking,

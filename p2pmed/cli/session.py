@@ -32,6 +32,9 @@ RESOURCE_BYTES_MAX: Final = 512 * 1024
 """One resource on the command line; longer ones are imported."""
 GZIP_MAGIC: Final = b"\x1f\x8b"
 
+DRY_FLAGS: Final = ("dry", "dry_run")
+"""What acts call their ``--dry-run``."""
+
 TRY_S: Final = 2
 """After so long it looks again whether who has the home is a node that began to run."""
 
@@ -227,6 +230,8 @@ def ask_node(
     home, asked = home_of(parsed), dict(values or {})
     passphrase, left_s = "", STARTING_S_MAX
     while (answer := asyncio.run(_ask_running(home, operation, asked, report))) is None:
+        if not passphrase and any(asked.get(flag) for flag in DRY_FLAGS):
+            _refuse_older_format(home)
         passphrase = passphrase or passphrase_of(parsed)
         left_s -= TRY_S
         try:
@@ -235,6 +240,18 @@ def ask_node(
             if left_s <= 0:
                 raise
     return answer
+
+
+def _refuse_older_format(home: Path) -> None:
+    """A dry run must not change the format of a stopped home, as opening it would."""
+    from p2pmed.storage.home import DATABASE
+    from p2pmed.storage.schema import is_older
+
+    if is_older(home / DATABASE):
+        raise ConfigError(
+            "this home has an older format, which even a dry run would change; nothing was done",
+            hint="make a backup, start the node once, and try again",
+        )
 
 
 def ask_status(parsed: argparse.Namespace) -> dict[str, Any]:

@@ -274,12 +274,25 @@ def backed_up(answer: Mapping[str, Any]) -> list[str]:
     """Where the backup is, and what is not in it."""
     return [
         say("backed up to {0} ({1})", answer["file"], size_text(answer["bytes"])),
+        *_damage_lines(answer),
         *_attachment_lines(answer),
         *same_disk_lines(answer.get("same_disk", False)),
         *_daily_lines(answer),
         say("keep the passphrase elsewhere: the backup cannot be opened without it")
         if answer.get("sealed", True)
         else say("this home has no passphrase: whoever has the backup has its keys"),
+    ]
+
+
+def _damage_lines(answer: Mapping[str, Any]) -> list[str]:
+    if not (damaged := answer.get("damaged_rows", 0)):
+        return []
+    return [
+        say(
+            "WARNING: damaged rows in this backup: {0}; keep your older backups, and run "
+            "`p2pmed verify`",
+            damaged,
+        )
     ]
 
 

@@ -14,6 +14,7 @@ nearly all there is, and sealed bodies were compressed before they were sealed.
 
 from __future__ import annotations
 
+import logging
 import sqlite3
 import zlib
 from collections.abc import Callable, Iterable, Mapping
@@ -24,6 +25,8 @@ from typing import Any, Final
 from p2pmed.errors import DiskFull, StorageError
 from p2pmed.storage.files import write_refused
 from p2pmed.world import BULKY_SPACES, Space
+
+log = logging.getLogger("p2pmed.storage")
 
 SCHEMA_VERSION: Final = 2
 SCHEMA_KEY: Final = b"storage.schema"
@@ -131,9 +134,21 @@ def table_of(space: Space) -> str:
     return "bulk" if space in BULKY_SPACES else "settled"
 
 
-def checksum(space: Space, key: bytes, value: bytes) -> int:
+def checksum(space: int, key: bytes, value: bytes) -> int:
     """CRC-32 of the value, continued from that of the key, which starts at the space."""
     return zlib.crc32(value, zlib.crc32(key, space))
+
+
+def rotten_rows(connection: sqlite3.Connection) -> int:
+    """How many rows of a database of version 1, such as a backup, do not match their checksum."""
+    rows = connection.execute(
+        "SELECT space, CAST(key AS BLOB), CAST(value AS BLOB), sum FROM kv UNION ALL"
+        " SELECT space, CAST(key AS BLOB), CAST(value AS BLOB), sum FROM bulk"
+    )
+    return sum(
+        not isinstance(space, int) or checksum(space, key or b"", value or b"") != expected
+        for space, key, value, expected in rows
+    )
 
 
 def deletion_sum(space: Space, key: bytes) -> int:
@@ -169,7 +184,27 @@ def prepare(connection: sqlite3.Connection, *, checkpoint_pages: int, check: boo
     harden(connection, writer=True, checkpoint_pages=checkpoint_pages)
     if check:
         refuse_damage(connection.execute("PRAGMA quick_check(1)"))
-    migrate(connection)
+    if 0 < (found := migrate(connection)) < SCHEMA_VERSION:
+        log.warning(
+            "the database went from format %d to %d, which versions before 0.3.0 cannot open",
+            found,
+            SCHEMA_VERSION,
+        )
+
+
+def is_older(path: Path) -> bool:
+    """Whether opening the database at ``path`` would change its format.
+
+    Reads the header only. Never call it where the database is open: closing a file drops the
+    process's locks on it.
+    """
+    try:
+        with path.open("rb") as file:
+            header = file.read(72)
+    except OSError:  # opening it names the cause
+        return False
+    version, application = (int.from_bytes(header[at : at + 4], "big") for at in (60, 68))
+    return application == APPLICATION_ID and 0 < version < SCHEMA_VERSION
 
 
 def refuse_damage(rows: Iterable[Any]) -> None:

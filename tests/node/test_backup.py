@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from p2pmed.cli import main
 from p2pmed.errors import ConfigError, DiskFull, LocalProtocolError, StorageError
 from p2pmed.medical import LogOpen, Recall
 from p2pmed.node.audit import audit_home
@@ -24,6 +25,7 @@ from p2pmed.node.home.envelope import make_envelope, open_envelope
 from p2pmed.node.home.setup import request_text
 from p2pmed.node.node import Node, open_node
 from p2pmed.storage.home import lock_home
+from p2pmed.storage.schema import is_older
 from p2pmed.sync.attachments.neighbours import HELD
 from p2pmed.testing.homes import ACCEPTS, PASSPHRASE, LocalNetwork, until
 from p2pmed.world import Space
@@ -265,9 +267,62 @@ def test_a_damaged_backup(backup: Path, tmp_path: Path) -> None:
     raw = bytearray(backup.read_bytes())
     raw[len(raw) // 2 : len(raw) // 2 + 4096] = b"\x5a" * 4096
     backup.write_bytes(bytes(raw))
-    with pytest.raises(StorageError, match="damaged"):
+    with pytest.raises(StorageError, match="damaged") as refused:
         restore_home(backup, tmp_path / "home")
+    assert "copy the file from its stick again" in refused.value.hint
     assert not (tmp_path / "home").exists()
+
+
+def _rot_an_entry(database: Path) -> None:
+    with closing(sqlite3.connect(database)) as connection, connection:
+        connection.execute(
+            "UPDATE bulk SET value = zeroblob(length(value)) WHERE rowid ="
+            " (SELECT rowid FROM bulk WHERE space = ? ORDER BY key LIMIT 1 OFFSET 1)",
+            (int(Space.ENTRY),),
+        )
+
+
+def test_a_damaged_row_is_told_of(
+    lived_in: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """SQLite does not notice it; the backup is made and restored, each with a warning."""
+    home, file = tmp_path / "clinic", tmp_path / "backup"
+    shutil.copytree(lived_in, home)
+    assert back_up_stopped(home, tmp_path / "whole")["damaged_rows"] == 0
+    _rot_an_entry(home / "node.db")
+    for words in (["backup", "--same-disk", "--home", home, file], ["restore", file, home / "2"]):
+        assert main([str(word) for word in words]) == 0
+        assert "damaged rows in this backup: 1;" in capsys.readouterr().out
+
+
+async def test_an_entry_that_a_lone_home_lost(lived_in: Path, tmp_path: Path) -> None:
+    """Once the node has set the damaged entry aside, the home does not pass for a pruned one."""
+    home = tmp_path / "clinic"
+    shutil.copytree(lived_in, home)
+    _rot_an_entry(home / "node.db")
+    assert "beside its peers" in audit_home(home).found[0].do
+    async with running(home) as node:
+        await until(lambda: node.inner.replica.scrubbing.found > 0, "the entry is set aside")
+    [finding] = audit_home(home).found
+    assert "no other device has given back: 1" in finding.what
+
+
+async def test_the_format_changes_aloud_and_never_in_a_dry_run(
+    backup: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    """A restored home has format 1, as that of an earlier release."""
+    home = tmp_path / "again"
+    restore_home(backup, home)
+    before = (home / "node.db").read_bytes()
+    (tmp_path / "words").write_text(PASSPHRASE)
+    dry = ["prune", "--dry-run", "--home", str(home), "--passphrase-file", str(tmp_path / "words")]
+    assert await asyncio.to_thread(main, dry) == 1
+    assert (home / "node.db").read_bytes() == before
+    for _ in range(2):
+        async with running(home):
+            pass
+    assert caplog.text.count("from format 1 to 2") == 1
+    assert not is_older(home / "node.db")
 
 
 def test_a_backup_whose_end_is_missing(backup: Path, tmp_path: Path) -> None:

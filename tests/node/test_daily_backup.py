@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -61,6 +63,21 @@ def test_a_stick_is_found_again_each_day(home: Path, stick: Path) -> None:
     assert made == left[-1]
     assert (backed_up(home) or "").startswith("20")
     restore_home(made, home.parent / "restored")
+
+
+def test_damaged_backups_do_not_push_the_last_whole_one_out(home: Path, stick: Path) -> None:
+    """However many days the damage lasts."""
+    with closing(sqlite3.connect(home / "node.db")) as connection, connection:
+        connection.execute("UPDATE bulk SET sum = sum + 1")
+    today = daily_file(home, stick)
+    names = [today.stem.replace("-daily-2", f"-daily-1{day}") for day in range(5)]
+    whole = [today.with_stem(name) for name in names[:2]]
+    damaged = [today.with_stem(f"{name}-damaged") for name in names[2:]]
+    for old in whole + damaged:
+        old.touch()
+    (made,) = renew(home, due_s=0)
+    assert made.stem.endswith("-damaged")
+    assert sorted(stick.iterdir()) == [whole[1], *damaged[1:], made]
 
 
 async def test_a_running_node_does_it(

@@ -20,6 +20,10 @@ DO_ROW: Final = (
     "do not run this home; restore the last backup that verifies, or enrol a new device: "
     "the peers, or a bundle of theirs, still have what was shared"
 )
+DO_FETCH: Final = (
+    "keep a copy of this folder, run the node beside its peers, which fetches the row again, and "
+    "verify once more; if no peer has it, restore the last backup that verifies"
+)
 DO_HOME: Final = "restore the file from a backup of this home"
 
 

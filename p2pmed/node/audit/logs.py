@@ -14,7 +14,7 @@ from typing import Final
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.lane import LaneRow
-from p2pmed.ledger.stubs import stub_id
+from p2pmed.ledger.stubs import Why, make_stub, stub_id
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
 from p2pmed.node.audit.findings import Findings, log_name
 from p2pmed.node.audit.signatures import SignatureChecks
@@ -53,6 +53,7 @@ class _LogAudit:
         self._logs: dict[int, _Log] = {}
         self._good = 0
         self._subjects = 0
+        self._awaited = 0
         self._orphans: set[int] = set()
 
     def run(self) -> None:
@@ -77,6 +78,23 @@ class _LogAudit:
         self._check_index(Space.ENTRY_ID, self._good, self._check_id_row)
         self._check_index(Space.SUBJECT, self._subjects, self._check_subject_row)
         self._forks()
+        if self._awaited:
+            self._tell_awaited()
+
+    def _tell_awaited(self) -> None:
+        """A home that knows no other device took no snapshot: only damage leaves it such stubs."""
+        count = self._awaited
+        if len({log.key.author for log in self._logs.values()}) == 1:
+            self._findings.add(
+                "ENTRY",
+                f"entries that were damaged, and that no other device has given back: {count}",
+                do="restore a backup from before the damage to another folder, to read them there",
+            )
+        else:
+            self._findings.notes.append(
+                f"entries that are still to be fetched from a peer: {count} (damaged here, or "
+                "left out by a snapshot)"
+            )
 
     # --- lanes ------------------------------------------------------------------------------
 
@@ -141,6 +159,7 @@ class _LogAudit:
             log.head = None
         before, log.next_seq, log.head = log.head, seq + 1, None
         if known is not None:
+            self._awaited += raw == make_stub(known, Why.AWAITED)
             self._stub(log, key, known, where)
             return
         try:

@@ -351,8 +351,8 @@ def audit_home_ledger(
         return
     if stubs := findings.counts["stubs"]:
         findings.notes.append(
-            f"of {counted(stubs, 'entry', 'entries')} only the id is here (pruned, or left out "
-            f"by a snapshot), so {name}"
+            f"of {counted(stubs, 'entry', 'entries')} only the id is here (pruned, damaged, "
+            f"or left out by a snapshot), so {name}"
             " was not executed again; its state was compared by its sum"
         )
         return

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from p2pmed.node.audit.findings import DO_ROW, Findings, place_name
+from p2pmed.node.audit.findings import DO_FETCH, DO_ROW, Findings, place_name
 from p2pmed.storage.reader import Reader
 from p2pmed.storage.schema import APPLICATION_ID, SCHEMA_VERSION, checksum
 from p2pmed.world import BULKY_SPACES, Space
@@ -132,6 +132,7 @@ class Source:
             self._findings.add(
                 place_name(Space(space), key),
                 "the row is rotten: its checksum does not fit",
+                do=DO_FETCH if space in (Space.ENTRY, Space.BLOCK) else DO_ROW,
                 at=(Space(space), key),
             )
 

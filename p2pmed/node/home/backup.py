@@ -26,6 +26,7 @@ Rules:
   which older programs pass over: they can still restore the rest.
 * The copy has schema 1, without journal and runs, so that an earlier release restores it,
   unless the home has a file that this release does not know and would lose (``_in_order``).
+* Rows that fail their checksum are copied and counted (``damaged_rows``): the rest is worth saving.
 * The home's own disk may be full: a backup needs no room there.
 * Whole or not there: temporary name, flush, read back from the medium, rename.
 
@@ -34,6 +35,7 @@ Blocking; whoever has an event loop runs it in a thread.
 
 from __future__ import annotations
 
+import logging
 import os
 import shutil
 import sqlite3
@@ -70,9 +72,12 @@ from p2pmed.storage.schema import (
     APPLICATION_ID,
     SCHEMA_VERSION,
     may_lack_room,
+    rotten_rows,
     storage_error,
 )
 from p2pmed.storage.system import PRIVATELY, hold
+
+log = logging.getLogger("p2pmed.node")
 
 SUFFIX: Final = ".p2pmed-backup"
 ROOM_SPARE_BYTES: Final = 16 * 1024 * 1024
@@ -97,6 +102,7 @@ SOMETIMES: Final = (
 MADE: Final = "backed-up"
 """The file of the home that says when."""
 MADE_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
+_COPY_AGAIN: Final = "copy the file from its stick again, or take an older backup"
 _TABLE: Final = "CREATE TABLE home_file (name TEXT PRIMARY KEY, content BLOB NOT NULL)"
 _TABLES: Final = frozenset({("table", "kv"), ("table", "bulk"), ("table", "home_file")})
 
@@ -163,7 +169,7 @@ def copy_home(
         _refuse_if_short(path.parent, _size(database) + chosen.bytes + len(files[LIBRARY]))
         _make_private(temporary)
         with _sqlite("copying the database", temporary):
-            _copy(open_source, temporary, files, partial(add_files, home, chosen))
+            damaged = _copy(open_source, temporary, files, partial(add_files, home, chosen))
         flush_and_compare(temporary, path)
         keep_file(path, force=force)
         size = path.stat().st_size
@@ -175,12 +181,15 @@ def copy_home(
     finally:
         with suppress(OSError):
             temporary.unlink()
+    if damaged and not stopped:  # the node's own backups have nobody else to tell
+        log.warning("damaged rows in the backup %s: %d; run `p2pmed verify`", path, damaged)
     return {
         "file": str(path),
         "bytes": size,
         "home": str(home),
         "attachments": len(chosen.here),
         "attachments_elsewhere": chosen.elsewhere,
+        "damaged_rows": damaged,
     }
 
 
@@ -253,7 +262,8 @@ def _copy(
     path: Path,
     files: dict[str, bytes | str],
     add: Callable[[sqlite3.Connection], None],
-) -> None:
+) -> int:
+    """Write the backup; how many of its rows are damaged."""
     with (
         closing(open_source()) as source,
         closing(sqlite3.connect(path, isolation_level=None)) as target,
@@ -270,6 +280,7 @@ def _copy(
         add(target)
         target.execute("COMMIT")
         _refuse_damaged(target)
+        return rotten_rows(target)
 
 
 def _flush(path: Path) -> None:
@@ -290,9 +301,13 @@ def _sqlite(doing: str, written: Path | None = None) -> Iterator[None]:
         raise (refused or storage_error(error, doing)) from error
 
 
-def _refuse_damaged(connection: sqlite3.Connection) -> None:
+def _is_whole(connection: sqlite3.Connection) -> bool:
     rows = connection.execute("PRAGMA integrity_check(1)").fetchall()
-    if [row[0] for row in rows] != ["ok"]:
+    return [row[0] for row in rows] == ["ok"]
+
+
+def _refuse_damaged(connection: sqlite3.Connection) -> None:
+    if not _is_whole(connection):
         raise StorageError(
             "the database is damaged", hint="run `p2pmed verify`; an older backup may be whole"
         )
@@ -315,9 +330,11 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
     try:
         with _sqlite("reading the backup"):
             files = _check_backup(source)
+            with closing(_open_backup(source)) as backup:
+                damaged = rotten_rows(backup)
     except StorageError as error:
         if isinstance(error.__cause__, sqlite3.DatabaseError):  # not the disk of this home
-            error.hint = "copy the file from its stick again, or take an older backup"
+            error.hint = _COPY_AGAIN
         raise
     _refuse_if_short(home.absolute().parent, source.stat().st_size)
     make_folder(home)
@@ -346,6 +363,7 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
         "attachments": attachments,
         "loaded": len(packed.whole),
         "load_again": list(packed.again) if loaded else None,
+        "damaged_rows": damaged,
     }
 
 
@@ -375,7 +393,8 @@ def _check_backup(source: Path) -> dict[str, bytes]:
             version = connection.execute("PRAGMA user_version").fetchone()[0]
             if version > SCHEMA_VERSION:
                 raise StorageError("the backup is of a newer program", hint="use that program")
-            _refuse_damaged(connection)
+            if not _is_whole(connection):
+                raise StorageError("the backup is damaged", hint=_COPY_AGAIN)
             _check_tables(connection, source)
             return _read_files(connection, source)
     except sqlite3.DatabaseError as error:

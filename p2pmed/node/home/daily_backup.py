@@ -5,6 +5,7 @@ names a path that another stick has tomorrow. The file's name holds the device, 
 two clinics whose homes are called alike are told apart.
 
 Rule: never to the disk that the home lies on, which is lost with the laptop.
+Rule: backups with damaged rows never push the last whole one off a stick.
 """
 
 from __future__ import annotations
@@ -12,9 +13,10 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from collections.abc import Mapping
 from glob import escape
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, P2pmedError
@@ -34,6 +36,8 @@ DUE_S: Final = 20 * 3_600
 """So that a clinic which opens a little earlier each day misses none."""
 KEPT: Final = 3
 """On each stick."""
+DAMAGED: Final = "-damaged"
+"""How the name of a daily backup with damaged rows ends, before the suffix."""
 PLUG: Final = "plug the stick in, open it once, and see with `df -h` where it is"
 ROOT_FOLDER: Final = "p2pmed-authority-"
 """How the name of a folder with a network's root key begins on a stick."""
@@ -71,6 +75,13 @@ def is_looked_for(file: Path) -> bool:
     return file.parent in sticks()
 
 
+def marked(file: Path, answer: Mapping[str, Any]) -> Path:
+    """Rename a new daily backup if its ``answer`` counts damaged rows; the file's path."""
+    if not answer.get("damaged_rows"):
+        return file
+    return file.rename(file.with_stem(file.stem + DAMAGED))
+
+
 def renew(home: Path, *, due_s: float = DUE_S) -> list[Path]:
     """Back ``home`` up to each stick whose newest daily backup is due; the new files.
 
@@ -82,11 +93,12 @@ def renew(home: Path, *, due_s: float = DUE_S) -> list[Path]:
             kept = sorted(stick.glob(f"{escape(begins)}*{SUFFIX}"))
             # Apart in either direction: a laptop whose clock went back must not wait for years.
             if kept and abs(time.time() - kept[-1].stat().st_mtime) >= due_s:
+                whole = [old for old in kept if not old.stem.endswith(DAMAGED)]
                 for old in kept[: 1 - KEPT]:
-                    old.unlink()
+                    if old not in whole[-1:]:
+                        old.unlink()
                 file = daily_file(home, stick)
-                copy_home(home, file)
-                made.append(file)
+                made.append(marked(file, copy_home(home, file)))
         except (P2pmedError, OSError) as error:
             log.warning("no backup to %s: %s", stick, error)
     return made
