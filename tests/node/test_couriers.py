@@ -282,3 +282,23 @@ async def test_an_overtaken_parcel_and_one_that_is_too_large_change_nothing(netw
         await village.service("couriers").pack_at_most(COUNTY, tmp_path / "a.parcel", size=9)
     assert not road(village).out
     assert not (tmp_path / "a.parcel").exists()
+
+
+async def test_a_new_laptop_gets_all_or_says_what_it_lacks(network, tmp_path) -> None:
+    """What the former laptop confirmed is not left out for one that it never met."""
+    village, county = await pair(network)
+    recall = await county.submit(Recall(gtin=GTIN, lot="L1", reason="sterility"))
+    await county.service("couriers").take(await pack(village, COUNTY, tmp_path))
+    await village.service("couriers").take(await pack(county, MU, tmp_path))
+    await county.service("couriers").take(await pack(village, COUNTY, tmp_path))
+    new, idle = [await network.open(network.home("clinic", place=MU), connect=False) for _ in "ab"]
+    for each in (new, idle):
+        await introduce(each, county)
+    made = await pack(county, MU, tmp_path)
+    assert (await new.service("couriers").take(made)).whole
+    assert new.find(recall.id) is not None
+    await county.service("couriers").take(await pack(new, COUNTY, tmp_path))
+    again = await county.service("couriers").pack(MU, tmp_path)
+    assert again.entries == 0
+    assert not (await idle.service("couriers").take(Path(again.file))).whole
+    assert road(idle).lacking

@@ -125,6 +125,14 @@ async def test_what_two_counties_spent_is_a_discrepancy_in_both(land: Land) -> N
         await until(lambda: sides(node) == twice, "both discrepancies")
     shown = land.province.service("province").show()
     assert [each.counties for each in shown.spent_twice] == [("shan/east", "shan/west")] * 2
+    namesakes = plain(shown)
+    for each in namesakes["counties"]:
+        each["name"] = "Hospital"
+    for each in namesakes["spent_twice"]:
+        each["counties"] = ["Hospital"] * 2
+    said = "\n".join(answers.status(namesakes))
+    assert "Hospital (shan/east), Hospital (shan/west)" in said
+    assert f"Hospital (shan/west) reports by the device {land.west.key.hex()}" in said
     assert {lane.author for lane, _ in land.province.desk.logs.frontier()} == {land.province.key}
     assert land.west.find(receipts[0].id) is None
     assert not land.east.desk.logs.of_author(nam.key)

@@ -56,7 +56,7 @@ class Label(Wire):
     ledgers: Annotated[tuple[tuple[Bytes32, Count], ...], msgspec.Meta(max_length=LANES_MAX)]
     files: Annotated[tuple[Bytes32, ...], msgspec.Meta(max_length=FILES_MAX)]
     carried: Annotated[tuple[Count, ...], msgspec.Meta(max_length=LANES_MAX)]
-    """Which of ``logs`` this parcel brings up to their ends, by their positions."""
+    """Which of ``logs`` the receiver should then have up to their ends, by their positions."""
     took: Annotated[tuple[Bytes16, ...], msgspec.Meta(max_length=PARCELS_MAX)]
     """The last parcels from the receiver's place that came whole."""
     no_room: Count = 0

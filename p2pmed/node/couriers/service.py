@@ -107,6 +107,9 @@ class Couriers:
             await self._anchored(theirs.ledger)
         await node.desk.give_way()
         known, first_only = self._wanted(theirs)
+        if theirs is not None and self._has_newcomer(to, theirs):
+            held = theirs.known.ledgers
+            known = Known(ledgers={at: top for at, top in known.ledgers.items() if at not in held})
         if is_abroad := self._is_in_another_county(to):  # it would execute and anchor our blocks
             known = Known(known.lanes, dict(node.inner.replica.chains.heads()), known.files)
             first_only |= {lane for lane, _ in node.desk.logs.frontier() if is_anchor_log(lane)}
@@ -210,6 +213,14 @@ class Couriers:
             frozenset(lane for lane, _ in replica.logs.frontier() if not is_wanted(lane)),
         )
 
+    def _has_newcomer(self, place: str, theirs: Label) -> bool:
+        """Whether the place has a device that its last parcel's sender had never heard of."""
+        heard = {self._node.key, *(each.author for each in theirs.logs)}
+        return any(
+            row.place == place and takes_parcels(row) and key not in heard
+            for key, row in MEMBERS.scan(self._node.state())
+        )
+
     def _label(self, to: str, known: Known, first_only: frozenset[LaneKey]) -> Label:
         node, here = self._node, known_here(self._node)
         logs = tuple(Reach(*lane, end) for lane, end in here.lanes.items())
@@ -225,11 +236,7 @@ class Couriers:
             logs=logs,
             ledgers=tuple(here.ledgers.items()),
             files=tuple(islice(files, FILES_MAX)),
-            carried=tuple(
-                at
-                for at, each in enumerate(logs)
-                if each.lane not in first_only and known.lanes.get(each.lane, 0) < each.end
-            ),
+            carried=tuple(at for at, each in enumerate(logs) if each.lane not in first_only),
             took=route.took,
             no_room=len(self._missing(route.unfit)),
         )

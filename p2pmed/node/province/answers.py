@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import zip_longest
 from typing import Any, Final
 
 from p2pmed.functions.columns import columns, when
@@ -47,6 +48,8 @@ class SpentTwice(Value, kw_only=True):
     counties: tuple[str, ...]
     rulings: tuple[str, ...] = ()
     """Those of ``counties``, if they have decided it differently."""
+    places: tuple[str, ...] = ()
+    """Those of ``counties``, whose names may be the same."""
 
 
 class ProvinceStatus(Value, kw_only=True):
@@ -74,14 +77,25 @@ def written(answer: Mapping[str, Any]) -> list[str]:
     return [say("written: {0}", answer["file"])]
 
 
+def _called(name: str, place: str) -> str:
+    return name if place in ("", name) else say("{0} ({1})", name, place)
+
+
+def _sides(twice: Mapping[str, Any]) -> list[str]:
+    return [
+        _called(*each) for each in zip_longest(twice["counties"], twice["places"], fillvalue="")
+    ]
+
+
 def _rulings(twice: Mapping[str, Any]) -> str:
-    sides = zip(twice["counties"], twice["rulings"], strict=True)
+    sides = zip(_sides(twice), twice["rulings"], strict=True)
     return joined(", ", [say("{0}: {1}", *each) for each in sides])
 
 
 def status(answer: Mapping[str, Any]) -> list[str]:
     """Each county's head, and what waits for a person."""
     heads = [each for each in answer["counties"] if not each["replaced"]]
+    called = [(_called(each["name"], each["place"]), each) for each in heads]
     rows = [
         (
             each["name"],
@@ -94,7 +108,7 @@ def status(answer: Mapping[str, Any]) -> list[str]:
         for each in heads
     ]
     twice = [
-        say("{0}  spent twice ({1}): {2}", e["id"][:12], e["reason"], joined(", ", e["counties"]))
+        say("{0}  spent twice ({1}): {2}", e["id"][:12], e["reason"], joined(", ", _sides(e)))
         for e in answer["spent_twice"]
     ]
     twice += [
@@ -104,17 +118,14 @@ def status(answer: Mapping[str, Any]) -> list[str]:
     ]
     silent = [
         say("NO NEWS from {0}; days: {1}", name, each["silent_days"])
-        for name, each in (
-            (answer["province"], answer),
-            *((e["name"], e) for e in heads),
-        )
+        for name, each in ((answer["province"], answer), *called)
         if each["silent_days"] >= SILENT_DAYS
     ]
     devices = [
-        say("REVOKED: {0} no longer reports; another of its devices must join", each["name"])
+        say("REVOKED: {0} no longer reports; another of its devices must join", name)
         if each["revoked"]
-        else say("{0} reports by the device {1}", each["name"], each["device"])
-        for each in heads
+        else say("{0} reports by the device {1}", name, each["device"])
+        for name, each in called
         if each["device"]
     ]
     unchecked = [

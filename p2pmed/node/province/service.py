@@ -248,15 +248,17 @@ def _status(
 ) -> ProvinceStatus:
     """Conflicts come with the county that is told of them; ``differing`` has both counties."""
     names = {each.ledger: each.name for each in heads}
+    places = {each.ledger: each.place for each in heads}
     rulings = {(each.id, each.other): each.ruling for _, each in differing}
     twice = {}
     for county, each in (*waiting, *differing):
-        sides = sorted((county, each.other), key=lambda at: names.get(at, ""))
+        sides = sorted((county, each.other), key=lambda at: (names.get(at, ""), places.get(at, "")))
         twice[each.id] = SpentTwice(
             id=each.id,
             reason=each.reason,
             counties=tuple(names.get(at, "") for at in sides),
             rulings=tuple(str(said) for at in sides if (said := rulings.get((each.id, at)))),
+            places=tuple(places.get(at, "") for at in sides),
         )
     return ProvinceStatus(
         province=name,
