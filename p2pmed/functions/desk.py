@@ -167,6 +167,12 @@ class Desk(Protocol):
     def has_peers(self) -> bool:
         """Whether any device is connected."""
 
+    async def is_up_to_date(self, *, anyway: bool = False) -> bool:
+        """Whether this device was not restored, or has caught up since; ``anyway`` says it has."""
+
+    def own_accounts(self, *, backwards: bool = False) -> Sequence[Iterable[Entry]]:
+        """The entries of this device's accounts logs, the oldest log first."""
+
     def is_judged_elsewhere(self, device: bytes) -> bool:
         """Whether a device belongs to another mesh, whose ledger decides its transactions."""
 

@@ -30,6 +30,7 @@ from p2pmed.node.home.config import Config, read_config
 from p2pmed.node.home.kinds import built_in_kinds, discovered_kinds, each_once, has_medicine
 from p2pmed.node.home.repair import MARK, repair
 from p2pmed.node.home.setup import read_chain, retired_in
+from p2pmed.node.restored import RESTORED
 from p2pmed.node.shell import Shell
 from p2pmed.storage.files import NO_MEDICINE, replace_file
 from p2pmed.storage.home import Home, HomeFile
@@ -227,6 +228,7 @@ async def _identity(opened: Home, folder: Path, keys: DeviceKeys) -> Identity:
     raw, chain = opened.read(HomeFile.MANIFEST), read_chain(folder)
     manifest, network = open_manifest(raw)
     if opened.restored:
+        opened.disk.stage(Space.LOCAL, RESTORED, b"1")
         forget_votes(opened.disk)  # durable with the new incarnation
         await opened.adopt(SystemEntropy().token(16))
     elif not shows(opened.disk, LaneKey(keys.node_id, opened.incarnation), chain, network):

@@ -40,12 +40,14 @@ from p2pmed.node.lookup import (
     find_reader,
     open_person,
 )
+from p2pmed.node.restored import RESTORED, accounts_logs, is_in_step
 from p2pmed.node.staff_roles import CARE, has_role
 from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
 from p2pmed.sync.chains import Chains
 from p2pmed.wire.codec import Wire
+from p2pmed.world import Space
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
@@ -251,6 +253,21 @@ class NodeDesk:
     def has_peers(self) -> bool:
         """Whether any device is connected."""
         return bool(self._node.inner.replica.links)
+
+    async def is_up_to_date(self, *, anyway: bool = False) -> bool:
+        """Whether this device was not restored, or has caught up since; ``anyway`` says it has."""
+        if self.disk.get(Space.LOCAL, RESTORED) is None:
+            return True
+        if not (anyway or is_in_step(self._node.inner.replica)):
+            return False
+        await self.catch_up()
+        self.disk.stage(Space.LOCAL, RESTORED, None)
+        await self.flush()
+        return True
+
+    def own_accounts(self, *, backwards: bool = False) -> Sequence[Iterable[Entry]]:
+        """The entries of this device's accounts logs, the oldest log first."""
+        return accounts_logs(self.logs, self.key, backwards=backwards)
 
     def peers_with(self, log: LaneKey, count: int) -> list[bytes]:
         """The connected devices that have stored the first ``count`` entries of a log."""

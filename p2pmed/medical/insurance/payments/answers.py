@@ -57,6 +57,10 @@ class Debts(Value, kw_only=True):
     payments: tuple[PaymentOrder, ...]
     complete: bool = True
     """``False`` if some claims or postings do not open on this device: lines may be missing."""
+    parted: bool = False
+    """This insurer was restored, and its journal differs from the one that others have."""
+    discarded: bool = False
+    """What this insurer booked after a restore does not count; the bank may have paid it."""
 
 
 class Booked(Written, kw_only=True):

@@ -21,10 +21,9 @@ from p2pmed.functions.typed_dates import DateOrder
 from p2pmed.functions.typed_numbers import minor_units
 from p2pmed.identity.roles import Role
 from p2pmed.identity.sealing import KEY_BYTES
-from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.roles import OVERSEERS
 from p2pmed.medical.insurance.parties import encrypt, unwrap_key, wrap_key
-from p2pmed.medical.insurance.payments import answers, auditing, showing, words
+from p2pmed.medical.insurance.payments import answers, auditing, branches, showing, words
 from p2pmed.medical.insurance.payments.bookkeeping import Bookkeeper
 from p2pmed.medical.insurance.payments.books import (
     Account,
@@ -70,7 +69,7 @@ from p2pmed.medical.insurance.payments.rules import (
 )
 from p2pmed.medical.insurance.payments.statement_tables import read_statement_table
 from p2pmed.medical.insurance.payments.statements import CHARS_MAX, Statement, too_long
-from p2pmed.mesh.membership import MEMBERS, incarnations, member
+from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed, printable
@@ -81,7 +80,6 @@ if TYPE_CHECKING:
 __all__ = ["Payments"]
 
 LATEST: Final = 20
-RESTORED_DAYS: Final = 30
 POSTING_BYTES: Final = 200
 """Adding up one posting is about as much work as reading so many bytes."""
 SEE: Final = "see `p2pmed payments books`"
@@ -110,6 +108,9 @@ Columns: TypeAlias = Annotated[
     tuple[str, ...], Says(metavar="MEANING=NAME", help="such as date=Day, if unusual", items=10)
 ]
 Dates: TypeAlias = Annotated[DateOrder | None, Says(help="if the file leaves it open")]
+Alone: TypeAlias = Annotated[
+    bool, Says(help="though restored: nothing that was booked after the backup is missing")
+]
 LineKind: TypeAlias = Annotated[Account | None, Says(choices=KINDS_OF_LINE)]
 
 
@@ -235,7 +236,11 @@ class Payments:
         owed.sort(key=lambda each: -each.days)
         payments.sort(key=lambda each: each.day)
         return answers.Debts(
-            owed=tuple(owed), payments=tuple(reversed(payments)), complete=complete
+            owed=tuple(owed),
+            payments=tuple(reversed(payments)),
+            complete=complete,
+            parted=branches.has_parted(desk),
+            discarded=branches.was_discarded(desk),
         )
 
     @act(example="KE12-3456-7890")
@@ -251,10 +256,10 @@ class Payments:
     # --- the insurer pays ------------------------------------------------------------------
 
     @act(words=words.booked)
-    async def book(self) -> answers.Booked:
+    async def book(self, *, alone: Alone = False) -> answers.Booked:
         """Write settled claims, reversals and premiums into the journal."""
         async with self._writing:
-            return await self._booked(await self._own())
+            return await self._booked(await self._to_write(alone=alone))
 
     @act(example="shan/mu --amount 250.00", words=words.ordered)
     async def pay(
@@ -263,22 +268,17 @@ class Payments:
         *,
         amount: Money = "",
         currency: Currency = "",
-        alone: Annotated[bool, Says(help="though restored, and nobody was met since")] = False,
+        alone: Alone = False,
     ) -> answers.Ordered:
         """Order payments: to one provider or to all, of an amount or of all that is owed.
 
         No money moves here. Give each payment's reference to the bank or the operator.
         """
         async with self._writing:
-            funds, orders = await self._own(), []
+            funds, orders = await self._to_write(alone=alone), []
             if amount and not provider:
                 raise ConfigError("provider: who gets this amount?")
             self._desk.days.must_be_sure()
-            if not alone and self._may_have_forgotten():
-                raise ConfigError(
-                    "this device was restored, and may have paid since its backup",
-                    hint="connect it to the others first, or check with the bank and give --alone",
-                )
             for name in [funds.currency(currency)] if amount or currency else sorted(funds.keepers):
                 keeper = funds.of(name)
                 books = keeper.books
@@ -296,7 +296,7 @@ class Payments:
     async def confirm(self, reference: Reference) -> answers.Booked:
         """Note that a payment was made, in cash or before a statement shows it."""
         async with self._writing:
-            keeper, payment = (funds := await self._own()).payment(reference)
+            keeper, payment = (funds := await self._to_write()).payment(reference)
             keeper.confirm(payment)
             return await self._booked(funds)
 
@@ -308,7 +308,7 @@ class Payments:
     ) -> answers.Booked:
         """Take back a payment that was not made; its amount is owed again."""
         async with self._writing:
-            keeper, payment = (funds := await self._own()).payment(reference)
+            keeper, payment = (funds := await self._to_write()).payment(reference)
             keeper.fail(payment, reason)
             return await self._booked(funds)
 
@@ -327,7 +327,7 @@ class Payments:
         It is booked once for each ``because``, such as an arbiter's decision.
         """
         async with self._writing:
-            funds, state = await self._own(), self._desk.state()
+            funds, state = await self._to_write(), self._desk.state()
             name = funds.currency(currency)
             if not because and all(row.place != provider for _, row in MEMBERS.scan(state)):
                 raise ConfigError(say("no device is known at {0}", provider))
@@ -356,7 +356,7 @@ class Payments:
         A file is loaded whole or not at all, and a line counts once however often it is loaded.
         """
         async with self._writing:
-            funds = await self._own()
+            funds = await self._to_write()
             known = list(funds.keepers)
             usual = currency.strip().upper() or (known[0] if len(known) == 1 else "")
             files = await self._read(statement, usual, columns, dates)
@@ -402,7 +402,7 @@ class Payments:
     ) -> answers.Booked:
         """Say what an open line of a statement is."""
         async with self._writing:
-            keeper, tag = (funds := await self._own()).line(line)
+            keeper, tag = (funds := await self._to_write()).line(line)
             if sum(map(bool, (payments, provider, kind))) != 1:
                 raise ConfigError("what is this line?", hint="give --payment, --provider or --kind")
             if provider and provider not in keeper.books.owed:
@@ -420,7 +420,7 @@ class Payments:
     async def unmatch(self, line: LineTag) -> answers.Booked:
         """Take back what a line of a statement was matched with."""
         async with self._writing:
-            keeper, tag = (funds := await self._own()).line(line)
+            keeper, tag = (funds := await self._to_write()).line(line)
             keeper.unmatch(tag)
             return await self._booked(funds)
 
@@ -457,7 +457,7 @@ class Payments:
         What is booked later counts in the next quarter.
         """
         async with self._writing:
-            desk, funds, last = self._desk, await self._own(), _quarter(quarter)
+            desk, funds, last = self._desk, await self._to_write(), _quarter(quarter)
             desk.days.must_be_sure()
             if last >= quarter_of(desk.days.this_day()):
                 raise ConfigError(say("{0} is not over yet", quarter_text(last)))
@@ -638,6 +638,19 @@ class Payments:
             funds.of(each.currency).premium(each)
         return funds
 
+    async def _to_write(self, *, alone: bool = False) -> _Funds:
+        """The insurer's books, unless a restored device may lack the end of its journal."""
+        if self.is_insurer() and not await self._desk.is_up_to_date(anyway=alone):
+            raise ConfigError(
+                "this device was restored, and may have booked or paid since its backup",
+                hint="connect it to the county, and repeat this when it has caught up; only if "
+                "no booking is missing here, run `p2pmed payments book --alone`",
+            )
+        funds = await self._own()
+        if branches.has_parted(self._desk):
+            raise ConfigError(words.PARTED)
+        return funds
+
     async def _write(
         self, funds: _Funds, then: Callable[[bytes, bytes], list[Wire]] | None = None
     ) -> Receipt:
@@ -665,15 +678,6 @@ class Payments:
         self, text: str, currency: str, columns: Sequence[str], dates: DateOrder | None
     ) -> tuple[Statement, ...]:
         return await self._desk.by_size(len(text), read_statements, text, currency, columns, dates)
-
-    def _may_have_forgotten(self) -> bool:
-        """Whether this device was restored lately, and shows no sign of having met another."""
-        desk = self._desk
-        logs = incarnations(desk.state(), desk.key).values()
-        opened = (desk.find(each.opened_by) for each in logs if each.previous)
-        restored = max((each.envelope.wall for each in opened if each), default=0)
-        is_recent = desk.now_ms() < restored + RESTORED_DAYS * DAY_MS
-        return is_recent and not desk.has_peers and (desk.news_ms() or 0) < restored
 
     def _reference(self, funds: _Funds) -> str:
         while True:

@@ -76,6 +76,17 @@ def _lines(lines: Iterable[Answer]) -> list[str]:
     return columns(rows, empty=say("no line is open"))
 
 
+PARTED = say(
+    "This device booked before it had caught up with what its backup lacks, so providers may see "
+    "other payments. Restore that backup again, connect it to the county, and compare with the "
+    "bank."
+)
+DISCARDED = say(
+    "What this device booked after its restore, before it had caught up, does not count. "
+    "Before you pay, ask the bank whether it carried out any of those orders."
+)
+
+
 def debts(answer: Answer) -> list[str]:
     """What is owed, and the payments."""
     rows = [
@@ -89,6 +100,8 @@ def debts(answer: Answer) -> list[str]:
         for each in answer["owed"]
     ]
     lines = columns(rows, empty=say("nothing is owed"))
+    if answer.get("parted") or answer.get("discarded"):
+        lines.insert(0, PARTED if answer["parted"] else DISCARDED)
     if answer.get("complete", True) and all(each["complete"] for each in answer["owed"]):
         return [*lines, "", *_orders(answer["payments"])]
     careful = say("CAREFUL: some payments do not open on this device; ask the insurer")

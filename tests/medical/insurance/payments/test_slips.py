@@ -17,6 +17,7 @@ from p2pmed.medical.insurance.payments.service import read_statements
 from p2pmed.medical.insurance.payments.words import debts
 from p2pmed.medical.insurance.scheme import views
 from p2pmed.node.home.backup import copy_home, restore_home
+from p2pmed.node.restored import is_in_step
 from p2pmed.testing import local_network, until
 
 HEAD = "Date,Details,Amount,Balance\n"
@@ -130,6 +131,8 @@ async def test_a_restored_device_neither_pays_unasked_nor_renumbers(
         payer, again = [await network.open(tmp_path / f"home{n}", connect=False) for n in (0, 1)]
         with pytest.raises(ConfigError, match="was restored"):
             await payer.payments.pay()
+        with pytest.raises(ConfigError, match="was restored"):
+            await payer.payments.adjust("shan/mu", "1.00", "interest")
         assert (await payer.payments.pay(alone=True)).payments
         printed = (await again.cashier.sell(lines=("consult:1",))).issued
         await meet(clinic, again)
@@ -184,7 +187,44 @@ async def test_a_claim_that_a_restored_insurer_settles_again_is_owed_once(
         restore_home(tmp_path / "backup", tmp_path / "home")
         again = await network.open(tmp_path / "home", connect=False)
         await again.scheme.settle()
-        await again.payments.book()
+        with pytest.raises(ConfigError, match="was restored"):
+            await again.payments.book()
+        await again.payments.book(alone=True)
         await meet(clinic, again)
         for node in (again, clinic):
-            assert [each.owed for each in (await node.payments.owed()).owed] == [1200]
+            found = await node.payments.owed()
+            assert [each.owed for each in found.owed] == [1200]
+            assert (found.parted, found.discarded) == (False, False)
+
+
+@pytest.mark.slow
+async def test_a_restored_insurer_that_booked_alone_is_stopped_and_finds_back(
+    meet: Any, tmp_path: Path
+) -> None:
+    """It had paid after its backup. Restored once more, it writes when it has caught up."""
+    async with local_network() as network:
+        home = network.home("insurer", place="shan")
+        insurer = await network.open(home, connect=False)
+        clinic = await network.open(network.home("clinic", place="shan/mu"))
+        await meet(insurer, clinic)
+        copy_home(home, tmp_path / "backup")
+        await insurer.payments.adjust("shan/mu", "7.00", "interest", currency="CNY")
+        await meet(insurer, clinic)
+        for name in ("alone", "linked"):
+            restore_home(tmp_path / "backup", tmp_path / name)
+        alone = await network.open(tmp_path / "alone", connect=False)
+        with pytest.raises(ConfigError, match="booked already"):
+            await alone.payments.book(alone=True)
+        await alone.payments.adjust("shan/mu", "2.00", "interest", currency="CNY")
+        await meet(alone, clinic)
+        found = await alone.payments.owed()
+        assert found.parted
+        assert "Restore that backup" in debts({"owed": [], "payments": [], "parted": True})[0]
+        with pytest.raises(ConfigError, match="Restore that backup"):
+            await alone.payments.pay()
+
+        linked = await network.open(tmp_path / "linked")
+        await until(lambda: is_in_step(linked.inner.replica), "catching up")
+        assert [each.amount for each in (await linked.payments.pay()).payments] == [700]
+        found = await linked.payments.owed()
+        assert (found.parted, found.discarded) == (False, True)

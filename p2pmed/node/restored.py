@@ -1,0 +1,41 @@
+"""Whether a restored device has fetched what it wrote after its backup.
+
+An insurer's journal is one chain, which a restored device must not continue from its old end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Final
+
+from p2pmed.ledger.lane import is_accounts_log
+from p2pmed.mesh.membership import MEMBERS
+from p2pmed.node.core.county import COUNTY_ROLES
+
+if TYPE_CHECKING:
+    from p2pmed.ledger.logs import Logs
+    from p2pmed.ledger.transaction import Entry, LaneKey
+    from p2pmed.node.core.replica import Replica
+
+RESTORED: Final = b"restored"
+"""Row of ``Space.LOCAL``: this home was restored, and is not known to have caught up since."""
+
+
+def is_in_step(replica: Replica) -> bool:
+    """Whether a connected device holds the same as this one: a county's, if one is known."""
+    members = dict(MEMBERS.scan(replica.overlay.state()))
+    has_county = any("county" in row.roles and not row.revoked for row in members.values())
+    peers = (members.get(each.peer) for each in replica.gossip.peers() if each.in_step)
+    return any(row and not (has_county and COUNTY_ROLES.isdisjoint(row.roles)) for row in peers)
+
+
+def accounts_logs(logs: Logs, device: bytes, *, backwards: bool) -> list[Iterator[Entry]]:
+    """The entries of each accounts log of a device; the oldest log comes first."""
+
+    def entries(lane: LaneKey) -> Iterator[Entry]:
+        numbers = range(logs.next_seq(lane))
+        return filter(None, (logs.entry(lane, n) for n in numbers[:: -1 if backwards else 1]))
+
+    lanes = (log.key for log in logs.of_author(device) if is_accounts_log(log.key))
+    firsts = filter(None, (logs.entry(lane, 0) for lane in lanes))
+    return [entries(each.lane) for each in sorted(firsts, key=lambda each: each.envelope.hlc)]
