@@ -67,6 +67,7 @@ class Succession:
         self._is_revoked = trust.is_revoked
         self._is_county = not COUNTY_ROLES.isdisjoint(trust.roles_of(identity.chain))
         """Whether this device speaks for a county or hospital."""
+        self._is_insurer = "insurer" in trust.roles_of(identity.chain)
         self._founds = policy.auto and any(
             r in policy.roles for r in trust.roles_of(identity.chain)
         )
@@ -81,13 +82,24 @@ class Succession:
         this node founds meshes by itself, not at once a smaller one than it would found: anybody
         may found a ledger of one. And no successor, which begins with a state that is not here. Nor
         does a county's device live in a village: it is to found its own ledger, or to follow that.
+        An insurer hears of every village through its county, and follows only one that it meets.
         """
         founders = [validator.node for validator in founding.genesis.validators]
         if founding.genesis.predecessor or self._me in founders:
             return not founding.genesis.predecessor
         small = self._founds and len(founders) < self._policy.size
         revoked = any(map(self._is_revoked, founders))
-        return self._policy.follow and not (small or county or revoked or self._is_county)
+        far = self._is_insurer and not any(each in self._links for each in founders)
+        return self._policy.follow and not (small or county or revoked or far or self._is_county)
+
+    def _met(self, counties: Container[bytes]) -> Founding | None:
+        """For an insurer: a ledger that it heard of before it was connected to a founder."""
+        peers = sorted(self._links) if self._is_insurer else ()
+        for ledger in (each for peer in peers for each in self._chains.founded_by(peer)):
+            founding = self._chains.founding(ledger)
+            if founding and self.is_first(founding, county=ledger in counties):
+                return founding
+        return None
 
     def _late(self, counties: Container[bytes], now: Instant) -> Founding | None:
         """A small ledger, after this node has waited in vain for a mesh that it would found."""
@@ -117,7 +129,7 @@ class Succession:
         A successor of ``home``; without a home a smaller one than this node waited for.
         """
         if home is None:
-            return self._late(counties, now)
+            return self._met(counties) or self._late(counties, now)
         if home.halted == PLACING:
             return None  # its state is half one and half another
         followed = self._followed(home.ledger)
