@@ -252,6 +252,11 @@ class Registry:
         """Transaction types whose old entries may be deleted from the disk."""
         return frozenset(kind.name for kind in self if kind.prunable)
 
+    @cached_property
+    def calling(self) -> frozenset[str]:
+        """Transaction types that are addressed to a place, and open no record to it."""
+        return frozenset(kind.name for kind in self if kind.calls and not kind.opens)
+
     def called(self, entry: Entry) -> str:
         """The facility that ``entry`` is addressed to, or empty."""
         kind = self.find(entry.envelope.kind, entry.envelope.kind_version)

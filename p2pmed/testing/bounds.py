@@ -306,7 +306,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     # Ledger and identity.
     (RETIREMENTS_MAX, "identity.retired.Roots _kept _pages"),
     (ENTRIES_CACHED_MAX, "ledger.logs.Logs _cache _cached_at"),
-    (urgent.AHEAD_MAX, "ledger.logs.Logs ahead"),
+    (2 * urgent.AHEAD_MAX, "ledger.logs.Logs ahead"),
     (BRANCHES_WANTED_MAX, "ledger.logs.Logs wanted"),
     (urgent.AHEAD_MAX, "ledger.overlay.Overlay _early"),
     (LACKING_MAX + REFS_MAX, "ledger.overlay.Overlay _lacking"),

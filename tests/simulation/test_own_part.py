@@ -17,17 +17,29 @@ from p2pmed.medical.record.keyring import Wrapped
 from p2pmed.medical.record.referrals import ReferralSend, Urgency
 from p2pmed.medical.supply.drugs.packs import Recall
 from p2pmed.mesh.county import Anchor
+from p2pmed.mesh.membership import member
 from p2pmed.mesh.merging import MeshClose
 from p2pmed.mesh.seat_changes import MeshLeave
 from p2pmed.node.core import events
 from p2pmed.node.core.anchor_proofs import AnchorProofs, kept_handovers
 from p2pmed.node.merges import admission
 from p2pmed.sync.attachments.placement import AttachmentPolicy
+from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.own_part import Parts, play, replica_of, written_by
 from p2pmed.testing.scenario import SeedOptions
 from p2pmed.testing.simulation import Simulation
 from p2pmed.testing.workload import GTIN
+from p2pmed.values import replace
 from p2pmed.wire import codec
+
+
+class Parcel(codec.Wire):
+    """Something that is sent to a place."""
+
+    to: str
+
+
+PARCEL = replace(NOTE, name="test.parcel", body=Parcel, calls=lambda body: body.to)
 
 
 def formed(seats: int = 1, **options) -> Parts:
@@ -79,6 +91,8 @@ def test_a_referral_and_a_grant_bring_the_other_villages_logs() -> None:
     simulation.run_for(10_000)
     assert [each.id for each in replica_of(mine).admission.urgent.entries()] == [recall]
     assert held(mine, sender) == 0
+    for node in (mine, mate):
+        assert member(replica_of(node).overlay.state(), replica_of(sender).me) is not None
     here = refer("shan/a")
     assert simulation.run_until(lambda: held(mate, sender) == held(sender, sender), 120_000)
     assert all(map(replica_of(mine).logs.find, (elsewhere, here)))
@@ -89,6 +103,46 @@ def test_a_referral_and_a_grant_bring_the_other_villages_logs() -> None:
     assert held(sender, mate) == 0
     written(simulation, mate, Draft(body=leave(sender), subject=other, refs=refs))
     assert simulation.run_until(lambda: held(sender, mate) == held(mate, mate), 120_000)
+
+
+def test_an_entry_that_is_addressed_to_a_village_brings_both_the_others_logs() -> None:
+    """It is not urgent and opens no record; the county restarts before it has told them."""
+    story = Parts(Simulation(1, extra_kinds=[NOTE, PARCEL]), seats=1)
+    assert story.form()
+    simulation, (county,), (mine, mate), (sender, _) = (
+        story.simulation,
+        story.seats,
+        *story.villages,
+    )
+    written(simulation, sender, Draft(body=Parcel("shan/c")))
+    simulation.run_for(5_000)
+    assert held(mine, sender) == 0
+    sent = written(simulation, sender, Draft(body=Parcel("shan/a")))
+    assert simulation.run_until(lambda: replica_of(county).logs.find(sent) is not None, 5_000)
+    simulation.run_for(300)
+    simulation.crash(county)
+    simulation.start(county)
+    assert simulation.run_until(lambda: replica_of(mate).logs.find(sent) is not None, 120_000)
+    assert simulation.run_until(lambda: held(sender, mine) == held(mine, mine), 120_000)
+
+
+def test_an_insurer_follows_only_a_village_that_it_meets() -> None:
+    """Through the county it hears of all of them."""
+    story = formed()
+    simulation, village = story.simulation, story.villages[1]
+    insurer = simulation.add_node(
+        "insurer", roles=("insurer",), place="shan/town", policy=MeshPolicy(auto=False)
+    )
+    for device in story.devices:
+        simulation.network.keep_apart(insurer.number, device.number, apart=True)
+    assert simulation.run_until(
+        lambda: bool(insurer.up and replica_of(insurer).chains.founding(village[0].home.ledger)),
+        60_000,
+    )
+    assert insurer.home is None
+    simulation.network.keep_apart(insurer.number, village[0].number, apart=False)
+    assert simulation.run_until(lambda: insurer.home is not None, 120_000)
+    assert insurer.home.ledger == village[0].home.ledger
 
 
 def test_a_type_that_the_county_lacks_is_not_called_anchored() -> None:

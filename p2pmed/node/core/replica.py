@@ -272,6 +272,8 @@ class Replica:
             note=self.attaching.note,
         )
         self.admission.urgent.concerns = self.narrowed.concerns
+        if self.narrowing.place:
+            self.admission.urgent.introduce_authors()
         self.ledgers.carried, self.ledgers.decided = self.narrowed.verified, self.proving.decided
         self.snapshots = Snapshots(self, disk=self._world.disk, verify=verify)
         self.spreading = Spreading(
@@ -281,7 +283,7 @@ class Replica:
             admission=self.admission,
             anchoring=self.anchoring,
             ledgers=self.ledgers,
-            openings=Openings(self),
+            openings=Openings(self, self._world.disk),
             narrowing=self.narrowing,
             narrowed=self.narrowed,
             leaves_out=self.attaching.leaves_out,

@@ -16,7 +16,11 @@ somebody at its place could read       the logs in which that was ended, or a re
 Rule: logs are named and nothing else. Whose record it is, the peer that is asked learns no more
 than the clear part of the grant always said; and nobody is told but who leaves logs out.
 
-Nothing lasts: a new channel, or a start, finds it out again. Patients are looked at some at a time,
+Two places also get each other's logs for a year after one addressed an entry to the other
+(``Kind.calls``), such as a prescription or a delivery. That is noted on the disk when it comes.
+
+Nothing else lasts: a new channel, or a start, finds it out again.
+Patients are looked at some at a time,
 when something is written about them and once an hour, for leave that began or ended by itself.
 """
 
@@ -32,11 +36,14 @@ from p2pmed.gossip.messages import PAGE_LANES_MAX
 from p2pmed.gossip.scopes import opened_page
 from p2pmed.identity.credentials import covers
 from p2pmed.identity.sealing import box_id
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.ledger.state import Readable
-from p2pmed.ledger.transaction import LaneKey
-from p2pmed.mesh.membership import MEMBERS
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.mesh.membership import MEMBERS, member
+from p2pmed.node.core.scope import is_for_all
 from p2pmed.node.core.step import Turn
 from p2pmed.values import Value
+from p2pmed.world import Disk, Space, rows_under
 
 if TYPE_CHECKING:
     from p2pmed.node.core.replica import Replica
@@ -55,6 +62,9 @@ RETELL_MS: Final = 60_000
 WALK_MS: Final = 250
 WALK_PAUSE_MS: Final = 3_600_000
 """The walk over all grants takes 256 steps, and begins again after an hour."""
+CALLED: Final = b"called."
+"""In ``Space.LOCAL``, before a device (32) and a place: the last day that it addressed it (8)."""
+CALLED_DAYS: Final = 366
 
 
 class _Opened(Value):
@@ -70,8 +80,9 @@ class _Opened(Value):
 class Openings:
     """Driven by ``spreading.py``."""
 
-    def __init__(self, node: Replica) -> None:
+    def __init__(self, node: Replica, disk: Disk) -> None:
         self._node = node
+        self._disk = disk
         self._told: dict[bytes, tuple[LaneKey, ...]] = {}
         """By peer that leaves logs out: what it was told last."""
         self._opened: dict[bytes, _Opened] = {}
@@ -112,12 +123,12 @@ class Openings:
 
     def grew(self, turn: Turn, grown: Iterable[Grew]) -> None:
         """Entries are durable: look again at the patients that they are about."""
-        if not self._told:
-            return
         for grew in grown:
             for lane, seq, _ in grew.entries:
                 entry = self._node.logs.entry(lane, seq)
-                if entry is None or not entry.envelope.subject:
+                if entry is not None and entry.kind in self._node.registry.calling:
+                    self._note_call(turn, entry)
+                if entry is None or not entry.envelope.subject or not self._told:
                     continue
                 if (
                     entry.envelope.subject in self._opened
@@ -156,6 +167,27 @@ class Openings:
         """They are to be looked at, as far as there is room."""
         room = max(0, PATIENTS_MAX - len(self._look))
         self._look |= dict.fromkeys(islice(patients, room))
+
+    # --- entries that are addressed to a place ----------------------------------------------
+
+    def _note_call(self, turn: Turn, entry: Entry) -> None:
+        """Keep the day on which the entry's author last addressed that place."""
+        place = self._node.registry.called(entry)
+        key = CALLED + entry.author + place.encode()
+        day = (max(0, entry.envelope.wall) // DAY_MS).to_bytes(8, "big")
+        if place and day > (self._disk.get(Space.LOCAL, key) or b""):
+            self._disk.stage(Space.LOCAL, key, day)
+            turn.staged = True
+            self._tell_at = earliest(self._tell_at, Instant(turn.now + TELL_MS))
+
+    def _calls(self) -> Iterator[tuple[str, str]]:
+        """Pairs of places of which one addressed the other within a year, in both orders."""
+        state = self._node.overlay.state()
+        oldest = self._node.spreading.common_wall() // DAY_MS - CALLED_DAYS
+        for key, day in rows_under(self._disk, Space.LOCAL, CALLED):
+            by = member(state, key[:32]) if int.from_bytes(day, "big") >= oldest else None
+            if by and not is_for_all(by.roles) and _apart(by.place, to := key[32:].decode()):
+                yield from ((by.place, to), (to, by.place))
 
     # --- one patient ------------------------------------------------------------------------
 
@@ -227,14 +259,16 @@ class Openings:
             for place in each.once:
                 ends = ended_in.setdefault(place, {})
                 ends.update((lane, max(end, ends.get(lane, 0))) for lane, end in each.ended_in)
+        for place, other in self._calls():
+            written_at.setdefault(place, set()).add(other)
         for peer, before in self._told.items():
-            member = self._node.trust.opener(self._node.links[peer], peer)
-            if member is None or not member.place:
+            device = self._node.trust.opener(self._node.links[peer], peer)
+            if device is None or not device.place:
                 continue
-            places = set().union(*_within(member.place, written_at))
+            places = set().union(*_within(device.place, written_at))
             unheard = {
                 lane
-                for ends in _within(member.place, ended_in)
+                for ends in _within(device.place, ended_in)
                 for lane, end in ends.items()
                 if 0 < self._node.gossip.peer_next_seq(peer, lane) < end  # 0: it has not said yet
             }

@@ -126,6 +126,8 @@ class Urgent:
         """Name -> row, the newest last."""
         self._ahead: dict[bytes, tuple[Entry, bytes]] = {}
         """Name -> entry and its log's opening."""
+        self._introduces = False
+        """Whether a log's opening counts ahead too, with the first entry that needs it."""
         self._wishes: dict[bytes, _Wish] = {}
         self.came = 0
         """Counts urgent entries that were new here."""
@@ -155,6 +157,13 @@ class Urgent:
 
     # --- what happens -----------------------------------------------------------------------
 
+    def introduce_authors(self) -> None:
+        """For a node that is not told of all logs: what is ahead counts only by a known member."""
+        self._introduces = True
+        self._logs.ahead.clear()
+        for entry, opening in list(self._ahead.values()):
+            self._keep(entry, opening)
+
     def peer_up(self, turn: Turn, peer: bytes) -> None:
         """Tell a new peer of the newest, whatever else it lacks."""
         told = (name for name in reversed(self._known) if self.concerns(peer, name))
@@ -178,6 +187,8 @@ class Urgent:
             fresh = []
             for lane, seq, _ in grew.entries:
                 entry = self._logs.entry(lane, seq)  # just stored, so at hand and decoded
+                if entry is not None and seq == 0:
+                    self._logs.ahead.pop(entry.id, None)
                 if entry is not None and self._registry.is_urgent(entry):
                     fresh.append(entry)
                     if entry.id[:16] in self._ahead:
@@ -303,6 +314,9 @@ class Urgent:
         self._ahead[entry.id[:16]] = entry, opening
         kind = self._registry.find(entry.envelope.kind, entry.envelope.kind_version)
         if kind is not None and kind.everywhere:
+            is_unknown = self._introduces and self._logs.lane(entry.lane) is None
+            if is_unknown and (first := self._read(opening)) is not None:
+                self._logs.ahead.setdefault(first.id, first)
             self._logs.ahead[entry.id] = entry  # recalls and revocations act at once
 
     def _make_room(self, entry: Entry) -> bool:
@@ -321,6 +335,9 @@ class Urgent:
     def _forget(self, entry: Entry) -> None:
         del self._ahead[entry.id[:16]]
         self._logs.ahead.pop(entry.id, None)
+        left = [each for each in self._logs.ahead.values() if each.lane == entry.lane]
+        if len(left) == 1 and left[0].seq == 0:
+            del self._logs.ahead[left[0].id]
         self._disk.stage(Space.LOCAL, _AHEAD + entry.id, None)
 
     def _is_members(self, entry: Entry, raw: bytes) -> bool:

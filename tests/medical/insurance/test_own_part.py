@@ -18,6 +18,7 @@ from p2pmed.medical.insurance.arbitration.rules import CLAIM_SCOPE
 from p2pmed.medical.insurance.payments.books import first_day, quarter_of, quarter_text
 from p2pmed.medical.insurance.payments.rules import EXTRACTS
 from p2pmed.medical.insurance.scheme.rules import SETTLED
+from p2pmed.medical.public_health.outbreaks.rules import steps
 from p2pmed.node.lookup import find_entry_id
 from p2pmed.testing import PASSPHRASE as OPENS
 from p2pmed.testing import local_network, until
@@ -104,6 +105,15 @@ async def test_decisions_payments_a_dispute_a_seal_an_erasure_and_a_parcel(
             await clinic.cards.open(li.card.text)
         with pytest.raises(LocalProtocolError, match="not from here"):
             by_card(clinic, li.card.text)
+
+        notes = [
+            await node.certificates.sick(each.patient, node.desk.days.this_day())
+            for node, each in ((clinic, made), (north, li))
+        ]
+        assert [(await clinic.certificates.check(e.code)).elsewhere for e in notes] == [False, True]
+
+        await north.outbreaks.alert("measles", village="shan/lo", warn=True)
+        await until(lambda: any(steps(clinic.state())), "the other village's warning")
 
         it = SimpleNamespace(office=office, insurer=insurer, north=north, clinic=clinic, people={})
         await win_dispute(it, claim)

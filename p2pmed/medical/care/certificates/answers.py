@@ -44,3 +44,5 @@ class Read(Discreet, kw_only=True):
     signer: Device | None
     news: Moment | None
     """As of when withdrawn numbers are known here."""
+    elsewhere: bool = False
+    """This device does not fetch the signer's log, so it may not know signer or withdrawal."""

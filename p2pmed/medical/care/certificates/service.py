@@ -16,6 +16,7 @@ from p2pmed.functions.asked import Day, Patient, Record
 from p2pmed.functions.calendars import asked_about
 from p2pmed.functions.finding import day_of, day_text
 from p2pmed.functions.function import Says, act
+from p2pmed.identity.credentials import covers
 from p2pmed.medical.care.certificates import words
 from p2pmed.medical.care.certificates.answers import Issued, Read, Standing
 from p2pmed.medical.care.certificates.papers import (
@@ -227,7 +228,9 @@ class Certificates:
             standing = Standing.UNKNOWN_SIGNER
         if withdrawn and (signer is None or standing is Standing.GENUINE):
             standing = Standing.WITHDRAWN
-        news = node.desk.news_ms()
+        news, hold = node.desk.news_ms(), node.desk.settings.mesh.hold
+        is_sure = standing is Standing.WITHDRAWN or certificate.network != node.network
+        is_held = signer and ("county" in signer.roles or covers(hold, signer.place))
         return Read(
             standing=standing,
             number=certificate.number.hex(),
@@ -236,6 +239,7 @@ class Certificates:
             ended=0 < certificate.last < node.desk.days.this_day(),
             signer=node.desk.describe(found.signer) if signer else None,
             news=None if news is None else Moment(news),
+            elsewhere=bool(hold) and not (is_sure or is_held or (signer and signer.revoked)),
         )
 
     @act(example="77c0", does="Withdraw")

@@ -8,6 +8,7 @@ from typing import Any, Final
 from p2pmed.functions.columns import day, who
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.care.certificates.papers import Certificate, Paper
+from p2pmed.sentences import say
 
 TITLES: Final = {
     Paper.SICK_NOTE.value: "Sick note",
@@ -23,6 +24,13 @@ STANDINGS: Final = {
     "withdrawn": "Withdrawn by its signer",
     "unknown-signer": "Unknown signer: this network does not know the device",
 }
+ELSEWHERE: Final = say(
+    "Cannot be checked here: this device holds only its own place's records. "
+    "Ask the county's hospital"
+)
+WITHDRAWAL_UNKNOWN: Final = say(
+    "It is from another place, so a withdrawal may be unknown here. Ask the county's hospital"
+)
 SENTENCES: Final = (
     *("{0}, born {1}", "From {0} to {1}", "Printed on {0}", "Seen on {0}"),
     *("Can do light work", "Cannot work", "Written later than the first day"),
@@ -55,6 +63,8 @@ def issued(answer: Mapping[str, Any]) -> list[str]:
 def read(answer: Mapping[str, Any]) -> list[str]:
     """What it is worth, then what it says."""
     lines = [STANDINGS[answer["standing"]], answer["title"], *answer["lines"]]
+    if answer.get("elsewhere"):
+        lines[0] = ELSEWHERE if not answer["signer"] else f"{lines[0]}. {WITHDRAWAL_UNKNOWN}"
     lines += ["It has ended"] if answer["ended"] else []
     lines += [f"signed by {who(answer['signer'])}"] if answer["signer"] else []
     lines += [f"withdrawn numbers are known as of {day(answer['news'])}"] if answer["news"] else []
