@@ -17,7 +17,7 @@ a home restored from a backup          it follows, and votes when the operator s
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
 from p2pmed.consensus.interface import Resumed
@@ -48,7 +48,7 @@ from p2pmed.node.core.rewriting import Again
 from p2pmed.node.core.seating import Seating
 from p2pmed.node.core.step import Turn
 from p2pmed.node.core.succession import CHOSEN, Succession, check_elder
-from p2pmed.node.core.trust import Trust
+from p2pmed.node.core.trust import Linked, Trust
 from p2pmed.node.core.trusted_time import TrustedTime
 from p2pmed.node.core.updating import Updating
 from p2pmed.node.core.vote_keys import VoteKeys
@@ -96,7 +96,7 @@ class Ledgers:
         chains: Chains,
         trust: Trust,
         anchoring: Anchoring,
-        links: Mapping[bytes, object],
+        links: Linked,
         holds: Callable[[bytes, LaneKey], int],
         tell_heads: Callable[[], None],
         settled: Callable[[], int | None],

@@ -8,7 +8,7 @@ comes new, lives in the old ledger and catches up, or begins with a snapshot of 
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterator
 from typing import Final
 
 from p2pmed.consensus.interface import header_digest
@@ -19,7 +19,7 @@ from p2pmed.ledger.inheriting import holds_estate
 from p2pmed.node.core.county import COUNTY_ROLES
 from p2pmed.node.core.home_ledger import PLACING, HomeLedger
 from p2pmed.node.core.identity import Identity
-from p2pmed.node.core.trust import Trust
+from p2pmed.node.core.trust import Linked, Trust
 from p2pmed.quorum.certificate import Epoch
 from p2pmed.sentences import say
 from p2pmed.sync.chains import Chains
@@ -56,7 +56,7 @@ class Succession:
         disk: Disk,
         policy: MeshPolicy,
         chains: Chains,
-        links: Mapping[bytes, object],
+        links: Linked,
         trust: Trust,
     ) -> None:
         self._me = identity.keys.node_id
@@ -64,7 +64,7 @@ class Succession:
         self._policy = policy
         self._chains = chains
         self._links = links
-        self._is_revoked = trust.is_revoked
+        self._is_revoked, self._opener = trust.is_revoked, trust.opener
         self._is_county = not COUNTY_ROLES.isdisjoint(trust.roles_of(identity.chain))
         """Whether this device speaks for a county or hospital."""
         self._is_insurer = "insurer" in trust.roles_of(identity.chain)
@@ -82,15 +82,20 @@ class Succession:
         this node founds meshes by itself, not at once a smaller one than it would found: anybody
         may found a ledger of one. And no successor, which begins with a state that is not here. Nor
         does a county's device live in a village: it is to found its own ledger, or to follow that.
-        An insurer hears of every village through its county, and follows only one that it meets.
+        An insurer that is linked to a county hears of all villages, and follows only one it meets.
         """
         founders = [validator.node for validator in founding.genesis.validators]
         if founding.genesis.predecessor or self._me in founders:
             return not founding.genesis.predecessor
         small = self._founds and len(founders) < self._policy.size
         revoked = any(map(self._is_revoked, founders))
-        far = self._is_insurer and not any(each in self._links for each in founders)
+        far = self._is_insurer and self._links.keys().isdisjoint(founders) and self._has_county()
         return self._policy.follow and not (small or county or revoked or far or self._is_county)
+
+    def _has_county(self) -> bool:
+        """Whether a device of a county or hospital is connected."""
+        peers = (self._opener(chain, peer) for peer, chain in self._links.items())
+        return any(each and not COUNTY_ROLES.isdisjoint(each.roles) for each in peers)
 
     def _met(self, counties: Container[bytes]) -> Founding | None:
         """For an insurer: a ledger that it heard of before it was connected to a founder."""
