@@ -918,7 +918,11 @@ async def open_node(
                 _watching(node),
                 _ready(node, folder, commands=commands and network),
             ):
-                yield node
+                try:
+                    yield node
+                finally:
+                    if "reads" in vars(node):  # the service is made on first use
+                        await node.reads.settled()
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
         finally:

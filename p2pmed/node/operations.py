@@ -71,6 +71,8 @@ async def carry_out(
         closes = node.has_medicine and any(each.name == "leave_open" for each in act.parameters)
         about = node.visits.as_closed if closes else None
         answer = await act.call(service, node.desk, arguments, report, about)
+    if node.has_medicine:
+        await node.reads.settled()
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.final(timeout=seconds)

@@ -242,6 +242,12 @@ class Tokens:
         except StorageError:
             return False
 
+    def resuming(self, token_id: str) -> contextlib.AbstractContextManager[None]:
+        """As ``using``, for work that outlasts the request of the token with this ``id``."""
+        if (token := self._holding(token_id)) is None:
+            raise Denied("this needs a token that holds")
+        return self.using(token)
+
     async def ended(self, token_id: str) -> None:
         """Wait until the token with this ``id`` is no longer valid, for whatever reason."""
         while self.holds(token_id):  # noqa: ASYNC110 (a clock and files end it, and tell nobody)

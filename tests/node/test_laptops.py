@@ -6,7 +6,7 @@ import asyncio
 import os
 import socket
 import sys
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack, nullcontext, suppress
 from types import SimpleNamespace
 
 import pytest
@@ -18,6 +18,7 @@ from p2pmed.aio import pairing as sockets
 from p2pmed.aio.clock import SystemClock, SystemEntropy
 from p2pmed.aio.listener import PAIRING_PATH
 from p2pmed.cli import doctor, main
+from p2pmed.cli import laptops as commands
 from p2pmed.identity.enrolment import request_from_text
 from p2pmed.node.home.setup import request_text, self_enrol
 from p2pmed.node.laptops import issuing, villages
@@ -216,6 +217,24 @@ async def test_the_commands_do_the_same(county, tmp_path, capsys):
     assert b"shan/Mu" in out
     assert b"recovery words" in out
     assert "added: laptop (Mu)" in await laptops("show")
+
+
+async def test_pair_prints_no_control_codes(monkeypatch, capsys):
+    """The county's words are stood in for: a real county sends no control codes."""
+    answers = [ConfigError("wrong \x1b[2Jcode", hint="again \x1b]0;x\x07"), "credential"]
+
+    async def confirm(typed):
+        if isinstance(answer := answers.pop(0), Exception):
+            raise answer
+        return answer
+
+    asking = SimpleNamespace(network="Shan\x1b[1m", code="123 456", is_over=False, confirm=confirm)
+    monkeypatch.setattr("p2pmed.node.laptops.pairing.pair", lambda *_, **__: nullcontext(asking))
+    monkeypatch.setattr(commands, "_line", lambda: asyncio.sleep(0, "654 321"))
+    assert await commands._paired(SimpleNamespace(folder=None, county=""), WORDS) == "credential"
+    told = capsys.readouterr().err
+    assert "wrong" in told
+    assert not {"\x1b", "\x07"} & set(told)
 
 
 async def test_a_county_is_found_by_mdns():

@@ -1,8 +1,9 @@
 """``record.refile``: a prescription, a booking or a pack is closed or opened after it was written.
 
 These have no versions, and name no patient. So this entry stands under the same name, and says in
-which category they are from now on, to those whose key finds that name. Implements
-``spec/records.md``.
+which category they are from now on, to those whose key finds that name. Beside other entries of the
+patient it stands under the pseudonym instead, and only those readers learn which entry it is about.
+Implements ``spec/records.md``.
 """
 
 from __future__ import annotations

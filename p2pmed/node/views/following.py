@@ -285,7 +285,8 @@ class Follower:
         if entry.kind in LINKS:
             self._relink(patient)
         if entry.kind in (REFILE, NOTE):
-            self.reset(self._holding(entry))
+            is_named = self._node.patients.is_known(patient)
+            self.reset([patient] if is_named else self._holding(entry))
             return
         known = self.store.sql.execute(
             "SELECT permission, ours FROM registration WHERE patient = ?", (patient,)

@@ -184,10 +184,13 @@ class Appointments:
 
         It includes patients who came on this day although booked for another.
         """
-        return await self._audited(self.day(day))
+        return await self._audited(self._day(day))
 
     def day(self, day: int | None = None) -> Visits:
-        """As ``show_day``, without an audit entry."""
+        """As ``show_day``; the audit entry is written on the loop's next turn."""
+        return self._audited_soon(self._day(day))
+
+    def _day(self, day: int | None) -> Visits:
         here, days = own_place(self._desk), self._desk.days
         wanted = days.this_day() if day is None else day
         first, end = days.begins_ms(wanted), days.begins_ms(wanted + 1)
@@ -303,18 +306,26 @@ class Appointments:
     @act(name="list", words=words.visits)
     async def show_booked(self) -> Visits:
         """List appointments that this facility booked, and patients who must be notified."""
-        return await self._audited(self.booked())
+        return await self._audited(self._booked())
 
     async def _audited(self, found: Visits) -> Visits:
-        told = (Category.DEMOGRAPHICS, Category.GENERAL)
-        patients = (each.patient for each in found.visits if each.patient)
-        await self._node.reads.listed((who, each) for who in patients for each in told)
+        await self._node.reads.listed(_told_by(found))
+        return self._for_role(found)
+
+    def _audited_soon(self, found: Visits) -> Visits:
+        self._node.reads.listed_soon(_told_by(found))
+        return self._for_role(found) if self._node.reads.reader() else found
+
+    def _for_role(self, found: Visits) -> Visits:
         if self._desk.reads_records():
             return found
         return Visits(tuple(map(_without_secret_service, found.visits)))
 
     def booked(self) -> Visits:
-        """As ``show_booked``, without an audit entry."""
+        """As ``show_booked``; the audit entry is written on the loop's next turn."""
+        return self._audited_soon(self._booked())
+
+    def _booked(self) -> Visits:
         now, here = self._desk.now_ms(), own_place(self._desk)
         slots = [
             slot
@@ -496,7 +507,7 @@ class Appointments:
         assert slot.row is not None
         days, start = self._desk.days, slot.row.start
         found = [] if visitor.phone else [words.SENTENCES["no telephone"]]
-        for visit in self.booked().visits:
+        for visit in self._booked().visits:
             if visit.patient != patient or visit.tell:
                 continue
             if days.this_day() and abs(visit.time.start - start) < DAY_MS:
@@ -519,6 +530,11 @@ class Appointments:
         desk = self._desk
         seed = self._node.keys.signing_seed
         return print_slip(slip, network=desk.network, seed=seed, signer=desk.key)
+
+
+def _told_by(found: Visits) -> Iterator[tuple[bytes, Category]]:
+    told = (Category.DEMOGRAPHICS, Category.GENERAL)
+    return ((visit.patient, each) for visit in found.visits if visit.patient for each in told)
 
 
 def _without_secret_service(visit: Visit) -> Visit:

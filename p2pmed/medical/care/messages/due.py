@@ -273,7 +273,9 @@ class Occasions:
             for patient in node.visits.agenda.expected(day):
                 if (due := self.planned(patient)) and due.day == day_text(day):
                     yield due
-        for visit in node.appointments.booked().visits:
+        with node.reads.unseen():
+            booked = node.appointments.booked().visits
+        for visit in booked:
             start = local_time(visit.time.start)[:16].replace("T", " ")
             if visit.patient and visit.tell:
                 yield self._due(visit.patient, Occasion.CHANGED, visit.booking, start)

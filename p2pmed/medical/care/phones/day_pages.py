@@ -85,7 +85,8 @@ class Day:
     async def take(self, request: web.Request) -> web.StreamResponse:
         """The sealed list, until a phone has it."""
         name = await _name(request)
-        await self._site.node.phones.end_if_revoked(name)
+        if not await self._site.node.phones.end_if_revoked(name):
+            return problem(423, "unlock the clinic's computer, then try again")
         lent = self._rows.offered(name)
         if lent is None and self._rows.lent(name) is not None:
             return problem(409, "this list was taken already, or has ended")
@@ -105,7 +106,8 @@ class Day:
 
     async def still(self, request: web.Request) -> web.StreamResponse:
         """Whether the phone may keep it."""
-        holds = self._rows.holds(await _name(request))
+        await self._site.node.phones.end_if_revoked(name := await _name(request))
+        holds = self._rows.holds(name)
         return web.Response(status=204) if holds else problem(410, "the clinic ended this list")
 
     # --- back at the clinic -----------------------------------------------------------------

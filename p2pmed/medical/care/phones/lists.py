@@ -9,6 +9,7 @@ key       after it                       row
 phone.l   list (16)                      ``Lent``
 phone.v   list (16) + visit (16)         a digit, when it came (8), and the sealed visit (digit 0;
                                          1: somebody began to save it) or nothing (2: it is saved)
+phone.r   list (16)                      a digest of who had revoked access when it was made
 phone.p   somebody whom a phone met (16) the patient that it was
 ========  =============================  ======================================================
 
@@ -23,9 +24,11 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import LocalProtocolError
+from p2pmed.medical.record.access.ended import revoking
 from p2pmed.values import Discreet, replace
 from p2pmed.wire import codec
 from p2pmed.wire.codec import TimeMs, Wire
+from p2pmed.wire.hashing import digest
 from p2pmed.world import Space, rows_under
 
 if TYPE_CHECKING:
@@ -35,6 +38,7 @@ if TYPE_CHECKING:
 LISTS: Final = b"phone.l"
 VISITS: Final = b"phone.v"
 PEOPLE: Final = b"phone.p"
+REVOKED: Final = b"phone.r"
 KEPT_MS: Final = 100 * 86_400_000
 """A phone that was forgotten in a drawer still brings its visits in."""
 VISITS_MAX: Final = 500
@@ -200,9 +204,18 @@ class PhoneRows:
                 for each in visits:
                     self._stage(VISITS + known + each.visit, None)
                 self._stage(LISTS + known, None)
+                self._stage(REVOKED + known, None)
             elif row.sealed and row.until_ms < now:  # no phone took it
                 self._stage(LISTS + known, codec.encode(replace(row, sealed=b"")))
+        self._stage(REVOKED + name, self._revoked())
         await self._set(LISTS + name, codec.encode(lent))
+
+    def is_in_doubt(self, name: bytes) -> bool:
+        """Whether any patient has revoked this device's access since the list was made."""
+        return self._node.desk.disk.get(Space.LOCAL, REVOKED + name) != self._revoked()
+
+    def _revoked(self) -> bytes:
+        return digest("phone revoked", b"".join(sorted(revoking(self._node.desk))))
 
     async def note(self, carried: Carried) -> None:
         """Where a visit stands now; of one that is saved only that is kept."""

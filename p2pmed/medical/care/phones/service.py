@@ -279,15 +279,20 @@ class Phones:
     async def _waiting(self) -> list[WaitingVisit]:
         return [await self._visits.told(each, self._secrets(each.list)) for each in self._came()]
 
-    async def end_if_revoked(self, name: bytes) -> None:
-        """End a list that no phone has yet, if one of its patients has ended this clinic's access.
+    async def end_if_revoked(self, name: bytes) -> bool:
+        """End a list if one of its patients was erased or has ended this clinic's access.
 
-        A locked node cannot tell who is on it.
+        Returns false if the list must not be handed out yet: somebody has revoked access since it
+        was made, and the node is locked, so it cannot tell who is on it.
         """
-        with contextlib.suppress(Locked):
-            secrets = self._secrets(name) if self.rows.offered(name) else None
-            if secrets and any(has_ended(self._node.desk, each) for each in secrets.people):
-                await self.rows.move(name, State.ENDED)
+        try:
+            with self._node.sessions.unattended():  # a phone asks, and no staff member
+                secrets = self._secrets(name) if self.rows.holds(name) else None
+        except Locked:
+            return not self.rows.is_in_doubt(name)
+        if secrets and any(has_ended(self._node.desk, each) for each in secrets.people):
+            await self.rows.move(name, State.ENDED)
+        return True
 
     def _secrets(self, name: bytes) -> Secrets | None:
         """What opens a list's visits; ``None`` if another device made it. Raises ``Locked``."""

@@ -7,7 +7,7 @@ pharmacy has none of them. Each reading is announced as any other.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Container, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -20,7 +20,8 @@ from p2pmed.medical.care.prescriptions.finding import Found, is_ours, opened
 from p2pmed.medical.care.prescriptions.privacy import secret_in
 from p2pmed.medical.care.prescriptions.rows import GIVEN
 from p2pmed.medical.care.prescriptions.showing import handed_of
-from p2pmed.medical.record.access.case_texts import Islands
+from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place
+from p2pmed.medical.record.access.ended import revoking
 from p2pmed.medical.record.access.medicine_names import closed_keys, medicine_keys, named
 from p2pmed.medical.record.access.noting import own_key_of_note, read_note
 from p2pmed.medical.record.access.refiled import is_shut, opening_key
@@ -81,13 +82,33 @@ async def audit(node: Records, shown: Iterable[Found]) -> None:
     readable = [each async for each in node.desk.paced(shown, 20) if each.prescribed is not None]
     if not readable or node.reads.reader() is None:
         return
-    lines = []
+    owners, corrected = list[bytes](), list[Found]()
     async for found in node.desk.paced(readable, 10):
         assert found.prescribed is not None
-        for patient in await node.search.called(found.prescribed.patient):
-            if any(entry.id == found.id for _, entry in _entries(node, patient)):
-                lines += [(patient, each) for each in TOLD]
-    await node.reads.listed(lines)
+        called = await node.search.called(found.prescribed.patient)
+        owners += (own := [each for each in called if _has(node, each, {found.id})])
+        corrected += [] if own else [found]
+    if wanted := {each.id for each in corrected if is_ours(node.desk, each)}:
+        # The sheet has the name of its day; the view of names has today's.
+        async for patient in node.desk.paced([key for key, _ in PATIENTS.scan(node.state())], 50):
+            if len(node.people.versions(patient)) > 1 and _has(node, patient, wanted):
+                owners.append(patient)
+    await node.reads.listed((patient, each) for patient in owners for each in TOLD)
+
+
+def _has(node: Records, patient: bytes, prescriptions: Container[bytes]) -> bool:
+    return any(entry.id in prescriptions for _, entry in _entries(node, patient))
+
+
+def revoked(node: Records) -> set[bytes]:
+    """This place's prescriptions for patients who have ended its access; they still open."""
+    found = set[bytes]()
+    for patient in revoking(node.desk):
+        ring = node.opener.revoked_ring(patient)
+        for key in (each for each in ring if each.category is Category.MEDICATION and each.key):
+            written = (e for _, entries in named(node, key, patient, names_of) for e in entries)
+            found |= {each.id for each in written if is_of_this_place(node.desk, each.author)}
+    return found
 
 
 async def _candidates(node: Records, found: Found) -> AsyncIterator[bytes]:

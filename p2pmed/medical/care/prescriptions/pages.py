@@ -169,13 +169,14 @@ async def _form(
         signers=[file.name for file in site.node.sessions.staff() if not file.anonymous],
         pharmacies=_pharmacies(site.node),
         despite=await open_despite(site.node, person.patient),
-        known=site.node.prescriptions.unfinished(patient=person.patient).prescriptions,
+        known=(await site.node.prescriptions.listed(patient=person.patient)).prescriptions,
     )
 
 
 async def open_despite(node: Node, patient: bytes) -> tuple[str, ...]:
     """The patient's prescriptions that can still be filled, with each allergy against them."""
-    lines = node.prescriptions.unfinished(patient=patient).prescriptions
+    with node.reads.unseen():  # each medicine is audited as it is screened
+        lines = node.prescriptions.unfinished(patient=patient).prescriptions
     told = []
     for medicine in dict.fromkeys(each.medicine for each in lines if each.state not in OVER):
         found = (await node.medicines.screen(patient, medicine)).whole.found

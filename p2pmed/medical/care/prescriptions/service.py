@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from fractions import Fraction
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn, TypeAlias
 
 import msgspec
@@ -62,7 +63,13 @@ from p2pmed.medical.care.prescriptions.finding import (
     renewed,
     written_at,
 )
-from p2pmed.medical.care.prescriptions.in_records import TOLD, audit, patient_of, prescriptions_of
+from p2pmed.medical.care.prescriptions.in_records import (
+    TOLD,
+    audit,
+    patient_of,
+    prescriptions_of,
+    revoked,
+)
 from p2pmed.medical.care.prescriptions.packs import hand_out, take_back
 from p2pmed.medical.care.prescriptions.privacy import own_words, secret_in
 from p2pmed.medical.care.prescriptions.questions import (
@@ -76,7 +83,7 @@ from p2pmed.medical.care.prescriptions.questions import (
 )
 from p2pmed.medical.care.prescriptions.rows import Terms
 from p2pmed.medical.care.prescriptions.sentences import counted, how_taken, why_not
-from p2pmed.medical.care.prescriptions.sheet import Sheet, fitted, number_of, print_sheet
+from p2pmed.medical.care.prescriptions.sheet import PREFIX, Sheet, fitted, number_of, print_sheet
 from p2pmed.medical.care.prescriptions.showing import handed_of, line, shown, unfinished
 from p2pmed.medical.care.prescriptions.substitutes import Substitute, substitute
 from p2pmed.medical.care.prescriptions.voiding import Voiding, report_given, voiding
@@ -140,12 +147,22 @@ class Prescriptions:
     @act(name="show", example="3f2a91c7", words=words.shown)
     async def look_up(self, prescription: Prescription) -> Shown:
         """What a prescription says, and what is left on it."""
-        await audit(self._node, [find_prescription(self._desk, prescription)])
-        return self.show(prescription)
+        found = self._to_show(prescription)
+        await audit(self._node, [found])
+        return shown(self._desk, found)
 
     def show(self, prescription: str) -> Shown:
-        """As ``look_up``, without an audit entry."""
-        return shown(self._desk, find_prescription(self._desk, prescription))
+        """As ``look_up``; the audit entry is written on the loop's next turn."""
+        found = self._to_show(prescription)
+        self._node.reads.soon(lambda: audit(self._node, [found]))
+        return shown(self._desk, found)
+
+    def _to_show(self, prescription: str) -> Found:
+        """After a revocation it takes the patient's sheet to read what this place prescribed."""
+        found = find_prescription(self._desk, prescription)
+        if prescription.strip().upper().startswith(PREFIX) or found.id not in revoked(self._node):
+            return found
+        return replace(found, key=None, prescribed=None)
 
     @act(example="3f2a91c7", words=words.held)
     async def hold(self, prescription: Prescription) -> Holding:
@@ -591,12 +608,17 @@ class Prescriptions:
 
         Returns the prescription to print, as text and as a signed code.
         """
-        await audit(self._node, [find_prescription(self._desk, prescription)])
-        return self.sheet(prescription)
+        found = self._to_show(prescription)
+        await audit(self._node, [found])
+        return self._on_paper(found)
 
     def sheet(self, prescription: str) -> OnPaper:
-        """As ``print_out``, without an audit entry."""
-        found = find_prescription(self._desk, prescription)
+        """As ``print_out``; the audit entry is written on the loop's next turn."""
+        found = self._to_show(prescription)
+        self._node.reads.soon(lambda: audit(self._node, [found]))
+        return self._on_paper(found)
+
+    def _on_paper(self, found: Found) -> OnPaper:
         if found.key is None or found.prescribed is None:
             raise Denied("what is prescribed is closed to this place", hint="ask the prescriber")
         sheet = Sheet(
@@ -671,20 +693,20 @@ class Prescriptions:
         Lists those that are still open; with ``patient``, all of that patient's.
         """
         found = self.unfinished(patient=patient, card=card)
-        lines = [each for each in found.prescriptions if each.medicine]
-        if patient is None:
-            await audit(self._node, (opened(self._desk, each.prescription) for each in lines))
-        elif lines:
-            with with_card(self._node, card):
-                await self._node.reads.listed((patient, each) for each in TOLD)
+        await self._node.reads.settled()
         return found
 
     def unfinished(self, *, patient: bytes | None = None, card: Card | None = None) -> Waiting:
-        """As ``listed``, without an audit entry."""
+        """As ``listed``; the audit entry is written on the loop's next turn."""
         if patient is None:
-            return unfinished(self._desk)
+            waiting = unfinished(self._desk, revoked(self._node))
+            read = [each.prescription for each in waiting.prescriptions if each.patient]
+            self._node.reads.soon(lambda: audit(self._node, (opened(self._desk, e) for e in read)))
+            return waiting
         with with_card(self._node, card):
             found = prescriptions_of(self._node, patient)
+            if any(each.prescribed for each in found):
+                self._node.reads.listed_soon((patient, each) for each in TOLD)
         return Waiting(prescriptions=tuple(line(self._desk, each) for each in found))
 
     @act(name="facts", example="medicines.json", words=words.published)
@@ -734,8 +756,11 @@ class Prescriptions:
         """The patient to whom this facility dispensed the prescription ``name``; empty if not
         readable.
         """
-        for entry in self._node.desk.logs.about(name):
-            if handed := handed_of(self._desk, entry.id):
+        entries, ended = list(self._node.desk.logs.about(name)), revoked(self._node)
+        for entry in entries:
+            if entry.id not in ended and (handed := handed_of(self._desk, entry.id)):
+                issued = (opened(self._desk, e.id) for e in entries if e.kind == KIND)
+                self._node.reads.soon(partial(audit, self._node, issued))
                 told = {"name": handed.patient, "birth_date": handed.birth}
                 return {**told, "phone": handed.reach}
         return {}

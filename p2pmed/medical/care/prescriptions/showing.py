@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from contextlib import suppress
 from typing import Final
 
@@ -19,6 +20,7 @@ from p2pmed.medical.care.prescriptions.sheet import number_of
 from p2pmed.medical.care.prescriptions.substitutes import count_in
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.supply.medicines.quantities import Unit
+from p2pmed.values import replace
 
 OVER: Final = frozenset({State.FILLED, State.CLOSED, State.CANCELLED, State.EXPIRED})
 LISTED_MAX: Final = 200
@@ -125,9 +127,9 @@ def handed_of(desk: Desk, given: bytes, key: bytes | None = None) -> Handed | No
         return None
 
 
-def unfinished(desk: Desk) -> Waiting:
+def unfinished(desk: Desk, closed: Container[bytes] = ()) -> Waiting:
     """Prescriptions that this place issued, prepares, or alone may fill, and that are not over: the
-    newest ones, and how many more there are.
+    newest ones, and how many more there are. Those that are ``closed`` show no content.
     """
     here, day, state = own_place(desk), desk.days.this_day(), desk.state()
     waiting = []
@@ -143,7 +145,8 @@ def unfinished(desk: Desk) -> Waiting:
     lines = []
     for _, each in waiting[:LISTED_MAX]:
         with suppress(ConfigError):  # its entry may have been deleted here
-            lines.append(line(desk, opened(desk, each)))
+            found = opened(desk, each)
+            lines.append(line(desk, replace(found, prescribed=None) if each in closed else found))
     lines = [each for each in lines if each.state not in OVER]  # voided with their visits
     return Waiting(prescriptions=tuple(lines), more=max(0, len(waiting) - LISTED_MAX))
 

@@ -135,7 +135,9 @@ class TakeHome:
             if plan.day >= days.this_day() and not any(e.day == plan.day for e in came):
                 when = calendar_day(day_text(plan.day), days.calendar)
                 yield when if plan.mine else say("{0}: {1}", say("At another place"), when)
-        for visit in node.appointments.booked().visits:
+        with node.reads.unseen():
+            booked = node.appointments.booked().visits
+        for visit in booked:
             if visit.patient in names and not visit.tell:
                 start = local_time(visit.time.start)
                 when = f"{calendar_day(start[:10], days.calendar)} {start[11:16]}"

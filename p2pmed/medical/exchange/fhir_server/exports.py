@@ -132,7 +132,7 @@ class Exports:
         """Resources, each on a line; as they are now."""
         index = self._store.index
         for at in range(0, len(found), OPENED_AT_ONCE):
-            with self._node.sessions.acting(asked.person):
+            with self._node.tokens.resuming(asked.reader):
                 require(self._node.sessions, "export.fhir")  # the role may have ended meanwhile
                 rows = await self._store.rows(index.table.names(found[at : at + OPENED_AT_ONCE]))
                 given = await self._store.open(rows, found=False)

@@ -34,6 +34,7 @@ from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import Parameter, parameters, types
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.rest.terms import values_at
+from p2pmed.node.staff_roles import StaffRole, own_roles
 from p2pmed.values import Discreet, replace
 
 if TYPE_CHECKING:
@@ -69,6 +70,8 @@ class Open(Discreet, kw_only=True):
     """What the search did not look at."""
     address: str = ""
     """What was asked for, where that is no search."""
+    roles: tuple[StaffRole, ...] = ()
+    """Of its reader when it began; it ends when they change."""
 
 
 class Searching:
@@ -124,7 +127,7 @@ class Searching:
         total = None if found is None else len(found)
         if found is None and (search.total or _is_count(search)):
             total = table.count(question)
-        if _is_count(search) and _singles_out(search):  # "1" tells the diagnosis, so it is audited
+        if _is_count(search) and singles_out(search):  # "1" tells the diagnosis, so it is audited
             counted = table.page(question, 0, AUDITED_MAX) if found is None else found[:AUDITED_MAX]
             await self._store.open(await self._store.rows(table.names(counted or ())))
         if skipped:
@@ -167,7 +170,7 @@ class Searching:
     async def _first(self, opened: Open, base: str) -> bytes:
         token, found = secrets.token_urlsafe(16), opened.found
         if isinstance(found, Question) or len(found) > opened.search.count > 0:
-            self._open[token] = opened
+            self._open[token] = replace(opened, roles=own_roles(self._node.sessions))
             while len(self._open) > OPEN_MAX:
                 self._open.popitem(last=False)
         return await self._written(opened, token, 0, base)
@@ -194,6 +197,8 @@ class Searching:
             raise _over()
         if found.reader != reader:
             raise RestError(403, "_page: this search was somebody else's")
+        if found.roles != own_roles(self._node.sessions):
+            raise _over()
         self._open.move_to_end(token)
         return await self._written(found, token, at, base)
 
@@ -287,7 +292,7 @@ def _is_count(search: Search) -> bool:
     return search.summary == "count" or not search.count
 
 
-def _singles_out(search: Search) -> bool:
+def singles_out(search: Search) -> bool:
     """Whether a search names a patient, by an id or by personal details."""
     names = {each.parameter.name for each in search.conditions}
     if search.type == PATIENT:

@@ -22,6 +22,7 @@ from aiohttp import web
 from p2pmed.errors import InvalidTransaction, P2pmedError, counted
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.exchange.fhir_server.requests import Answer, Asked, json_answer
+from p2pmed.medical.exchange.fhir_server.searching import singles_out
 from p2pmed.medical.exchange.fhir_server.store import PATIENT
 from p2pmed.medical.fhir.rest import sets
 from p2pmed.medical.fhir.rest.asking import Condition
@@ -261,7 +262,7 @@ class Subscriptions:
         ends = dict(self._node.inner.replica.logs.frontier())
         written = self._written(subscription.frontier, ends)
         try:
-            with self._node.sessions.acting(subscription.person):
+            with self._node.tokens.resuming(subscription.reader):
                 require_role(self._node.sessions, CARE)  # it may have been taken away since
                 names = await self._matching(subscription.wanted, written) if written else []
         except P2pmedError as error:  # it is caught up with, such as when its person unlocks
@@ -305,8 +306,16 @@ class Subscriptions:
         await index.whole(dict.fromkeys(ids.values()))
         these = Condition(parameter=parameters(search.type)["_id"], values=tuple(ids))
         narrowed = replace(search, conditions=(*search.conditions, these))
-        rows = index.table.rows(index.table.find(Question(narrowed, index.begins)) or ())
+        rows = [*index.table.rows(index.table.find(Question(narrowed, index.begins)) or ())]
+        if singles_out(search):  # the notice alone tells what this patient has
+            await self._store.open(rows)
         return [f"{row.type}/{row.id}" for row in rows]
+
+    async def _is_readable(self, subscription: Subscription, name: str) -> bool:
+        """Whether a name that has waited was neither closed, revoked nor erased meanwhile."""
+        with self._node.tokens.resuming(subscription.reader):
+            require_role(self._node.sessions, CARE)
+            return bool(await self._store.rows([name.partition("/")[::2]]))
 
     def _heard(self, asked: Asked, subscription: Subscription) -> int:
         """Up to where the program has the names: by its header, or by what it asked for before."""
@@ -346,13 +355,18 @@ class Subscriptions:
             await response.prepare(asked.request)
             await response.write(_event(heard))
             while self._goes_on(subscription):
+                subscription.news.clear()
                 if lost := subscription.lost(heard):
                     heard += lost
                     await response.write(_event(heard, "lost", _lost(lost)))
                 while (names := subscription.after(heard)) and self._goes_on(subscription):
+                    try:
+                        is_readable = await self._is_readable(subscription, names[0][1])
+                    except P2pmedError:  # it waits, such as until its person unlocks
+                        break
                     heard, name = names[0]
-                    await response.write(_event(heard, "notification", {"reference": name}))
-                subscription.news.clear()
+                    told = ("notification", {"reference": name}) if is_readable else ()
+                    await response.write(_event(heard, *told))
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(subscription.news.wait(), BEAT_S)
                     continue

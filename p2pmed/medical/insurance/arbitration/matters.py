@@ -22,12 +22,13 @@ from p2pmed.medical.insurance.scheme.bodies import SchemeShow
 from p2pmed.medical.insurance.scheme.judged import Judged
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
+from p2pmed.medical.record.access.refiled import refilings
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.records import later_versions, record_row
 from p2pmed.medical.record.sealed import Sealed, commitment
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.sentences import joined, say
-from p2pmed.values import Moment
+from p2pmed.values import Moment, replace
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
@@ -115,6 +116,18 @@ def checked(node: Records, copy: Copy) -> CopiedRecord:
         genuine=is_same if entry else None,
         current=row is None or not (row.retracted or row.superseded_by),
     )
+
+
+def at_provider(node: Records, copy: Copy, shown: CopiedRecord) -> CopiedRecord:
+    """A copy for the provider's staff: audited, and as closed as its source was made since."""
+    newest = node.find(later_versions(node.state(), copy.record)[-1])
+    if newest is None or record_row(node.state(), newest.id) is None:
+        return shown
+    category = node.patients.category_of(newest)
+    if category is None and refilings(node, [copy.record]):
+        return replace(shown, words=say("closed"))
+    node.reads.listed_soon([(newest.envelope.subject, category)] if category else [])
+    return shown
 
 
 def check_sought(claim: Judged, sought: int, *, is_less: bool) -> None:

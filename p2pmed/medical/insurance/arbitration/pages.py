@@ -113,6 +113,7 @@ class _Pages:
                 raise ConfigError("this claim is closed to this device")
         elif not card or "surgery" not in request.query:
             raise web.HTTPSeeOther(OWN if card else STAFF)
+        claim = node.scheme.veiled(claim) if claim and not card else claim
         is_shown = claim and (card or not claim.closed or node.desk.reads_records())
         facts = list(matters.claim_facts(claim, node.desk.days.this_day())) if is_shown else []
         offices = self.service.offices()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from typing import TYPE_CHECKING
 
 from p2pmed.functions.desk import Desk
@@ -85,6 +86,8 @@ def _evidence(node: Records, file: DisputeFile) -> Iterator[Evidence]:
     for head in heads:
         if text := said.get(head.id):
             records = tuple(matters.checked(node, each) for each in text.copies)
+            if file.role == Side.PROVIDER:
+                records = tuple(map(partial(matters.at_provider, node), text.copies, records))
             head = replace(
                 head, words=text.words, file=text.file_name, records=records, paid=text.paid
             )
@@ -115,7 +118,9 @@ async def whole(node: Records, file: DisputeFile, card: Hand | None) -> Dispute:
         return head
     claim, facts = matters.read_claim(node, head.claim, card) if head.claim else None, list[str]()
     if _reads(desk, file) and head.claim:
-        facts += matters.claim_facts(claim, desk.days.begun(file.row.at))
+        is_staff = file.role == Side.PROVIDER and card is None
+        shown = node.scheme.veiled(claim) if claim and is_staff else claim
+        facts += matters.claim_facts(shown, desk.days.begun(file.row.at))
     elif _reads(desk, file):
         facts += await matters.operation_facts(node, file, asked)
     decision = outcome and Decision(

@@ -111,13 +111,14 @@ class Fraud:
         facts, phones, patients = [], {}, list(names)
         for at in range(0, len(patients), PEOPLE_AT_ONCE):
             lives = node.people.lives(patients[at : at + PEOPLE_AT_ONCE])
-            for patient, died in (await node.charts.deaths(lives)).items():
+            with node.reads.unseen():
+                deaths = await node.charts.deaths(lives)
+                async with node.reads.searched(entries_in(lives)):
+                    people = {e: node.people.read(life) for e, life in lives.items()}
+            read = {names[e]: raw for e, raw in people.items() if raw}
+            for patient, died in deaths.items():
                 if (day := day_of(died)) is not None:
                     facts.append(Fact(Sort.DIED, names[patient], "", day))
-            async with node.reads.searched(entries_in(lives)):
-                read = {
-                    names[e]: raw for e, life in lives.items() if (raw := node.people.read(life))
-                }
             for name, raw in read.items():
                 for number in person_of_resource(raw).phones[:1]:
                     phones[name] = digits_of(number)

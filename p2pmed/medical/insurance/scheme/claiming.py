@@ -43,6 +43,7 @@ from p2pmed.medical.patient.chart import age_of
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.chart.sources import Source, days_of
 from p2pmed.medical.ports import Records
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version
 from p2pmed.medical.supply.drugs.dispensed import HANDED, KIND, PACK_SYSTEM
@@ -72,8 +73,14 @@ class Claiming:
 
     async def open(self, patient: bytes) -> Opened:
         """A patient's record; the reading is audited without the pseudonym."""
-        with self._node.reads.unnamed():  # a claim stands beside this reading in the log
-            return await self._node.charts.open(patient)
+        reads = self._node.reads
+        with reads.unnamed():  # a claim stands beside this reading in the log
+            if self._desk.reads_records():
+                return await self._node.charts.open(patient)
+            with reads.unseen():  # a clerk is shown the items to claim, and no entry
+                opened = await self._node.charts.open(patient)
+        await reads.listed((patient, each) for each in (Category.GENERAL, Category.INSURANCE))
+        return opened
 
     def _counter(self, day: int) -> bytes:
         return f"counter {day} {own_place(self._desk)}".encode()

@@ -30,6 +30,7 @@ from p2pmed.medical.insurance.scheme.sealed import MemberKeys, family_of, member
 from p2pmed.medical.insurance.scheme.terms import Product, Terms
 from p2pmed.medical.patient.chart import Age
 from p2pmed.medical.ports import Records
+from p2pmed.medical.record.keyring import Category
 from p2pmed.sentences import say
 from p2pmed.wire.codec import Wire
 
@@ -126,8 +127,9 @@ class Insuring:
 
     async def entry(self, product: Product, key: bytes, patient: bytes, day: int) -> Insured:
         """Somebody's entry in a policy that covers from ``day``."""
-        with self._node.reads.unnamed():
+        with self._node.reads.unnamed(), self._node.reads.unseen():
             chart = await self._node.charts.read(patient, day=EPOCH + timedelta(days=day))
+        await self._node.reads.listed([(patient, Category.DEMOGRAPHICS)])  # age and death
         number, dues = patient.hex()[:8], product.terms.dues
         if chart.died:
             raise ConfigError(say("patient {0} has died", number))
@@ -169,7 +171,9 @@ class Insuring:
             for one in person:
                 with suppress(Denied):
                     own.add(member_keys(self._desk.ring(one), family.insurer).name)
-            if own & names and await self._node.charts.died(patient, unnamed=True):
+            with self._node.reads.unseen():
+                has_died = own & names and await self._node.charts.died(patient, unnamed=True)
+            if has_died:
                 gone |= own
                 if asks in person:
                     told = say("patient {0} has died", asks.hex()[:8])

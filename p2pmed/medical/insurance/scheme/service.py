@@ -79,6 +79,7 @@ from p2pmed.medical.insurance.scheme.table_file import terms_at
 from p2pmed.medical.insurance.scheme.terms import Product, Terms, packed
 from p2pmed.medical.ports import Records
 from p2pmed.medical.record.access.refiled import closed_since
+from p2pmed.medical.record.keyring import Category
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
@@ -307,10 +308,11 @@ class Scheme:
                 by = self._insuring.insurer_name(product)
                 found.append(insurance(family, policy, product, keys.name, place, day, by))
         people = dict.fromkeys((patient, *self._node.linking.person(patient)))
-        claims = [self._veiled(e, one) for one in people for e in self.book.of_patient(one)]
+        claims = [self.veiled(e, one) for one in people for e in self.book.of_patient(one)]
+        self._node.reads.listed_soon([(patient, Category.INSURANCE)] if found or claims else [])
         return Covered(policies=tuple(found), claims=tuple(claims))
 
-    def _veiled(self, claim: Judged, patient: bytes | None = None) -> Judged:
+    def veiled(self, claim: Judged, patient: bytes | None = None) -> Judged:
         """A claim that tells a secret has no lines for a provider's staff who read no records."""
         if claim.insurer == self._desk.key:
             return claim
@@ -621,7 +623,9 @@ class Scheme:
         found = self.book.claim(claim)
         if found is None:
             raise ConfigError("this claim is closed to this device")
-        return self._veiled(found)
+        if found.insurer != self._desk.key and (patient := self.book.patient_of(claim)):
+            self._node.reads.listed_soon([(patient, Category.INSURANCE)])
+        return self.veiled(found)
 
     @act(example="c4c4", words=words.shown)
     def show(self, claim: ClaimId | None = None) -> Judged | Listed:
@@ -631,14 +635,14 @@ class Scheme:
         undone = self.undone()
         found = (*undone, *self.book.waiting(LISTED_MAX), *self.book.newest(LISTED_MAX))
         return Listed(
-            claims=tuple({each.claim: self._veiled(each) for each in found}.values()),
+            claims=tuple({each.claim: self.veiled(each) for each in found}.values()),
             undone=tuple(each.claim for each in undone),
         )
 
     def undone(self) -> list[Judged]:
         """This facility's claims that stand although their visit was undone, oldest first."""
         found = filter(None, map(self.book.claim, self.drafts.all_undone()))
-        return sorted(map(self._veiled, found), key=lambda each: (each.first_day, each.claim))
+        return sorted(map(self.veiled, found), key=lambda each: (each.first_day, each.claim))
 
     @act(example="basic-2.xlsx", words=words.tried)
     async def trial(self, table: TermsTable) -> Tried:

@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import logging
 from collections import Counter
 from collections.abc import (
     AsyncIterator,
@@ -29,7 +30,7 @@ from collections.abc import (
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from p2pmed.errors import DecodeError, Denied, LocalProtocolError
+from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.asked import DeviceKey
 from p2pmed.functions.function import act
 from p2pmed.identity.sealing import BoxSecret
@@ -78,6 +79,8 @@ _UNSEEN: Final[ContextVar[object]] = ContextVar("unseen", default=None)
 LISTED_KEPT: Final = 16_384
 """Lines of lists that are remembered as audited; beyond that they are audited again."""
 
+log = logging.getLogger("p2pmed.medical")
+
 Batch = dict[bytes, list[tuple[Category, bytes]]]
 """Category and id of records by their patient."""
 
@@ -123,6 +126,7 @@ class Audit:
         self._own_since = node.desk.logs.next_seq(node.desk.own_log)
         self._listed: dict[tuple[object, bytes, Category], None] = {}
         """Reader, patient and category of what ``listed`` has audited."""
+        self._pending: set[asyncio.Task[None]] = set()
 
     # --- before reading ---------------------------------------------------------------------
 
@@ -271,6 +275,51 @@ class Audit:
         if batch:
             async with self._open({}, list(self._search_drafts(batch, {}, Purpose.TREATMENT))):
                 self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
+
+    def soon(self, audit: Callable[[], Awaitable[None]]) -> None:
+        """Run ``audit`` for the current reader on the loop's next turn: for synchronous methods.
+
+        Commands, routes, ``all_of`` and the closing of the node wait for it (``settled``).
+        """
+        if self.reader() is None:
+            return
+
+        async def run() -> None:
+            try:
+                with self.unnamed():
+                    await audit()
+            except P2pmedError as error:
+                log.warning("a reading could not be audited: %s", type(error).__name__)
+
+        task = asyncio.get_running_loop().create_task(run())
+        self._pending.add(task)
+        task.add_done_callback(self._pending.discard)
+
+    def listed_soon(self, lines: Iterable[tuple[bytes, Category]]) -> None:
+        """As ``listed``, for synchronous methods: the entry is durable after ``settled``.
+
+        It is made at once, so it needs no card or sign-in that has ended by then.
+        """
+        if (reader := self.reader()) is None or not self._node.sessions.unlocked:
+            return
+        new, batch = dict.fromkeys((reader, *line) for line in lines), Batch()
+        for _, patient, category in (line for line in new if line not in self._listed):
+            if self._key(patient, category):
+                batch.setdefault(patient, []).append((category, b""))
+        made = self._search_drafts(batch, {}, Purpose.TREATMENT)
+        drafts = [replace(each, actor=self._node.sessions.actor) for each in made]
+
+        async def write() -> None:
+            async with self._open({}, drafts):
+                self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
+
+        if drafts:
+            self.soon(write)
+
+    async def settled(self) -> None:
+        """Wait until the audit entries of synchronous methods are durable."""
+        if self._pending:
+            await asyncio.wait(self._pending)
 
     def purpose_now(self, purpose: Purpose) -> Purpose:
         """The purpose to write for a reading: no treatment within ``by_patient`` or ``unseen``."""
@@ -511,6 +560,7 @@ class Audit:
 
     async def all_of(self, patient: bytes) -> list[ReadEvent]:
         """List who has read a patient's records, as ``of`` does, without blocking other tasks."""
+        await self.settled()
         return await _beside_others(self._of(patient, self._patients_own(patient)))
 
     async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 from p2pmed.functions.answers import Written
 from p2pmed.medical.record.keyring import Category
-from p2pmed.values import Discreet
+from p2pmed.values import Discreet, Moment
 
 
 class TextAudience(Discreet, kw_only=True):
@@ -29,6 +31,30 @@ class Audiences(Discreet, kw_only=True):
     texts: tuple[TextAudience, ...]
 
 
+class Remedy(StrEnum):
+    """What to do about an entry that somebody still reads."""
+
+    ASK = "ask"
+    """Another place wrote it, and only that one can close it."""
+    CANCEL = "cancel"
+    """It is closed, but the pharmacy or hospital that got it reads it."""
+    CARD = "card"
+    """This device lacks a key, which the patient's card has."""
+    UPDATE = "update"
+    """The mesh has no rules yet for closing a prescription, a booking or a pack."""
+
+
+class StillRead(Discreet, kw_only=True):
+    """An entry with the closed words that another place still reads."""
+
+    record: bytes
+    kind: str
+    written: Moment
+    place: str
+    """Who wrote it, or who got it; empty for whichever pharmacy scans the sheet."""
+    remedy: Remedy
+
+
 class Refiled(Written, kw_only=True):
     """An entry was closed or opened."""
 
@@ -37,7 +63,9 @@ class Refiled(Written, kw_only=True):
     copies: int = 0
     """Entries that repeat it, and were closed or opened with it."""
     left_open: int = 0
-    """Entries that repeat it, and stay open: those of other places, prescriptions, bookings."""
+    """Entries that repeat it, and stay open, such as those of other places."""
+    still_read: tuple[StillRead, ...] = ()
+    """Those that stay open, and the closed prescriptions and bookings that another place has."""
 
 
 class ExposedEntry(Discreet, kw_only=True):

@@ -38,6 +38,10 @@ class Source:
         is_same = kind == "Condition" and self._name and self._name == _words(members.get("code"))
         return bool(is_same) or any(each in raw for each in self._ids) or self._is_in(members)
 
+    def is_in_booking(self, members: Members) -> bool:
+        """Whether a booking, which cannot lose a reason as a visit does, repeats this entry."""
+        return self._is_in(members) or self.taken_out_of(members) is not None
+
     def _is_in(self, members: Members) -> bool:
         """Whether this diagnosis stands in the texts of an entry that names no other secret."""
         with choosing(close=[self._name]):
@@ -60,6 +64,19 @@ class Source:
         times = [each for one in objects([self._members.get("period")]) for each in one.values()]
         is_its = members.get("created") in times
         return [*map(_words, objects(self._members.get("reasonCode")))] if is_its else []
+
+
+def sent_to(members: Members) -> str | None:
+    """The hospital of a booking, or the pharmacy of a prescription (empty: whichever has the
+    sheet); ``None`` for other entries.
+    """
+    if members.get("resourceType") == "Appointment":
+        actors = objects([each.get("actor") for each in objects(members.get("participant"))])
+        return "".join(plain(each.get("display")) for each in actors if each.get("type"))
+    if members.get("resourceType") != "MedicationRequest":
+        return None
+    asked = objects([members.get("dispenseRequest")])
+    return "".join(plain(e.get("display")) for e in objects([e.get("performer") for e in asked]))
 
 
 def _words(concept: Any) -> str:

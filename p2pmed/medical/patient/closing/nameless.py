@@ -61,11 +61,12 @@ class NamelessEntries:
         return NARROWEST, None
 
     async def refile(
-        self, patient: bytes, entry: Entry, to: Category
+        self, patient: bytes, entry: Entry, to: Category, *, beside_others: bool = False
     ) -> tuple[Receipt, bytes, Category]:
         """The receipt, the registration whose entry it is, and its category from now on.
 
-        Raises ``ConfigError`` under older rules, and ``Denied`` without the secret's key.
+        ``beside_others`` of the patient's entries it is written under the pseudonym, and names no
+        entry. Raises ``ConfigError`` under older rules, and ``Denied`` without the secret's key.
         """
         node, name = self._node, entry.envelope.subject
         owners = (
@@ -80,6 +81,9 @@ class NamelessEntries:
         if own is None or not all(any(open_keys(node, owner, each)) for each in secrets):
             raise Denied("this entry is closed to this device", hint="ask the patient for a grant")
         filing = Filing(to, b"" if to in SENSITIVE else own)
-        body = seal_filing(filing, found[1], name, node.desk.entropy)
-        written = await node.submit_drafts([Draft(body=body, subject=name, refs=(entry.id,))])
-        return written[0], owner, to
+        bound = name + entry.id if beside_others else name
+        body = seal_filing(filing, found[1], bound, node.desk.entropy)
+        draft = Draft(body=body, subject=name, refs=(entry.id,))
+        if beside_others:
+            draft = Draft(body=body, subject=owner, refs=node.patients.refs(owner))
+        return (await node.submit_drafts([draft]))[0], owner, to

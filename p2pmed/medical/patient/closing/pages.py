@@ -9,6 +9,7 @@ from aiohttp import web
 
 from p2pmed.medical.fhir.secrecy import choosing
 from p2pmed.medical.patient.closing.service import TEXTS_MAX
+from p2pmed.medical.patient.closing.words import remedy
 from p2pmed.medical.record.records import record_row
 from p2pmed.web.pages.site import Site
 from p2pmed.web.pages.uploads import CLOSE, LEAVE_OPEN
@@ -46,7 +47,18 @@ def add_closing(site: Site) -> None:
         done = await change(site.handles.patient(handle), record)
         is_version = record_row(site.node.state(), done.receipt.id) is not None
         shown = done.receipt.id if is_version else record
-        raise web.HTTPSeeOther(f"/p/{handle}/e/{site.handles.handle(shown)}")
+        back = f"/p/{handle}/e/{site.handles.handle(shown)}"
+        if not done.still_read:
+            raise web.HTTPSeeOther(back)
+        return site.show(
+            request,
+            "still_read.html",
+            person=await site.person(request),
+            told=[
+                (site.handles.handle(e.record), remedy(e.remedy, e.place)) for e in done.still_read
+            ],
+            back=back,
+        )
 
     site.add("/p/{handle}/audience", lead, changes=preview)
     site.add("/p/{handle}/e/{entry}/readers", lead, changes=refile)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Card, Patient, PatientRecord
+from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.asked import CategoryName
 from p2pmed.medical.fhir.categories import category_of
@@ -26,9 +27,11 @@ from p2pmed.medical.patient.closing.answers import (
     Exposed,
     ExposedEntry,
     Refiled,
+    Remedy,
+    StillRead,
     TextAudience,
 )
-from p2pmed.medical.patient.closing.copies import OF_THE_CHART, Source
+from p2pmed.medical.patient.closing.copies import OF_THE_CHART, VISITS, Source, sent_to
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
@@ -38,10 +41,11 @@ from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
+from p2pmed.medical.record.refiling import REFILE
 from p2pmed.medical.record.retracting import amendment
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
-from p2pmed.values import replace
+from p2pmed.values import Moment, replace
 
 if TYPE_CHECKING:
     from p2pmed.medical.patient.timelines.service import TimelineItem
@@ -50,6 +54,7 @@ if TYPE_CHECKING:
 TEXTS_MAX: Final = 200
 ELSEWHERE: Final = "only the place that wrote it can close or open it"
 
+Steps: TypeAlias = list[tuple[bytes, Category]]
 Texts: TypeAlias = Annotated[
     tuple[str, ...],
     Says(help="a reason, diagnosis, test or note", limit=10_000, items=TEXTS_MAX),
@@ -259,42 +264,79 @@ class Closing:
         self, patient: bytes, record: bytes, raw: bytes, to: Category
     ) -> Refiled:
         """Refile an entry, and then those that repeat it."""
-        node, copies, left = self._node, 0, 0
+        node, copies, told = self._node, 0, list[StillRead]()
         with node.reads.unseen():
             items = await node.timelines.of(patient, person=True)
-        versions = all_versions(node.state(), record)
-        source = Source(parse(raw, "record"), versions)
-        done = await self._refile(patient, record, raw, to)
-        own = self._nameless.entry(record)  # what stands under its name follows it by itself
-        others = [
-            each
-            for each in items
-            if each.id not in versions and not (own and self._nameless.entry(each.id))
-        ]
-        async for item in node.desk.paced(others, 50):
-            if item.resource is None or item.superseded or item.retracted:
+        others = await self._repeating(items, record, raw, to)
+        # A nameless entry beside one with the pseudonym, or beside another, would say whose it is.
+        done = await self._refile(patient, record, raw, to, beside_others=bool(others))
+        for item, steps in others:
+            if left := await self._refile_copy(patient, item, steps):
+                told.append(self._still_read(item, left))
+            else:
+                copies += 1
+        await node.visits.agenda.read_person(patient)
+        if to not in SENSITIVE:
+            return replace(done, copies=copies)
+        left_open, stay = len(told), {each.record for each in told}
+        closed = {record, *(item.id for item, _ in others)} - stay
+        sent = (self._sent(each) for each in items if each.id in closed)
+        told += filter(None, sent)
+        return replace(done, copies=copies, left_open=left_open, still_read=tuple(told))
+
+    async def _repeating(
+        self, items: list[TimelineItem], record: bytes, raw: bytes, to: Category
+    ) -> list[tuple[TimelineItem, Steps]]:
+        """The entries that repeat ``record``; of a prescription's entries only the first."""
+        versions = all_versions(self._node.state(), record)
+        source, own = Source(parse(raw, "record"), versions), self._nameless.entry(record)
+        found: dict[bytes, tuple[TimelineItem, Steps]] = {}
+        async for item in self._node.desk.paced(items, 50):
+            if item.resource is None or item.superseded or item.retracted or item.id in versions:
                 continue
+            first = self._nameless.entry(item.id)
+            if own and first and own.envelope.subject == first.envelope.subject:
+                continue  # what stands under its name follows it by itself
             with choosing():  # by the words alone
                 steps = self._steps(source, item, item.resource, to)
-            if not steps:
-                continue
-            # A pseudonym beside what names nobody would say whose that is.
-            if any(map(self._nameless.entry, (record, item.id))) or self._why_not(item.id):
-                left += to in SENSITIVE
-                continue
-            try:
-                version = item.id
-                for content, category in steps:
-                    version = (await self._refile(patient, version, content, category)).receipt.id
-                copies += 1
-            except Denied:  # a linked registration, whose key for this category is not here
-                left += 1
-        await node.visits.agenda.read_person(patient)
-        return replace(done, copies=copies, left_open=left)
+            if steps:
+                found.setdefault(first.id if first else item.id, (item, steps))
+        return list(found.values())
 
-    def _steps(
-        self, source: Source, item: TimelineItem, raw: bytes, to: Category
-    ) -> list[tuple[bytes, Category]]:
+    async def _refile_copy(self, patient: bytes, item: TimelineItem, steps: Steps) -> Remedy | None:
+        """``None`` if it was done."""
+        if self._why_not(item.id):
+            return Remedy.ASK
+        if self._nameless.entry(item.id) and not self._node.desk.knows(REFILE, 1):
+            return Remedy.UPDATE
+        try:
+            version = item.id
+            for content, category in steps:
+                done = await self._refile(patient, version, content, category, beside_others=True)
+                version = done.receipt.id
+        except (Denied, ConfigError):  # a linked registration, whose key is not here
+            return Remedy.CARD
+        return None
+
+    def _sent(self, item: TimelineItem) -> StillRead | None:
+        """A prescription or booking, unless it was only for this place."""
+        is_nameless = self._nameless.entry(item.id)
+        to = sent_to(parse(item.resource, "record")) if is_nameless and item.resource else None
+        if to is None or to == own_place(self._node.desk):
+            return None
+        return replace(self._still_read(item, Remedy.CANCEL), place=to)
+
+    def _still_read(self, item: TimelineItem, remedy: Remedy) -> StillRead:
+        by = self._node.desk.describe(item.author)
+        return StillRead(
+            record=item.id,
+            kind=item.kind,
+            written=Moment(item.recorded_ms),
+            place=by.place or by.name or "",
+            remedy=remedy,
+        )
+
+    def _steps(self, source: Source, item: TimelineItem, raw: bytes, to: Category) -> Steps:
         """The new versions that another entry needs when ``source`` is moved."""
         members, is_closed = parse(raw, "record"), self.is_closed(item.id, item.patient)
         if to not in SENSITIVE:
@@ -304,13 +346,19 @@ class Closing:
             return [] if usual in SENSITIVE else [(spelled(bare), usual)]
         if is_closed:
             return []
+        if self._nameless.entry(item.id) and item.kind in VISITS:
+            return [(raw, to)] if source.is_in_booking(members) else []
         if (rest := source.taken_out_of(members)) is not None:
             return [(raw, to), (spelled(rest), Category.GENERAL)]  # the first hides those before it
         return [(raw, to)] if source.is_repeated_by(members, raw) else []
 
-    async def _refile(self, patient: bytes, record: bytes, raw: bytes, to: Category) -> Refiled:
+    async def _refile(
+        self, patient: bytes, record: bytes, raw: bytes, to: Category, *, beside_others: bool
+    ) -> Refiled:
         if nameless := self._nameless.entry(record):
-            receipt, owner, to = await self._nameless.refile(patient, nameless, to)
+            receipt, owner, to = await self._nameless.refile(
+                patient, nameless, to, beside_others=beside_others
+            )
             return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))
         entry = self._node.find(record)
         assert entry is not None  # it was just read

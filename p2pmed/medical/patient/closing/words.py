@@ -30,7 +30,31 @@ def refiled(answer: Mapping[str, Any]) -> list[str]:
         say("read by {0}", ", ".join(answer["readers"])),
         *([say("Entries that repeat it, and were changed with it: {0}", copies)] if copies else []),
         *([say("Entries that repeat it, and stay open: {0}", left)] if left else []),
+        *(
+            say(
+                "{0} {1}: {2}",
+                each["kind"],
+                each["record"][:12],
+                remedy(each["remedy"], each["place"]),
+            )
+            for each in answer.get("still_read", ())
+        ),
     ]
+
+
+def remedy(code: str, place: str) -> str:
+    """Who still reads an entry, and what to do about it."""
+    if code == "ask":
+        return say("It stays open. Ask {0} to close it: only the place that wrote it can.", place)
+    if code == "card":
+        return say("It stays open. Close it with the patient's card.")
+    if code == "update":
+        return say("It stays open. Close it when every seat of the mesh is updated.")
+    return say(
+        "It is closed, but {0} still reads it. If it is still to be used, cancel it and write it "
+        "again without these words.",
+        place or say("a pharmacy that scans its sheet"),
+    )
 
 
 def exposed(answer: Mapping[str, Any]) -> list[str]:

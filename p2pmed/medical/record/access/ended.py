@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
-from p2pmed.medical.record.consent import grants, readers
+from p2pmed.medical.record.consent import EPOCHS, grants, readers
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import member
@@ -35,3 +35,10 @@ def has_ended(desk: Desk, patient: bytes) -> bool:
         own |= desk.secrets().keys()
     holding = {each.row.grantee for each in readers(state, patient, desk.now_ms())}
     return not own.isdisjoint(revoked) and own.isdisjoint(holding)
+
+
+def revoking(desk: Desk) -> list[bytes]:
+    """The patients who revoked this device's access, without those who were erased."""
+    state = desk.state()
+    turned = [patient for patient, _ in EPOCHS.scan(state)]  # every revocation begins an epoch
+    return [each for each in turned if not is_erased(state, each) and has_ended(desk, each)]

@@ -29,6 +29,7 @@ from p2pmed.medical.record.access.open_emergencies import LASTING, Glass
 from p2pmed.medical.record.access.opened import Opening
 from p2pmed.medical.record.access.pieces import must_be_whole, parts_of
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
+from p2pmed.medical.record.consent import grants as all_grants
 from p2pmed.medical.record.drafts import wraps_in
 from p2pmed.medical.record.facilities import FacilityKey, facility_keys
 from p2pmed.medical.record.holding import PatientSecrets
@@ -277,6 +278,13 @@ class Opener:
                 "this device holds no key of that patient", hint="ask the patient for a grant"
             )
         return held.ring
+
+    def revoked_ring(self, patient: bytes) -> KeyRing:
+        """The keys of this device's revoked grants: only to recognise what it must stop showing."""
+        state, own = self._node.state(), self.secrets(patient)
+        ended = [e for e in all_grants(state, patient) if e.row.revoked and e.row.grantee in own]
+        epochs = [name for name, _ in EPOCH_KEYS.scan(state, patient)]
+        return self._unwrapped(state, patient, ended, epochs)
 
     def _keep(self, patient: bytes, held: _Held) -> None:
         self._held[patient] = held

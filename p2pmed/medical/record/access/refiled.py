@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.transaction import Entry
@@ -91,15 +92,29 @@ def filing_of(node: Records, patient: bytes, entry: Entry) -> Filing | None:
     """What the place that wrote it said last; ``None`` if it is filed as it was written."""
     name = entry.envelope.subject
     said = [e for e in node.desk.logs.about(name) if e.kind == REFILE] if name != patient else []
+    said += _under_pseudonym(node, patient) if name != patient else []
     first = first_of(node, entry) if said else entry
     for each in sorted(said, key=lambda one: (one.envelope.hlc, one.id), reverse=True):
-        body = node.body(each)
-        counts = first.id in each.envelope.refs and _same_place(node, first, each)
+        body, is_hidden = node.body(each), each.envelope.subject == patient
+        counts = (is_hidden or first.id in each.envelope.refs) and _same_place(node, first, each)
         if counts and isinstance(body, RecordRefile) and node.receipt(each.id).verdict.applied:
             for _, key in _naming_keys(node, patient):
                 with suppress(DecodeError):
-                    return open_filing(body, key, name)
+                    return open_filing(body, key, name + first.id if is_hidden else name)
     return None
+
+
+_LAST: WeakKeyDictionary[object, tuple[bytes, int, list[bytes]]] = WeakKeyDictionary()
+"""By a node's opener: the patient, the size of the logs, the answer of ``_under_pseudonym``."""
+
+
+def _under_pseudonym(node: Records, patient: bytes) -> list[Entry]:
+    """The refilings that name the patient. A timeline asks for each of its nameless entries."""
+    logs, last = node.desk.logs, _LAST.get(node.opener)
+    if last is None or last[:2] != (patient, logs.grown):
+        found = [each.id for each in logs.about(patient) if each.kind == REFILE]
+        last = _LAST[node.opener] = patient, logs.grown, found
+    return [*filter(None, map(node.find, last[2]))]
 
 
 def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:

@@ -9,6 +9,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.record.access.medicine_names import with_card
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.coldchain import Item, used_of
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerts import SEEN, SeenPack, is_elsewhere
@@ -20,7 +21,7 @@ from p2pmed.medical.supply.drugs.likeness import alike
 from p2pmed.medical.supply.drugs.queries import UnitStatus, VerifyReason, shelf_of, verify_unit
 from p2pmed.medical.supply.drugs.questions import GTIN_DIGITS, read_code
 from p2pmed.medical.supply.drugs.rows import LOTS, UNITS, UnitRow, lot_key, unit_key
-from p2pmed.medical.supply.drugs.tracing import patient_of
+from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
 from p2pmed.medical.supply.drugs.undoing import is_undone
 from p2pmed.medical.supply.products import product_of
 from p2pmed.mesh.membership import member
@@ -173,7 +174,9 @@ class PackChecks:
         own = dispensed.entries_of(self._node, who) if who else []
         yours = bool(who) and (told == who or any(each.id == entry.id for each in own))
         wall = entry.envelope.wall
-        return HandedPack(wall=wall, here=here, yours=yours, patient=who if yours else told)
+        shown = who if yours else told and shown_patient(self._desk, entry)
+        self._node.reads.listed_soon([(shown, Category.MEDICATION)] if shown else [])
+        return HandedPack(wall=wall, here=here, yours=yours, patient=shown)
 
 
 def _advice(found: CheckedPack) -> Advice:

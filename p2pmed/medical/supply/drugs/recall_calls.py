@@ -32,7 +32,7 @@ from p2pmed.medical.supply.drugs.handing import tell_patient, told_patient
 from p2pmed.medical.supply.drugs.queries import holders_of_lot, shelf_of
 from p2pmed.medical.supply.drugs.questions import read_code, typed_code
 from p2pmed.medical.supply.drugs.rows import UNITS, unit_key
-from p2pmed.medical.supply.drugs.tracing import patient_of
+from p2pmed.medical.supply.drugs.tracing import patient_of, shown_patient
 from p2pmed.sentences import say
 from p2pmed.wire.typed_codes import read_hex
 
@@ -73,7 +73,7 @@ class RecallCalls:
         rows = []
         for serial, by in self._given(code.gtin, code.lot):
             entry = node.find(by)
-            patient = patient_of(self._desk, entry) if entry else None
+            patient = shown_patient(self._desk, entry) if entry else None
             rows.append((serial, by, entry.envelope.wall if entry else None, patient))
         left = await self._given_by_closed(code.gtin, code.lot)
         rows = list({row[1]: row for row in (*rows, *left)}.values())

@@ -22,6 +22,7 @@ from p2pmed.medical.parts import delegate
 from p2pmed.medical.record.access.closed_places import must_not_be_revoked
 from p2pmed.medical.record.access.medicine_names import medicine_keys, with_card
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.behind import is_behind
 from p2pmed.medical.supply.drugs import dispensed, words
 from p2pmed.medical.supply.drugs.alerting import Alerts
@@ -30,6 +31,7 @@ from p2pmed.medical.supply.drugs.answers import (
     LotTrace,
     PackAtFault,
     PackTrace,
+    PatientStep,
     RecalledLot,
     ReceivedPacks,
     RedatedLot,
@@ -348,6 +350,8 @@ class Drugs:
         expiry, recalled = lot_standing(state, code.gtin, row.lot if row else "")
         life = pedigree(state, code.gtin, code.serial)
         steps = [traced(self._desk, step, self._desk.held_back.find(step)) for step in life]
+        got = (each.patient for each in steps if isinstance(each, PatientStep))
+        self._node.reads.listed_soon((who, Category.MEDICATION) for who in got if who)
         return PackTrace(
             gtin=code.gtin,
             serial=code.serial,

@@ -9,6 +9,7 @@ from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import day_text
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.ended import has_ended
 from p2pmed.medical.supply.drugs.answers import (
     AnyStep,
     Coming,
@@ -165,9 +166,15 @@ def traced(desk: Desk, step: bytes, waiting: Entry | None = None) -> AnyStep:
             taker = desk.describe(to)
             return SentStep(id=step, what=what, by=by, wall=wall, level=level, to=taker)
         case Dispense() | HandOver() | PartOver():
-            patient = patient_of(desk, entry)
+            patient = shown_patient(desk, entry)
             return PatientStep(id=step, what=what, by=by, wall=wall, level=level, patient=patient)
     return TraceStep(id=step, what=what, by=by, wall=wall, level=level)
+
+
+def shown_patient(desk: Desk, entry: Entry) -> bytes | None:
+    """As ``patient_of``, if the user's role allows it and the patient has not ended access."""
+    patient = patient_of(desk, entry) if desk.handles_medicines() else None
+    return None if patient and has_ended(desk, patient) else patient
 
 
 def patient_of(desk: Desk, entry: Entry) -> bytes | None:

@@ -9,10 +9,12 @@ import subprocess
 
 import aiohttp
 import pytest
+from homes import PASSPHRASE
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
 from tests.medical.care.monitoring.test_monitoring import person
+from tests.medical.record.test_markers import signed_in
 
 pytestmark = pytest.mark.skipif(
     not (shutil.which("pdftotext") and shutil.which("qpdf")),
@@ -90,6 +92,27 @@ async def test_a_phone_fetches_it_without_tls_or_signing_in(clinic, tmp_path):
     text = read(tmp_path / "copy.pdf", code)
     assert "Amlodipine" in text
     assert "Medication Summary" not in text
+
+
+async def test_the_download_ends_with_access(opened_at, meet):
+    """The patient revokes this clinic's grant at her own one."""
+    node, home = await opened_at("clinic"), await opened_at("north", place="shan/north")
+    await meet(node, home)
+    mei, _ = await patient_of(home)
+    await home.consent.grant(mei, node.keys.box_public)
+    await meet(node, home)
+    await node.service("staff").add("Ma Aye", words=PASSPHRASE)
+    async with signed_in(node, "Ma Aye") as (client, origin):
+        headers = {"Origin": origin}
+        found = await client.post("/find", data={"who": "Quetzal"}, headers=headers)
+        record = re.search(r"/p/[\w-]+", await found.text())[0]
+        made = await client.post(f"{record}/takehome", data={"tongue": "en"}, headers=headers)
+        assert made.status == 200, (made.url, await made.text())
+        path = re.search(r"/r/\w+\.pdf", await made.text())[0]
+        assert (await client.get(path)).status == 200
+        await home.consent.revoke(mei, node.opener.grants(mei)[0].id)
+        await meet(node, home)
+        assert (await client.get(path)).status == 404
 
 
 def free_port():

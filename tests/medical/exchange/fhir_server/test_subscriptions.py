@@ -186,3 +186,15 @@ def test_nobody_else_is_called(channel: dict[str, str], said: str) -> None:
     named = wanted("Patient?", endpoint="https://lab.example/x")
     hosts = frozenset({"lab.example:443"})
     assert read_subscription(json.dumps(named).encode(), hosts).endpoint == "https://lab.example/x"
+
+
+async def test_a_waiting_name_ends_with_an_erasure(fhir: Any, ask: Any) -> None:
+    """The program connects only afterwards."""
+    made = await fhir.ask("POST", "Subscription", 201, json=wanted("Patient?name=htun"))
+    where = f"Subscription/{made['id']}/$events"
+    first = await ask(fhir.node, "card.enrol", family="Htun", birth_date="2001-03-12")
+    assert await _names(fhir, where, 1) == [("1", f"Patient/{first['patient']}")]
+    reason = {"reason": "patient-wish", "for_good": True, "card": first["printed"]["text"]}
+    await ask(fhir.node, "erase.patient", patient=first["patient"], **reason)
+    second = await fhir.patient()
+    assert [name for _, name in await _names(fhir, where, 1)] == [f"Patient/{second}"]

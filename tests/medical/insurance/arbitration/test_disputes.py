@@ -337,3 +337,19 @@ async def test_a_new_card_and_a_guardian_speak_and_silence_does_not_stop_a_vote(
     monkeypatch.setattr(it.office.desk, "now_ms", lambda: later)  # a month cannot be waited for
     seen = await it.office.arbitration.show(dispute)
     assert (seen.stage, seen.overdue, seen.may) == ("votes", True, ("seat",))
+
+
+async def test_an_entry_that_is_closed_later_closes_the_claim_in_its_dispute(made):
+    """For the provider's clerk; its nurses read on."""
+    it = await made(0)
+    node, acts = it.clinic, it.clinic.arbitration
+    await node.service("staff").add("Ko Min", words=PASSPHRASE, roles=(StaffRole.RECEPTION,))
+    asked = {"claim": it.claim, "office": it.office.key, "words": "Urgent", "amount": "72.00"}
+    dispute, clerk = (await acts.open(**asked)).id, node.tokens.create("desk", staff="Ko Min").token
+    with node.tokens.using(clerk):
+        assert "X-ray" in await text(acts, dispute)
+    [note] = [e.id for e in await node.timelines.of(it.patient) if e.kind == "Condition"]
+    await node.closing.close(it.patient, note)
+    with node.tokens.using(clerk):
+        assert "X-ray" not in await text(acts, dispute)
+    assert "X-ray" in await text(acts, dispute)

@@ -98,6 +98,29 @@ async def test_each_list_audits_whom_it_shows(clinic: Any) -> None:
         assert found[operation] == {name: {"demographics", each} for name, each in more.items()}
 
 
+async def test_synchronous_methods_are_audited(clinic: Any) -> None:
+    """Also after the name on a prescription was corrected."""
+    node, people = clinic
+    nurse = await node.service("staff").add("Ma Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
+    number = (await node.prescriptions.listed()).prescriptions[0].number
+    new = Demographics(patient=people["Prescribed"], names=(PatientName(family="Other"),))
+    await node.patients.correct(new.patient, new)
+    calls = (
+        ("Booked", node.appointments.booked),
+        ("Booked", lambda: node.appointments.day(node.desk.days.this_day() + 7)),
+        ("Prescribed", lambda: node.prescriptions.show(number)),
+        ("Prescribed", lambda: node.prescriptions.sheet(number)),
+        ("Prescribed", node.prescriptions.unfinished),
+        ("Prescribed", lambda: node.prescriptions.unfinished(patient=people["Prescribed"])),
+    )
+    for at, (name, call) in enumerate(calls):
+        before = {each.id for each in node.desk.logs.entries(node.desk.own_log, 0, 2**20)}
+        with node.tokens.using(node.tokens.create(f"p{at}", staff="Ma Aye").token):
+            call()
+        await node.reads.settled()
+        assert seen(node, people, nurse.person, before).keys() == {name}, at
+
+
 async def test_reception_is_not_audited_for_what_it_is_not_shown(clinic: Any) -> None:
     """Its pages, a check-in and a plan open the record, and show no result."""
     (node, people), day = clinic, clinic[0].desk.days.this_day()
@@ -134,12 +157,23 @@ async def test_a_revoked_grant_takes_the_patient_off_what_has_its_own_key(
     await north.visits.record(patient, tests=("HIV test: negative",))
     lent = await north.phones.lend((patient,), pin="47110815", by="Ma Aye")
     await north.phones.end_if_revoked(lent.list)
+    north.sessions.lock()
+    assert await north.phones.end_if_revoked(lent.list)
+    await north.sessions.unlock_default(PASSPHRASE)
     assert north.phones.rows.offered(lent.list)
+    sheet = await north.prescriptions.issue(patient, "Zinc", "1", days=3, because="Needed")
+    assert [each.patient for each in (await north.prescriptions.listed()).prescriptions] == ["Htun"]
     await home.consent.revoke(patient, north.opener.grants(patient)[0].id)
     await meet(home, north)
     assert [each.name for each in north.appointments.booked().visits] == [""]
     assert [each.text for each in north.visits.withheld().entries] == ["closed"]
-    await north.phones.end_if_revoked(lent.list)
+    assert [each.patient for each in (await north.prescriptions.listed()).prescriptions] == [""]
+    assert north.prescriptions.show(sheet.number).patient == ""
+    assert north.prescriptions.show(sheet.code).patient == "Htun"  # she brings the sheet
+    north.sessions.lock()
+    assert not await north.phones.end_if_revoked(lent.list)
+    await north.sessions.unlock_default(PASSPHRASE)
+    assert await north.phones.end_if_revoked(lent.list)
     assert not north.phones.rows.offered(lent.list)
 
 

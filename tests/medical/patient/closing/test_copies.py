@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
 import pytest
 from carrying import PIN, Phone
 
+from p2pmed.functions.answers import plain
+from p2pmed.medical.patient.closing.words import refiled
 from tests.medical.patient.closing.test_closing import read, registered
 
 PATHWAY = {
@@ -69,7 +72,7 @@ async def test_a_diagnosis_takes_its_copies_along(places: Any, meet: Any) -> Non
 
 
 async def test_later_texts_are_closed_by_page_and_command(clinic: Any, ask: Any) -> None:
-    """As the preview says, unless the writer leaves them open. A prescription is left for later."""
+    """As the preview says, unless the writer leaves them open."""
     node = clinic.node
     patient = await registered(node)
     await node.visits.record(patient, diagnoses=("Leprosy",), note="Leprosy since May")
@@ -77,7 +80,7 @@ async def test_later_texts_are_closed_by_page_and_command(clinic: Any, ask: Any)
     await node.prescriptions.issue(patient, "Zinc", "1", directions="For leprosy", **order)
     [diagnosis] = await standing(node, patient, "Condition")
     closed = await node.closing.close(patient, diagnosis)
-    assert (closed.copies, closed.left_open) == (1, 1)
+    assert (closed.copies, closed.left_open) == (2, 0)
 
     asked = {"patient": patient.hex(), "words": "Is leprosy catching?"}
     for opened, is_closed in (([], True), ([asked["words"]], False)):
@@ -105,7 +108,60 @@ async def test_a_copy_of_another_place_is_told(places: Any, meet: Any) -> None:
     await meet(clinic, north)
     await north.episodes.cure(patient, "Leprosy")
     await meet(clinic, north)
-    assert (await clinic.closing.close(patient, diagnosis)).left_open == 1
+    closed = await clinic.closing.close(patient, diagnosis)
+    assert closed.left_open == 1
+    assert "Ask shan/north to close it" in refiled(plain(closed))[-1]
+
+
+async def test_prescriptions_and_bookings_close_with_a_diagnosis(places: Any, meet: Any) -> None:
+    """Nothing that is written for it names them, so the log does not tell whose they are."""
+    clinic, north, patient = places
+    await clinic.visits.record(patient, diagnoses=("Leprosy",))
+    order = {"days": 3, "because": "Needed"}
+    sheet = await clinic.prescriptions.issue(
+        patient, "Zinc", "1", directions="For leprosy", **order
+    )
+    await clinic.prescriptions.issue(patient, "Iron", "1", **order)
+    await clinic.appointments.offer(clinic.key, "Ward", clinic.desk.days.this_day() + 7, at=(540,))
+    slot = clinic.appointments.free().times[0].slot
+    booked = await clinic.appointments.book(patient, slot, why="Leprosy ulcer")
+    await meet(clinic, north)
+    assert "Zinc" in await read(north, patient)
+    [diagnosis] = await standing(clinic, patient, "Condition")
+    logs, own = clinic.desk.logs, clinic.desk.own_log
+    start = logs.next_seq(own)
+
+    closed = await clinic.closing.close(patient, diagnosis)
+    assert (closed.copies, closed.left_open) == (2, 0)
+    assert [(e.record, e.remedy) for e in closed.still_read] == [(sheet.receipt.id, "cancel")]
+    said = [each.envelope for each in logs.entries(own, start, logs.next_seq(own))]
+    written = repr([(each.subject, each.refs, each.body) for each in said])
+    for each in (sheet.receipt.id, booked.receipt.id):
+        assert repr(each) not in written
+        assert repr(clinic.find(each).envelope.subject) not in written
+    await meet(clinic, north)
+    told = await read(north, patient)
+    assert ("leprosy" in told.lower(), "Iron" in told) == (False, True)
+
+    await clinic.closing.open(patient, sheet.receipt.id)
+    await meet(clinic, north)
+    assert "For leprosy" in await read(north, patient)
+
+
+async def test_the_page_tells_who_still_reads_a_copy(clinic: Any) -> None:
+    """A pharmacy has the key of a sheet."""
+    node = clinic.node
+    patient = await registered(node)
+    await node.visits.record(patient, diagnoses=("Leprosy",))
+    order = {"days": 3, "because": "Needed", "directions": "For leprosy"}
+    await node.prescriptions.issue(patient, "Zinc", "1", **order)
+    record = await clinic.find("Htun")
+    page = await clinic.get(record)
+    for entry in dict.fromkeys(re.findall(rf"{record}/e/[\w-]+", page)):
+        _, _, shown = await clinic.post(f"{entry}/readers", act="close")
+        if "still reads it" in shown:
+            return
+    pytest.fail("no page names the pharmacy")
 
 
 async def test_what_is_made_of_an_entry_is_as_closed(

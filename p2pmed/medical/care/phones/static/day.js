@@ -42,7 +42,7 @@ async function forget() {
 
 async function take(name) {
   const answer = await ask('take', name).catch(() => null);
-  if (!answer?.ok) return say({ 404: 'wrong', 409: 'used' }[answer?.status] || 'far');
+  if (!answer?.ok) return say({ 404: 'wrong', 409: 'used', 423: 'unlock' }[answer?.status] || 'far');
   if (kept?.draft) { // the new list would take its place
     kept.tries -= 1;
     await keep();
