@@ -20,7 +20,7 @@ from collections.abc import (
     Iterable,
     Sequence,
 )
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import cached_property, partial
 from operator import attrgetter
 from pathlib import Path
@@ -918,11 +918,7 @@ async def open_node(
                 _watching(node),
                 _ready(node, folder, commands=commands and network),
             ):
-                try:
-                    yield node
-                finally:
-                    if "reads" in vars(node):  # the service is made on first use
-                        await node.reads.settled()
+                yield node
             if opened.disk.broken is None:
                 await keep_state(node, opened.disk)
         finally:
@@ -937,13 +933,16 @@ async def _ready(node: Node, folder: Path, *, commands: bool) -> AsyncIterator[N
 
         await delete_leftovers(node, folder)
         await node.views.finish_erasures()
-    if not commands:
-        yield
-        return
-    from p2pmed.web.control import serve_embedded
+    async with AsyncExitStack() as stack:
+        if commands:
+            from p2pmed.web.control import serve_embedded
 
-    async with serve_embedded(node, folder):
-        yield
+            await stack.enter_async_context(serve_embedded(node, folder))
+        try:
+            yield
+        finally:
+            if "reads" in vars(node):  # the service is made on first use
+                await node.reads.settled()
 
 
 def _shut(node: Node, folder: Path) -> None:
