@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache, partial
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written, plain
@@ -23,6 +23,9 @@ from p2pmed.functions.function import Act, Function
 from p2pmed.node.functions import all_functions, no_medicine
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import allowed_for, require_role
+from p2pmed.values import Value, replace
+
+PLAIN_AT_ONCE: Final = 1_000
 
 __all__ = ["Arguments", "Operation", "carry_out", "operation_of", "operations", "operations_of"]
 
@@ -76,5 +79,19 @@ async def carry_out(
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):
         with suppress(TimeoutError):  # not final yet, which the answer says
             await answer.receipt.final(timeout=seconds)
-    told: dict[str, Any] = plain(answer)
+    told = await _plain_in_parts(node, answer)
     return {**told, "found": found} if found else told
+
+
+async def _plain_in_parts(node: Node, answer: Any) -> dict[str, Any]:
+    """As ``plain``; other tasks run while a long list of the answer is converted."""
+    long: dict[str, Any] = {}
+    if isinstance(answer, Value):
+        for name, own in zip(
+            answer.__struct_encode_fields__, answer.__struct_fields__, strict=True
+        ):
+            if isinstance(items := getattr(answer, own), tuple) and len(items) > PLAIN_AT_ONCE:
+                long[name] = [plain(each) async for each in node.desk.paced(items, PLAIN_AT_ONCE)]
+                answer = replace(answer, **{own: ()})
+    told: dict[str, Any] = plain(answer)
+    return told | long if long else told
