@@ -105,9 +105,10 @@ def _path(name: str) -> tuple[list[tuple[str, int]], str]:
 def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
     """What a page sent, by linkId. Raises ``ConfigError`` for what no page of a form sends."""
     answers, room = dict[str, Any](), ASKED_MAX
-    for name in dict.fromkeys(fields):
-        if not name.startswith("["):
-            continue
+    names = [name for name in dict.fromkeys(fields) if name.startswith("[")]
+    if len(names) > ASKED_MAX:
+        raise ConfigError(say("at most {0} of these", ASKED_MAX))
+    for name in names:
         (groups, link), here = _path(name), answers
         for group, number in groups:
             if not 0 <= number < TIMES_MAX:

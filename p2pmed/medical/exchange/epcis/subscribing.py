@@ -23,6 +23,8 @@ FIELDS: Final = {
     "second": (0, 59),
 }
 CLOCK: Final = ("hour", "minute", "second")
+FIELD_CHARS_MAX: Final = 1_000
+"""Of one field of a schedule; all sixty minutes take 170."""
 _PART: Final = re.compile(r"\A(?:(\d{1,2})|\[(\d{1,2})-(\d{1,2})\])\Z", re.ASCII)
 
 
@@ -109,6 +111,8 @@ def read_schedule(asked: Any) -> Schedule:
 
 
 def _numbers(at: str, text: str, first: int, last: int) -> tuple[int, ...]:
+    if len(text) > FIELD_CHARS_MAX:
+        raise QueryFault(say("{0} has more than {1} characters", at, FIELD_CHARS_MAX))
     found: set[int] = set()
     for part in text.split(","):
         numbers = _PART.match(part.strip())
