@@ -180,6 +180,14 @@ def bundle(n: int, kind: str = "transaction", patient: str = "1", parts: int = 2
     return _json(resourceType="Bundle", type=kind, entry=[entry] * n)
 
 
+def patients(n: int) -> bytes:
+    """One on each line, as a bulk export has them."""
+    names = ((f"p{at}", [{"family": str(at).translate(_LETTERS)}]) for at in range(n))
+    return b"".join(
+        _json(resourceType="Patient", id=each, name=name) + b"\n" for each, name in names
+    )
+
+
 def _bank(n: int) -> Bank:
     return Bank(lines=[(20_000 + at // 99, -150, "PM3F2A91B0C4") for at in range(n)])
 

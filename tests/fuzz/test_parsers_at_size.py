@@ -194,6 +194,7 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
             if name in PARSERS
         },
         "import": ("import.fhir", counted(lambda n: parsers.bundle(n, "collection"), ENTRIES_MAX)),
+        "import of patients": ("import.fhir", counted(parsers.patients, ENTRIES_MAX // 20)),
     }
 
 

@@ -39,6 +39,8 @@ BATCH_BYTES_MAX: Final = 4 * 1024 * 1024
 """Resources sealed in one go."""
 PARTS_INLINE_MAX: Final = 64
 """A record of more parts is written part by part, before its submission."""
+PATIENT_DRAFTS: Final = 6
+"""What a registration counts for in a batch: it is several transactions."""
 IN_FLIGHT: Final = 2
 
 Sealing = tuple[Resource, KeyRing, Place]
@@ -90,6 +92,7 @@ class Writer:
             self._flight.clear()
 
     async def _write(self, plan: Plan, file: FoundFile) -> None:
+        await asyncio.sleep(0)  # planning ended with passes over the whole document
         plan.ids.update((i, step.record) for i, step in enumerate(plan.steps) if step.record)
         resources, left = plan.resources, plan.places
         self._counts.resources += len(left)
@@ -135,6 +138,7 @@ class Writer:
                 drafts += self._node.patients.registration(
                     resource, subject, ring=ring, before=len(drafts)
                 )
+                await asyncio.sleep(0)  # each takes a millisecond or two
             else:
                 before, supersedes = len(drafts), plan.steps[index].supersedes
                 if supersedes:
@@ -238,7 +242,8 @@ def _batches(places: Sequence[int], resources: Sequence[Resource]) -> Iterator[l
             yield batch
             batch, drafts, size = [], 0, 0
         batch.append(place)
-        drafts += needs if needs > 2 else 1
+        least = PATIENT_DRAFTS if resources[place].type == "Patient" else 1
+        drafts += needs if needs > 2 else least
         size += length
     if batch:
         yield batch

@@ -47,6 +47,8 @@ from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 _NOBODY: Final = -2
+ENTRY_BYTES: Final = 8
+"""One pass over a document does about as much for an entry as a parser does for so many bytes."""
 _UNSAID: Final = -1
 
 
@@ -63,6 +65,11 @@ class Document(Discreet, kw_only=True, dict=True):
     links: Links
     server: str
     """Where it is from, by the word of the person who imports it."""
+
+    @property
+    def work(self) -> int:
+        """One pass over the entries, as a size for ``Desk.by_size``."""
+        return len(self.bundle.entries) * ENTRY_BYTES
 
     @property
     def resources(self) -> list[Resource]:

@@ -194,12 +194,14 @@ class Journal:
 
     def added(self, additions: Iterable[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
         """The rows that hold ``additions`` beside what they hold so far, each once."""
-        rows: dict[bytes, bytes] = {}
+        wanted: dict[tuple[bytes, int], dict[bytes, None]] = {}
         for key, piece in additions:
+            wanted.setdefault((key, len(piece)), {})[piece] = None
+        rows: dict[bytes, bytes] = {}
+        for (key, size), pieces in wanted.items():  # one pass over a row, however many it gains
             value = rows.get(key) or self._disk.get(Space.LOCAL, key) or b""
-            starts = range(0, len(value), len(piece)) if piece in value else ()
-            is_held = any(value.startswith(piece, at) for at in starts)
-            rows[key] = value if is_held else value + piece
+            held = pieces.keys() & (value[at : at + size] for at in range(0, len(value), size or 1))
+            rows[key] = b"".join((value, *(each for each in pieces if each not in held)))
         return rows
 
     def no_longer_leads(self, names: Iterable[str], patient: bytes) -> Iterator[Row]:

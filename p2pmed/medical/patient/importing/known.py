@@ -32,6 +32,7 @@ from p2pmed.medical.fhir.resources import (
     reread_resource,
 )
 from p2pmed.medical.fhir.versions import is_partial, is_withdrawn, order, speak_of_one
+from p2pmed.medical.patient.importing.documents import ENTRY_BYTES
 from p2pmed.medical.patient.importing.journal import Imported, Journal
 from p2pmed.medical.patient.summaries.summary_parts import entry_url
 from p2pmed.medical.record.consent import Purpose
@@ -95,6 +96,26 @@ class Step(Discreet, kw_only=True):
     def imported(self, record: bytes) -> Imported:
         """For the journal, when ``record`` is written."""
         return Imported(record=record, content=self.content, server=self.server, former=self.former)
+
+
+class _Versions:
+    """The versions in one row of the journal."""
+
+    def __init__(self, versions: Sequence[Imported]) -> None:
+        self.count = len(versions)
+        self.standing = next((one for one in reversed(versions) if not one.former), None)
+        self._by_content: dict[bytes, list[bytes]] = {}
+        for one in versions:
+            self._by_content.setdefault(one.content, []).append(one.record)
+
+    def take(self, content: bytes, taken: set[bytes]) -> bytes:
+        """The newest record with this content that is not in ``taken``, to which it is added."""
+        equal = self._by_content.get(content, [])
+        while equal:
+            if (record := equal.pop()) not in taken:
+                taken.add(record)
+                return record
+        return b""
 
 
 class Known:
@@ -197,7 +218,8 @@ class Known:
         for at in range(0, len(items), 128):
             steps += map(self._named, items[at : at + 128])
             await asyncio.sleep(0)
-        self._settle_within(items, steps, bundle)
+        desk = self._node.desk
+        await desk.by_size(len(items) * ENTRY_BYTES, self._settle_within, items, steps, bundle)
         if bundle.type == "document":
             own = self._in_summaries({item.patient for item in items})
             steps = [
@@ -205,6 +227,7 @@ class Known:
                 for item, step in zip(items, steps, strict=True)
             ]
         taken: set[bytes] = set()
+        rows: dict[tuple[bytes, bytes], _Versions] = {}
         waiting: list[tuple[int, Imported]] = []
         moved: list[tuple[int, Imported]] = []
         for index, step in enumerate(steps):
@@ -212,24 +235,23 @@ class Known:
                 await asyncio.sleep(0)
             if step.like >= 0 or step.record:
                 continue
-            versions = self._of_one_server(step)
-            equal = [one.record for one in versions if one.content == step.content]
-            equal = [record for record in equal if record not in taken]
-            standing = [one for one in versions if not one.former]
-            if equal:
-                steps[index] = replace(step, record=equal[-1])
-                taken.add(equal[-1])
+            key = step.row, step.server
+            versions = rows.get(key) or _Versions(self._of_one_server(step))
+            if versions.count > 1:  # equal resources without an id share a row: it is read once
+                rows[key] = versions
+            if equal := versions.take(step.content, taken):
+                steps[index] = replace(step, record=equal)
                 continue
             if there := None if step.former else self._elsewhere(items[index], step):
                 moved.append((index, there))
-            if standing and items[index].name and not step.former:
-                waiting.append((index, standing[-1]))
+            if versions.standing and items[index].name and not step.former:
+                waiting.append((index, versions.standing))
         read = [one.record for _, one in (*waiting, *moved)]
-        entries = [entry for record in read if (entry := self._node.find(record))]
+        entries = [entry async for record in desk.paced(read) if (entry := self._node.find(record))]
         async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
-            for index, one in waiting:
+            async for index, one in desk.paced(waiting, 32):
                 steps[index] = self._compared(items[index], steps[index], one)
-            for index, one in moved:
+            async for index, one in desk.paced(moved, 32):
                 steps[index] = self._moved(items[index], steps[index], one)
         return steps
 

@@ -9,6 +9,7 @@ server means somebody within one export only: the files of one folder.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from collections.abc import Set as AbstractSet
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -92,7 +93,7 @@ class Persons:
         document: Document,
         person: Person,
         folder: str,
-        others: frozenset[bytes] = frozenset(),
+        others: AbstractSet[bytes] = frozenset(),
     ) -> bytes | None:
         """Whom the ledger knows as ``person``; ``None`` for somebody new. Raises ``Question``.
 
@@ -222,7 +223,8 @@ class Persons:
         """
         found: dict[tuple[str, ...], bytes] = {}
         unclear: list[tuple[Outside, tuple[bytes, ...]]] = []
-        for outside in document.outside():
+        desk = self._node.desk
+        async for outside in desk.paced(await desk.by_size(document.work, document.outside), 64):
             people = await self._meant(outside, folder if settled else "")
             if len(people) == 1:
                 found[outside.key] = people[0]

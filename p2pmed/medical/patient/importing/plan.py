@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
 
+AT_ONCE: Final = 32
+"""Patients before other tasks get their turn."""
 _DIRECTORY: Final = (
     b'{"resourceType":"Patient","meta":{"tag":[{"system":"urn:p2pmed:subject","code":"directory"'
     b'}]},"active":false,"name":[{"text":"directory: about no patient"}]}'
@@ -106,6 +108,7 @@ class Planner:
         ``UnknownPatient``, ``Question``, or ``Denied`` where a known patient's keys are not this
         device's.
         """
+        desk = self._node.desk
         await self._node.catch_up()
         self._persons.visit(document, folder)
         people = {person.index: person for person in document.persons}
@@ -113,13 +116,12 @@ class Planner:
         known = await self._persons.referred(
             document, folder, settled=settled, last=self.all_are_in
         )
-        found = document.subjects(pseudonyms, known)
+        found = await desk.by_size(document.work, document.subjects, pseudonyms, known)
         patients = dict.fromkeys(one for one in found if one is not None)
         one = next(iter(patients)) if len(patients) == 1 else None
-        rings: dict[bytes, KeyRing] = {
-            pseudonyms[index]: self._node.patients.new_ring(pseudonyms[index]) for index in new
-        }
-        for patient in rings:
+        rings: dict[bytes, KeyRing] = {}
+        async for patient in desk.paced((pseudonyms[index] for index in new), AT_ONCE):
+            rings[patient] = self._node.patients.new_ring(patient)
             self._known.begin(patient)
         directory = b""
         if one is None or None in found:
@@ -127,12 +129,12 @@ class Planner:
         subjects = [subject or directory for subject in found]
         refs: dict[bytes, tuple[bytes, ...]] = dict.fromkeys(rings, ())
         home = one or directory
-        for subject in dict.fromkeys([*subjects, home]):
+        async for subject in desk.paced(dict.fromkeys([*subjects, home]), AT_ONCE):
             if subject not in rings:
                 rings[subject] = self._node.patients.ring(subject)
                 refs[subject] = self._node.patients.refs(subject)
             await self._known.learn(subject)
-        for person in document.persons:
+        async for person in desk.paced(document.persons):
             self._persons.meet(person, pseudonyms[person.index], folder)
         steps = await self._steps(document, subjects, pseudonyms, new)
         return Plan(
@@ -158,17 +160,18 @@ class Planner:
         new: dict[int, Person] = {}
         same: dict[tuple[bytes, ...], bytes] = {}
         merged = {person.index for person in document.persons if person.former}
-        for person in document.persons:
+        others: set[bytes] = set()
+        async for person in self._node.desk.paced(document.persons, AT_ONCE):
             found = pseudonyms.get(person.first) or same.get(person.identity)
             if found is not None and person.first in merged and person.index != person.first:
                 found = self._persons.merged(document, person, found)
             if found is None:
-                others = frozenset(pseudonyms.values())
                 found = await self._persons.find(key, document, person, folder, others)
             if found is None:
                 found = self._node.patients.new_pseudonym()
                 new[person.index] = person
             pseudonyms[person.index] = found
+            others.add(found)
             if person.proven:
                 same[person.identity] = found
         return pseudonyms, new
@@ -198,9 +201,9 @@ class Planner:
         pseudonyms: Mapping[int, bytes],
         new: Mapping[int, Person],
     ) -> list[Step]:
-        items = self._items(document, subjects)
+        items = await self._node.desk.by_size(document.work, self._items, document, subjects)
         steps = await self._known.steps(items, document.bundle)
-        for index, patient in pseudonyms.items():
+        async for index, patient in self._node.desk.paced(pseudonyms.items(), AT_ONCE):
             step = steps[index]
             if index in new or step.record or step.like >= 0:
                 continue
