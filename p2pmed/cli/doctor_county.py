@@ -14,6 +14,7 @@ from p2pmed.functions.columns import size_text
 
 if TYPE_CHECKING:
     from p2pmed.county.database import Sql
+    from p2pmed.county.store import Store
 
 PATIENCE_S: Final = 5.0
 NAMED_S: Final = 5.0
@@ -189,9 +190,8 @@ def check_store(patient: Patient) -> Iterator[Line]:
         says = f"it has lost {all_lost} attachments and damaged {rotten}"
         do = "look at its disks and expiry rules; the seat asks other nodes for them"
         yield Line("store", FAIL, says, f"{do}. To give them up, delete stored/*.lost")
-    if not seats.backups_of(store, seat):
-        do = "a running seat makes one at its start, and within an hour of a loss"
-        yield Line("store", WARN, "it has no backup of this seat", do)
+    yield from _check_backups(store, seat)
+    yield from _check_months(patient, store, [seat, *(f"seats/{e['device']}" for e in others)])
     here = held_in(home / FOLDER) if (home / FOLDER).is_dir() else {}
     waiting = sum(file not in stored for file in here)
     counts = f"{len(stored) - lost} there, {waiting} to upload, {len(gone)} to delete"
@@ -202,3 +202,41 @@ def check_store(patient: Patient) -> Iterator[Line]:
             says = f"{each['home']} has not backed up since {each['backups'][-1]}"
             do = f"erasures do not reach its backups: start it, or `store forget` {each['device']}"
             yield Line("store", WARN, says, do)
+
+
+def _check_backups(store: Store, seat: str) -> Iterator[Line]:
+    from p2pmed.county.store_backups import backups_of, damaged_backups
+
+    if not (backups := backups_of(store, seat)):
+        do = "a running seat makes one at its start, and within an hour of a loss"
+        yield Line("store", WARN, "it has no backup of this seat", do)
+        return
+    damaged, is_read = damaged_backups(store, seat, PATIENCE_S)
+    for each in damaged:
+        says = f"the backup of {each.made} is damaged"
+        if each >= backups[-1]:
+            yield Line("store", FAIL, says, "look at its disks; restart the seat to replace it now")
+        else:
+            yield Line("store", WARN, says, "look at its disks; restore from a newer one")
+    if not is_read:
+        yield Line("store", OK, "the newest backup is too large to read now; the seat reads it")
+
+
+def _check_months(patient: Patient, store: Store, seats: list[str]) -> Iterator[Line]:
+    if not (patient.config.database and Extra.POSTGRES.is_installed):
+        return
+    from p2pmed.county.database import Database, DatabaseError
+    from p2pmed.county.store_months import lost_months
+
+    async def look() -> list[str]:
+        async with Database(patient.config.database) as database:
+            return await lost_months(database, store, seats, PATIENCE_S)
+
+    try:
+        lost = run_async(look())
+    except DatabaseError as error:
+        yield Line("store", WARN, f"archived months were not checked: {error}", error.hint or "")
+        return
+    if lost:
+        do = "look at its expiry rules; copy them back, or `p2pmed county rebuild` at a seat"
+        yield Line("store", FAIL, f"it has lost archived months: {', '.join(lost)}", do)

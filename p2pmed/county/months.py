@@ -108,7 +108,7 @@ async def must_be_closed(sql: Sql, month: int) -> None:
         raise ConfigError("this month still takes rows", hint="first: `p2pmed county close`")
 
 
-async def drop_month(sql: Sql, month: int) -> None:
+async def drop_month(sql: Sql, month: int, archived: list[str] | None = None) -> None:
     """Delete a closed month's entries and blocks; seats keep theirs. Raises ``ConfigError``."""
     await must_be_closed(sql, month)
     count = SQL("SELECT (SELECT count(*) FROM {}) + (SELECT count(*) FROM {})")
@@ -116,8 +116,9 @@ async def drop_month(sql: Sql, month: int) -> None:
     [(rows,)] = await counted.fetchall()
     await sql.execute("SET LOCAL lock_timeout = '5s'")  # all intake queues behind this
     await drop_partitions(sql, month)
-    query = "UPDATE p2pmed.month SET dropped = true, dropped_rows = %s WHERE month = %s"
-    await sql.execute(query, (rows, month))
+    query = """UPDATE p2pmed.month SET dropped = true, dropped_rows = %s, archived = %s
+        WHERE month = %s"""
+    await sql.execute(query, (rows, archived, month))
 
 
 async def must_be_whole(sql: Sql) -> None:

@@ -15,7 +15,8 @@ CREATE TABLE p2pmed.county (
 CREATE TABLE p2pmed.month (
     month int PRIMARY KEY,
     dropped boolean NOT NULL DEFAULT false,
-    dropped_rows bigint NOT NULL DEFAULT 0  -- entries and blocks
+    dropped_rows bigint NOT NULL DEFAULT 0,  -- entries and blocks
+    archived text[]  -- if a store took it: the object, the store's address, and the seat's folder
 );
 
 -- Whoever appends locks the row of the log or ledger: that keeps each place filled once.

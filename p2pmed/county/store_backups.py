@@ -152,6 +152,19 @@ def backups_of(store: Store, seat: str) -> list[Backup]:
     return sorted(Backup(int(each[1]), int(each[2])) for each in names if each)
 
 
+def damaged_backups(store: Store, seat: str, patience_s: float) -> tuple[list[Backup], bool]:
+    """Those that do not open, and whether the newest was read to its end or fault in that time."""
+    end, damaged = time.monotonic() + patience_s, []
+    for number, backup in enumerate(reversed(backups_of(store, seat))):
+        try:
+            with suppress(NoSuchObject):  # the seat has replaced it meanwhile
+                if any(time.monotonic() > end for _ in store.opened(backup.name(seat))):
+                    return damaged, number > 0
+        except Unreadable:
+            damaged.append(backup)
+    return damaged, True
+
+
 def seats_in(store: Store) -> list[dict[str, Any]]:
     """Each seat that has something in the store, with the times of its backups.
 

@@ -5,7 +5,7 @@ Failure table:
 ==================================  ===========================================================
 the store is down, slow or full     noted for ``doctor``, and tried again; the disk keeps all
 the store lost an attachment        uploaded again from the cache, or fetched from other nodes
-the store lost the newest backup    made again
+the newest backup is lost, damaged  found by reading it each hour, and made again
 the store has one that is unknown   taken in, and deleted if the ledger says that it was dropped
 a patient is erased                 a new backup, then the older ones are deleted
 ==================================  ===========================================================
@@ -51,6 +51,8 @@ LOOK_S: Final = 5.0
 COMPARE_S: Final = 3_600.0
 REST: Final = 10
 """After a backup, or a try at one, the next waits so many times as long as that took."""
+READ_REST: Final = 100
+"""The same between two readings of a backup, where that is more than ``COMPARE_S``."""
 
 
 async def keep_store(node: Node, home: Path) -> None:
@@ -102,7 +104,7 @@ class Keeper:
     def __init__(self, node: Node, home: Path) -> None:
         assert isinstance(node.desk.shelf, StoreShelf)
         self.shelf, self._desk, self._home = node.desk.shelf, node.desk, home
-        self._compare_at = 0.0
+        self._compare_at = self._read_at = 0.0
         self._newest: Backup | None = None
         """Known to be in the store, with none beside it that must go."""
         self._erasures = erasure_mark(self._desk.disk)
@@ -148,9 +150,9 @@ class Keeper:
         return bool(rows) and all(row.dropped for row in rows)
 
     async def back_up(self) -> float:
-        """Back up each day, and after each erasure."""
+        """Back up each day, after each erasure, and if the newest backup no longer opens."""
         store, seat, erasures = self.shelf.store, self.shelf.seat, erasure_mark(self._desk.disk)
-        if _is_fresh(self._newest, erasures):
+        if _is_fresh(self._newest, erasures) and time.monotonic() < self._read_at:
             return LOOK_S
         began = time.monotonic()
         await in_thread(probe, store, self._home)
@@ -164,7 +166,9 @@ class Keeper:
         self._newest, self._erasures = newest, erasures
         (self._home / OWED).unlink(missing_ok=True)
         self.note_erasure()
-        return max(LOOK_S, (time.monotonic() - began) * REST)
+        took_s = time.monotonic() - began
+        self._read_at = time.monotonic() + max(COMPARE_S, took_s * READ_REST)
+        return max(LOOK_S, took_s * REST)
 
     async def _opens(self, backup: Backup) -> bool:
         """Whether a backup is whole; one that an earlier run left may not have been read back."""
@@ -172,6 +176,7 @@ class Keeper:
         try:
             await in_thread(lambda: sum(map(len, store.opened(name))))
         except (NoSuchObject, Unreadable):
+            log.warning("the backup of %s in the store is damaged or lost", backup.made)
             await in_thread(store.delete, name)  # else it would count as one of those kept
             return False
         return True

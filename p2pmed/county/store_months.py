@@ -7,6 +7,7 @@ Implements ``spec/store.md``, section 5.
 from __future__ import annotations
 
 import time
+from collections.abc import Container
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -18,6 +19,7 @@ from p2pmed.county.database import Database, Sql, fetch
 from p2pmed.county.export import export
 from p2pmed.county.months import LOCK_TABLES, drop_month, make_partitions, must_be_whole
 from p2pmed.county.store import Store, StoreError
+from p2pmed.county.store_backups import seat_of
 from p2pmed.errors import ConfigError
 from p2pmed.identity.keys import DeviceKeys
 from p2pmed.ledger.block import decode_body
@@ -68,8 +70,27 @@ async def archive(
             await in_thread(file.keep)
         name = f"{_folder(ledger, month)}/{time.time_ns()}"
         await in_thread(store.seal_file, name, file.path)
-    await database.run(lambda sql: drop_month(sql, month), patience_s=None)
+    where = [name, store.access.url, seat_of(home)]
+    await database.run(lambda sql: drop_month(sql, month, where), patience_s=None)
     return counts
+
+
+async def lost_months(
+    database: Database, store: Store, seats: Container[str], patience_s: float
+) -> list[str]:
+    """The archived months that ``store`` should have, and lacks; such as ``2026-05``.
+
+    It should have those that went to its address, or from one of ``seats``: another seat may have
+    another server. Raises ``DatabaseError`` or ``StoreError``.
+    """
+    query = "SELECT month, archived FROM p2pmed.month WHERE dropped AND archived IS NOT NULL"
+    rows = await database.run(lambda sql: fetch(sql, query), patience_s=patience_s)
+    there = await in_thread(store.sizes, "months")
+    return [
+        f"{month // 100}-{month % 100:02}"
+        for month, (name, url, seat) in sorted(rows)
+        if (url == store.access.url or seat in seats) and name.removeprefix("months/") not in there
+    ]
 
 
 async def bring_back(sql: Sql, store: Store, month: int, network: bytes) -> dict[str, int]:

@@ -439,6 +439,15 @@ async def test_a_month_is_archived_and_comes_back(run, county, access, tmp_path)
     assert all(before)
     assert not any(row[-1][-32:] in raw for table in before for row in table)
 
+    await run("county", "archive", *words)
+    assert "months" not in await doctor(run, home)
+    Store(access).delete(f"months/{max(Store(access).sizes('months'))}")
+    assert f"fail it has lost archived months: {words[2]}" in await doctor(run, home)
+    await run("county", "unarchive", *words)
+    await run("county", "drop", *words, "--yes")
+    assert await rows() == [[], []]
+    assert "months" not in await doctor(run, home)
+
 
 async def test_a_copied_bucket_brings_no_dropped_attachment_back(
     run, access, tmp_path, monkeypatch
@@ -518,6 +527,25 @@ async def test_a_seat_mends_its_backup_and_can_leave_the_store(run, access, tmp_
         seats.forget(store, seat)
         async with open_node(home, passphrase=PASSPHRASE) as node:
             assert [await read(node, link) for link, _ in added] == [each for _, each in added]
+
+
+async def test_a_backup_that_is_damaged_while_the_seat_runs(run, access, tmp_path):
+    """``doctor`` names it at once, and the seat replaces it when it next reads it."""
+    async with seat_home(run, access, tmp_path / "file") as home:
+        store, seat = seats.store_of(home), seats.seat_of(home)
+        async with open_node(home, passphrase=PASSPHRASE) as node:
+            await eventually(lambda: (home / "backed-up").exists(), "the first backup")
+            keeper = store_keeping.Keeper(node, home)
+            await keeper.back_up()
+            [first] = seats.backups_of(store, seat)
+            spoil(store, first.name(seat))
+            assert f"fail the backup of {first.made} is damaged" in await doctor(run, home)
+            assert seats.damaged_backups(store, seat, 60) == ([first], True)
+            keeper._read_at = 0.0  # the hour is over
+            await keeper.back_up()
+            assert first not in seats.backups_of(store, seat)
+            assert "backup" not in await doctor(run, home)
+            assert seats.damaged_backups(store, seat, -1) == ([], False)
 
 
 def test_a_refused_deletion_holds_up_no_upload(access, tmp_path, monkeypatch):
