@@ -154,7 +154,7 @@ def backups_of(store: Store, seat: str) -> list[Backup]:
 
 def damaged_backups(store: Store, seat: str, patience_s: float) -> tuple[list[Backup], bool]:
     """Those that do not open, and whether the newest was read to its end or fault in that time."""
-    end, damaged = time.monotonic() + patience_s, []
+    end, damaged = time.monotonic() + patience_s, list[Backup]()
     for number, backup in enumerate(reversed(backups_of(store, seat))):
         try:
             with suppress(NoSuchObject):  # the seat has replaced it meanwhile

@@ -432,6 +432,48 @@ async def test_a_referral_across_the_border_brings_no_ledger(land: Land, tmp_pat
         await ward.referrals.accept(second)
 
 
+async def test_a_parcel_takes_only_the_logs_abroad_that_are_needed(land: Land, tmp_path) -> None:
+    """A neighbour's log and image go once it has opened a record there; so does its erasure."""
+    mu, lo = land.mu, await land.node("clinic", "shan/east/lo")
+    ward = await land.node("hospital", "shan/west", founds=False)
+    for each in (mu, lo):
+        await each.import_entries(
+            [e.desk.logs.entry(e.desk.own_log, 0).raw for e in (ward, land.west)]
+        )
+        await each.catch_up()
+    await anchored((await mu.referrals.send(await patient_at(mu), "shan/west", reason="a")).receipt)
+    patient = await patient_at(lo)
+    (tmp_path / "rash.jpg").write_bytes(bytes(1_000))
+    link = (await lo.attachments.attach(patient, tmp_path / "rash.jpg"))[0].link
+
+    async def carry() -> None:
+        await lo.service("bundles").export(file := land.file(), attachments=True)
+        await mu.service("bundles").take_in(file)
+        await mu.catch_up()
+        await until(lambda: link.file in mu.desk.files.held or not lo.desk.files.held, "the image")
+        made = await mu.service("couriers").pack("shan/west", tmp_path, attachments=True)
+        assert (await ward.service("couriers").take(Path(made.file))).whole
+        await ward.catch_up()
+
+    await carry()
+    assert ward.desk.logs.next_seq(lo.desk.own_log) == 1
+    assert link.file not in ward.desk.files.held
+    assert (await mu.service("couriers").pack("shan/west", tmp_path)).left_behind == 0
+    sent = (await lo.referrals.send(patient, "shan/west", reason="cough")).receipt.id
+    await carry()
+    assert (await ward.referrals.letter(sent)).reason == "cough"
+    await until(lambda: link.file in ward.desk.files.held, "the image is there")
+    staff = [PersonKeys.generate(lo.inner.world.entropy) for _ in range(2)]
+    await lo.erasure.shred(patient, (), reason=ShredReason.PATIENT_WISH, staff=staff)
+    await carry()
+    assert sent not in [each.id for each in ward.referrals.not_closed()]
+    back = await ward.service("couriers").pack("shan/east/mu", tmp_path)
+    await mu.service("couriers").take(Path(back.file))
+    later = await patient_at(lo)
+    await carry()
+    assert not [*ward.desk.logs.about(later)]
+
+
 async def test_a_lost_card_and_a_withdrawn_certificate_are_refused_everywhere(land: Land) -> None:
     """Where they are known, unknown, or become known later; no letter names the patient."""
     mu, nam, west = land.mu, land.nam, land.west

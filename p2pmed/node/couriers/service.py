@@ -19,7 +19,6 @@ from p2pmed.functions.function import Says, act
 from p2pmed.identity.credentials import covers
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.kinds.registry import Member
-from p2pmed.ledger.lane import is_anchor_log
 from p2pmed.ledger.transaction import LaneKey
 from p2pmed.medical.record.referrals import REFERRALS
 from p2pmed.mesh.membership import MEMBERS, is_revoked, member
@@ -35,6 +34,7 @@ from p2pmed.node.couriers.answers import (
     TakenParcel,
     TakenParcels,
 )
+from p2pmed.node.couriers.border import staying
 from p2pmed.node.couriers.labels import (
     FILES_MAX,
     PARCELS_MAX,
@@ -110,10 +110,12 @@ class Couriers:
         if theirs is not None and self._has_newcomer(to, theirs):
             held = theirs.known.ledgers
             known = Known(ledgers={at: top for at, top in known.ledgers.items() if at not in held})
+        logs, files = frozenset[LaneKey](), frozenset[bytes]()
         if is_abroad := self._is_in_another_county(to):  # it would execute and anchor our blocks
+            logs, files = await staying(node, to, known.lanes)
             known = Known(known.lanes, dict(node.inner.replica.chains.heads()), known.files)
-            first_only |= {lane for lane, _ in node.desk.logs.frontier() if is_anchor_log(lane)}
-        label = self._label(to, known, first_only)
+        label = self._label(to, known, first_only := first_only | logs, files)
+        known = Known(known.lanes, known.ledgers, known.files | files)
         own = tuple(each for each in label.logs if each.author == node.key)
         path = await in_thread(_new_path, file, _number(label.id))
         lacks = sum(name not in known.files for name, _ in node.attachments.each_held())
@@ -221,11 +223,13 @@ class Couriers:
             for key, row in MEMBERS.scan(self._node.state())
         )
 
-    def _label(self, to: str, known: Known, first_only: frozenset[LaneKey]) -> Label:
+    def _label(
+        self, to: str, known: Known, first_only: frozenset[LaneKey], unnamed: frozenset[bytes]
+    ) -> Label:
         node, here = self._node, known_here(self._node)
         logs = tuple(Reach(*lane, end) for lane, end in here.lanes.items())
         held, route = node.desk.files.held, route_to(node.desk.disk, to)
-        files: Iterable[bytes] = (name for name, _ in node.attachments.each_held())
+        files: Iterable[bytes] = (e for e, _ in node.attachments.each_held() if e not in unnamed)
         if node.ledger in node.desk.counties:
             files = (name for name in sorted(known.files) if name in held)
         return Label(
