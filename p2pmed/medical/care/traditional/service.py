@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Sequence
+from difflib import get_close_matches
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
@@ -52,6 +53,8 @@ if TYPE_CHECKING:
 DAYS_MAX: Final = 366
 DIAGNOSES_MAX: Final = 16
 UNNAMED: Final = "Traditional formula"
+ALIKE: Final = {True: 0.75, False: 0.65}
+"""From which ratio two names are alike, in Latin letters or not: one of three characters."""
 
 Formula: TypeAlias = Annotated[str, Says(help="its name: `traditional list`", limit=NAME_MAX)]
 Ingredients: TypeAlias = Annotated[
@@ -201,11 +204,26 @@ class Traditional:
         parts = changed(known.ingredients if known else (), read_ingredients(typed), without)
         if name and not parts:
             raise _which_ingredients()
+        if name and known is None:
+            self._must_not_be_misspelt(name, parts)
         if parts and not 1 <= days <= DAYS_MAX:
             raise ConfigError(say("days: for how many, from 1 to {0}?", DAYS_MAX))
         if known is not None:
             name = known.name if parts == known.ingredients else f"{known.name} (modified)"
         return name or UNNAMED, parts
+
+    def _must_not_be_misspelt(self, name: str, parts: Sequence[Ingredient]) -> None:
+        """Else what was meant as an addition to a formula of the book is given alone."""
+        key, given = herb_key(name), {herb_key(each.name) for each in parts}
+        book = formulas_of(self._node.state(), own_place(self._node.desk))
+        by_key = {herb_key(each.name): each for each in book}
+        for near in get_close_matches(key, by_key, n=1, cutoff=ALIKE[key.isascii()]):
+            usual = {herb_key(each.name) for each in by_key[near].ingredients}
+            if 2 * len(usual & given) <= len(usual):
+                raise ConfigError(
+                    say("the book has no formula of this name: is it {0}?", by_key[near].name),
+                    hint="write its name as the book does; keep another formula in the book first",
+                )
 
     async def _unchecked(self, diagnoses: Sequence[Diagnosis]) -> tuple[str, ...]:
         """Codes whose list is not loaded. Raises ``ConfigError`` for one that its list lacks."""

@@ -51,6 +51,8 @@ CONFLICTS: Final = "a medicine of this visit conflicts with an allergy: ask befo
 FOLLOWED: Final = "another formula was given since: ask which to take"
 OVER: Final = "this course is over"
 """Marks a formula and its ingredients after its last day."""
+USED_UP: Final = "the days for which it was given are over"
+"""Marks any other medicine: one for a lasting illness may need a refill, and is not over."""
 FORMULA_CHARS_MAX: Final = 8_000
 """A formula's directions and last day follow up to 40 ingredients, and must not be cut off."""
 FORMULAS: Final = "urn:p2pmed:traditional"
@@ -172,6 +174,8 @@ class _Document(Mutable):
         visits = [each.members["encounter"] for each in ended if "encounter" in each.members]
         over = {each.record for each in ended}
         over |= {e.record for e in chart.medicines.past if e.resource.get("context") in visits}
+        supplies = (e for e in chart.medicines.past if "daysSupply" in e.resource)
+        used_up = {each.record for each in supplies if "" < each.until < str(day)}
         placed: dict[str, list[Kept]] = {}
         for each in self.kept:
             section = section_of(each.members)
@@ -188,6 +192,8 @@ class _Document(Mutable):
                 each = replace(each, marks=(*each.marks, FOLLOWED))
             if each.record in over:
                 each = replace(each, marks=(*each.marks, OVER))
+            elif each.record in used_up:
+                each = replace(each, marks=(*each.marks, USED_UP))
             placed.setdefault(section, []).append(each)
         return placed
 

@@ -38,6 +38,7 @@ from p2pmed.medical.supply.coldchain.rows import limits_of
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.drugs.shelf_answers import OrderLine
 from p2pmed.medical.supply.medicines import fhir, listing, starter, words
+from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.answers import (
     GivenBooked,
     ListedMedicine,
@@ -88,6 +89,7 @@ REGAIN_S: Final = 600
 """A restored home first hears from its neighbours what it booked after the backup."""
 PURPOSE: Final = "prescription.accept"
 NO_LOT: Final = "recall and expiry: no loose lot of it lies here. Read the pack"
+OTHER_UNIT: Final = "stock, recall and expiry: it is listed in another unit. Read the pack"
 NO_COUNT: Final = "stock: nobody has said how many, so it is not lowered"
 
 Named: TypeAlias = Annotated[str, Says(help="its name or code: `medicines list`", limit=200)]
@@ -518,6 +520,10 @@ class Medicines:
 
     def _why_no_lot(self, one: Judged, source: End) -> str:
         """A name without its strength means no row, though lots of that substance may lie here."""
+        if one.row is None and one.wish.formula:
+            name, held = herb_key(one.wish.medicine), self.loose.lying(source)
+            if any(e.code in held and herb_key(e.name) == name for e in self.rows().values()):
+                return OTHER_UNIT
         if one.row is None and listing.strength_in(None, one.wish.medicine) is None:
             codes = {each.code for each in named_in(one.text, starter.substances())}
             lying = self.loose.lying(source)

@@ -15,6 +15,7 @@ from p2pmed.medical.care.traditional.typed import changed, line_of, read_diagnos
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.supply.medicines.gate import Against
+from p2pmed.medical.supply.medicines.quantities import Unit
 
 BLEEDS = {"with": "warfarin", "level": "ask", "effect": "bleeding"}
 TABLE = {
@@ -255,3 +256,30 @@ async def test_a_herb_of_a_running_course_is_asked_about(opened_at: Any) -> None
     lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
     [marked] = [each for each in lines if "ask which to take" in each]
     assert "Our tea" in marked
+
+
+async def test_a_misspelt_formula_with_an_added_herb_is_asked_about(opened_at: Any) -> None:
+    """Else the herb is given alone. A related formula that is written out passes."""
+    node = await opened_at("clinic")
+    patient, traditional = await patient_of(node), node.traditional
+    for name, typed in (("Gui Zhi Tang", "Gui Zi Tang"), ("桂枝汤", "桂技汤")):
+        await traditional.formula(name, ingredients=HERBS)
+        with pytest.raises(ConfigError, match=f"is it {name}"):
+            await traditional.record(patient, typed, ingredients=("Ge Gen 9 g",), days=3)
+    await traditional.check(patient, "桂枝加葛汤", ingredients=(*HERBS, "Ge Gen 9 g"))
+    await traditional.check(patient, "Du Shen Tang", ingredients=("Ren Shen 9 g",))
+
+
+async def test_stock_in_another_unit_and_a_finished_supply_are_named(opened_at: Any) -> None:
+    """An antibiotic of last month does not read as one to take."""
+    node = await opened_at("clinic")
+    patient = await patient_of(node)
+    await node.medicines.add("Da Zao", unit=Unit.GRAM)
+    await node.stock.receive("Da Zao", "100", lot="M1", expiry="2099-01")
+    [herb] = (await node.traditional.check(patient, ingredients=("Da Zao 4 pieces",))).ingredients
+    assert any("another unit" in each for each in herb.unchecked)
+    gives = [f"{e} 500 mg, 2 times a day for {n} days" for e, n in (("Amox", 5), ("Metf", 30))]
+    await node.visits.record(patient, gives=gives, at=node.desk.now_ms() - 26 * 86_400_000)
+    lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
+    [marked] = [each for each in lines if "given are over" in each]
+    assert "Amox" in marked
