@@ -44,6 +44,8 @@ class OpenedRecord(Discreet, kw_only=True):
     """Of the ``Patient``: when it was last corrected, or else written."""
     taken_over: bool = False
     """Whether it was written at a place that has closed, and left its patient to this one."""
+    earlier: tuple[tuple[int, bytes], ...] = ()
+    """Of the ``Patient``: what it said before each of its last corrections, and since when."""
 
 
 class View(Value, kw_only=True, eq=False):

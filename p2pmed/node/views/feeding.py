@@ -48,6 +48,8 @@ RECORDS_MAX: Final = 1_024
 """In one batch, except that a patient is never divided."""
 MUCH: Final = 256
 """Records; a smaller batch is committed by whoever asked for it."""
+EARLIER_MAX: Final = 16
+"""Earlier states of a registration that a view is given."""
 OPENED_AT_ONCE: Final = 32
 COMMITTED_AT_ONCE: Final = 96
 """Patients: each changes about seven pages, which a commit encrypts on the loop."""
@@ -264,17 +266,24 @@ class Batch:
             some = open_all(self._node.opener, plan.patient, entries[at : at + OPENED_AT_ONCE])
             opened |= {name: found[:2] for name, found in some.items()}
             await self._pause()
+        earlier: list[tuple[int, bytes]] = []
         if plan.life:
             people = {name: raw for name, (kind, raw) in opened.items() if kind == "Patient"}
             who = None
             with contextlib.suppress(
                 InvalidTransaction, AttributeError, TypeError, ValueError
             ):  # no Patient
-                who = put_together((version, people.get(version.id)) for version, _ in plan.life)
+                versions = [(version, people.get(version.id)) for version, _ in plan.life]
+                who = put_together(versions)
+                earlier = [
+                    (plan.life[count - 1][1].envelope.hlc >> 16, before)
+                    for count in range(1, len(versions))[-EARLIER_MAX:]
+                    if (before := put_together(versions[:count]))
+                ]
             opened.pop(plan.standing[0].id, None)
             opened |= {plan.standing[0].id: ("Patient", who)} if who else {}
         return {
-            entry.id: self._record(plan, entry, *opened[entry.id])
+            entry.id: self._record(plan, entry, *opened[entry.id], earlier)
             for entry in plan.standing
             if entry.id in opened
         }
@@ -296,7 +305,9 @@ class Batch:
             await pause()
             self._write(plan, dict.fromkeys(plan.queued, ({}, ())))
 
-    def _record(self, plan: _Plan, entry: Entry, kind: str, raw: bytes) -> OpenedRecord:
+    def _record(
+        self, plan: _Plan, entry: Entry, kind: str, raw: bytes, earlier: Sequence[tuple[int, bytes]]
+    ) -> OpenedRecord:
         is_amendment = entry.kind == "record.amend"
         life = plan.life if entry is plan.registration else ()
         return OpenedRecord(
@@ -312,6 +323,7 @@ class Batch:
             ours=is_ours(self._node, entry),
             taken_over=is_at(self._node.state(), entry.author, plan.left_by),
             corrected_ms=max((each.envelope.hlc >> 16 for _, each in life), default=0),
+            earlier=tuple(earlier) if life else (),
         )
 
     async def _map(self, plan: _Plan, view: View, records: Mapping[bytes, OpenedRecord]) -> Mapped:

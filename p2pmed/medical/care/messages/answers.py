@@ -33,6 +33,8 @@ class WhyCall(StrEnum):
     """A message is not enough."""
     WILL_BE_SENT = "will-be-sent"
     """Nobody needs to call."""
+    TOO_LATE = "too-late"
+    """The hours for sending are over, and begin again only on the day itself."""
 
 
 class Reminder(Discreet, kw_only=True):

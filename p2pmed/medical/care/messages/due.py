@@ -13,7 +13,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.identity.sealing import derive
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages.resources import TEXTED
-from p2pmed.medical.care.messages.rows import KEY_BYTES, OUT, Fate
+from p2pmed.medical.care.messages.rows import KEY_BYTES, OUT, Fate, modem_of
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
 from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_same_number
 from p2pmed.medical.care.visits.facts import Fact, What
@@ -127,13 +127,17 @@ class Occasions:
         return bool(agreed and self._node.views.query(TEXTED, sql, [agreed.record.hex()]))
 
     def allowed(self, patient: bytes) -> Agreed | None:
-        """The consent, if it holds: the patient lives, has that number, and it is not wrong."""
+        """The consent, if it holds: the patient lives, kept that number, and it is not wrong."""
         agreed = self.agreed(patient)
         if agreed is None or not agreed.number:
             return None
         facts = self.facts(patient)
         calls = (e.code for e in facts if e.what is What.CALLED and e.told > agreed.written_ms)
         if any(e.what is What.DIED for e in facts) or not {"wrong", "died"}.isdisjoint(calls):
+            return None
+        sql = "SELECT number FROM text_phone WHERE patient = ? AND lacked > ?"
+        regained = self._node.views.query(TEXTED, sql, [agreed.patient, agreed.written_ms])
+        if any(is_same_number(agreed.number, number) for (number,) in regained):
             return None
         return agreed if agreed.patient in self.holders(agreed.number) else None
 
@@ -269,9 +273,10 @@ class Occasions:
     def _of_visits(self) -> Iterator[Due]:
         node = self._node
         today = node.desk.days.this_day()
-        for day in range(today + 1, today + AHEAD_DAYS + 1):
+        for day in range(today, today + AHEAD_DAYS + 1):
             for patient in node.visits.agenda.expected(day):
-                if (due := self.planned(patient)) and due.day == day_text(day):
+                is_timely = day > today or self._was_planned_overnight(patient, today)
+                if is_timely and (due := self.planned(patient)) and due.day == day_text(day):
                     yield due
         with node.reads.unseen():
             booked = node.appointments.booked().visits
@@ -281,6 +286,17 @@ class Occasions:
                 yield self._due(visit.patient, Occasion.CHANGED, visit.booking, start)
             elif visit.patient and start[:10] <= day_text(today + AHEAD_DAYS):
                 yield self._due(visit.patient, Occasion.HOSPITAL, visit.booking, start)
+
+    def _was_planned_overnight(self, patient: bytes, today: int) -> bool:
+        """Whether today's visit was planned while no message could leave, and is still to come."""
+        modem, facts = modem_of(self._node.desk.disk), self.facts(patient)
+        if modem is None or (plan := last_plan(facts)) is None:
+            return False
+        evening = f"{day_text(today - 1)}T{modem.until_hour:02}"
+        morning = f"{day_text(today)}T{modem.from_hour:02}"
+        has_come = any(e.what is What.VISIT and e.mine and e.day == today for e in facts)
+        is_here = any(row.on is DayList.WAITING for row in rows_of(facts, today))
+        return evening <= local_time(plan.told) < morning and not (has_come or is_here)
 
     def _own(self) -> Iterator[Due]:
         query, since = self._node.views.query, self._node.desk.now_ms() - LATE_DAYS * DAY_MS

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.messages.rows import Fate
 from p2pmed.medical.care.messages.texts import Occasion, Tongue
-from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled
+from p2pmed.medical.care.messages.understanding import DIGITS_MIN, dialled, is_same_number
 from p2pmed.medical.care.visits.facts import NEEDS_NO_ANSWER
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.display.codes import codes_in
@@ -83,6 +83,20 @@ def _lots(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
                 yield "text_lot", code, plain(each.get("value")), record.written_ms
 
 
+def _numbers(patient: Mapping[str, Any]) -> list[str]:
+    phones = (each for each in objects(patient.get("telecom")) if each.get("system") == "phone")
+    return [number for each in phones if (number := dialled(plain(each.get("value"))))]
+
+
+def _phones(record: OpenedRecord, members: Mapping[str, Any]) -> Iterator[tuple[Any, ...]]:
+    """``lacked``: the last correction after which the registration did not have the number."""
+    since, died = record.corrected_ms or record.written_ms, bool(death_of(members))
+    earlier = [(at, _numbers(parse(raw, "record"))) for at, raw in record.earlier]
+    for number in _numbers(members):
+        lacked = (at for at, had in earlier if not any(is_same_number(number, e) for e in had))
+        yield "text_phone", number[-DIGITS_MIN:], number, died, since, max(lacked, default=0)
+
+
 def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
     if record.type == "MedicationDispense" and (record.ours or record.taken_over):
         yield from _lots(record)
@@ -93,10 +107,7 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
         plain(e.get("system")): plain(e.get("value")) for e in objects(members.get("identifier"))
     }
     if record.type == "Patient":
-        for each in objects(members.get("telecom")):
-            if each.get("system") == "phone" and (number := dialled(plain(each.get("value")))):
-                since = record.corrected_ms or record.written_ms
-                yield "text_phone", number[-DIGITS_MIN:], number, bool(death_of(members)), since
+        yield from _phones(record, members)
     elif not record.ours:
         return
     elif record.type == "Consent":
@@ -128,9 +139,9 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
 
 TEXTED: Final = View(
     name="texted",
-    version=3,
+    version=4,
     tables={
-        "text_phone": "tail TEXT, number TEXT, died INT, since INT",
+        "text_phone": "tail TEXT, number TEXT, died INT, since INT, lacked INT",
         "text_consent": "number TEXT, language TEXT, written INT",
         "text_told": "name TEXT, occasion TEXT, written INT, fate INT",
         "text_answer": "question TEXT, written INT",

@@ -12,7 +12,7 @@ from p2pmed.aio.receipts import Receipt
 from p2pmed.errors import ConfigError, Denied, InvalidTransaction, Locked, P2pmedError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.calendars import calendar_day
-from p2pmed.functions.finding import find_one
+from p2pmed.functions.finding import day_text, find_one
 from p2pmed.functions.function import Says, act
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.messages import resources as fhir
@@ -184,7 +184,8 @@ class Messages:
                         going.append((each, agreed))
                     await node.sessions.give_way()
                 spool = Spool(modem.folder)
-                await self._settle(spool, keep={each.key for each, _ in going})
+                wanted = {e.key: (to.number, self._text(e, to.language)) for e, to in going}
+                await self._settle(spool, keep=await asyncio.to_thread(spool.revise, wanted))
                 await self._note_failures(pending)
                 if self._is_time_to_send():
                     count = await self._send_all(spool, going)
@@ -357,7 +358,7 @@ class Messages:
         return Reminders(people=tuple(found), unread=unread)
 
     def _why(self, due: Due) -> WhyCall:
-        if self._modem() is None:
+        if (modem := self._modem()) is None:
             return WhyCall.NO_MODEM
         if self._occasions.is_wrong(due.patient):
             return WhyCall.WRONG_NUMBER
@@ -365,7 +366,13 @@ class Messages:
             return WhyCall.MUST_SPEAK
         if self._occasions.allowed(due.patient) is None:
             return WhyCall.NO_CONSENT
-        return WhyCall.FAILED if due.fate in (Fate.FAILED, Fate.WITHDRAWN) else WhyCall.WILL_BE_SENT
+        if due.fate in (Fate.FAILED, Fate.WITHDRAWN):
+            return WhyCall.FAILED
+        desk = self._node.desk
+        is_over = int(local_time(desk.now_ms())[11:13]) >= modem.until_hour
+        is_near = "" < due.day[:10] <= day_text(desk.days.this_day() + 1)
+        is_late = is_over and is_near and due.occasion is not Occasion.MISSED
+        return WhyCall.TOO_LATE if is_late else WhyCall.WILL_BE_SENT
 
     @act(example="3f2a visit", words=words.reminders, does="Save")
     async def called(self, patient: Patient, occasion: Occasion) -> Reminders:

@@ -8,13 +8,14 @@ and may raise ``OSError``.
 from __future__ import annotations
 
 import codecs
+import contextlib
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from p2pmed.medical.care.messages.understanding import CHARS_MAX
+from p2pmed.medical.care.messages.understanding import CHARS_MAX, is_same_number
 from p2pmed.storage.files import flush_folder
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.text import composed
@@ -58,7 +59,7 @@ class Spool:
         """Write a message that is not sent yet; in UTF-16, which no locale of the daemon spoils."""
         path = self._folder / "outbox" / f".OUTC_{number}_p2pmed{key.hex()}.txt"
         with path.open("wb") as file:
-            file.write(codecs.BOM_UTF16_BE + text.encode("utf-16-be"))
+            file.write(_encoded(text))
             file.flush()
             os.fsync(file.fileno())
         path.chmod(0o644)  # the daemon is another user; its folder keeps the rest out
@@ -72,6 +73,27 @@ class Spool:
             for path in (self._folder / name).iterdir()
             if (match := _OURS.fullmatch(path.name))
         }
+
+    def revise(self, wanted: Mapping[bytes, tuple[str, str]]) -> set[bytes]:
+        """Give waiting messages their present text; the keys, but for those to another number.
+
+        ``wanted`` has number and text by key. A file is changed in place: a new one would be sent
+        too if the daemon took the old one meanwhile.
+        """
+        keep = set(wanted)
+        for key, (where, path) in self.ours().items():
+            if key in wanted and where in (STAGED, "outbox"):
+                number, text = wanted[key]
+                if not is_same_number(path.name.split("_")[1], number):
+                    keep.remove(key)
+                    continue
+                with contextlib.suppress(FileNotFoundError), path.open("r+b", buffering=0) as file:
+                    if file.read() != (raw := _encoded(text)):
+                        file.seek(0)
+                        file.write(raw)
+                        file.truncate()
+                        os.fsync(file.fileno())
+        return keep
 
     def release(self, staged: Path) -> None:
         """Hand a staged message to the daemon."""
@@ -105,6 +127,10 @@ class Spool:
                 sent, sender = (match[1], _storable(match[3][:40])) if match else ("", "")
                 text = _storable(_joined(parts)[:CHARS_MAX])
                 yield Arrived(sender=sender, sent=sent, came_ms=written_ms, text=text), parts
+
+
+def _encoded(text: str) -> bytes:
+    return codecs.BOM_UTF16_BE + text.encode("utf-16-be")
 
 
 def _part(path: Path) -> int:

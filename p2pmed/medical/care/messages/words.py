@@ -26,6 +26,7 @@ WHY: Final = {
     "wrong-number": say("The number has changed or is wrong: ask again."),
     "failed": say("The message could not be sent"),
     "must-speak": say("A message is not enough"),
+    "too-late": say("No message can leave before that day"),
     "will-be-sent": say("Gets a message"),
 }
 

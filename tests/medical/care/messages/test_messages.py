@@ -617,3 +617,50 @@ async def test_a_late_vaccine_is_reminded_of_30_days_after_the_last_time(opened_
         ahead = days * 86_400_000
         monkeypatch.setattr(type(node.desk.clock), "wall_ms", lambda _, by=ahead: wall_ms() + by)
         assert len((await node.messages.due()).people) == listed
+
+
+async def test_a_waiting_message_follows_the_consent(opened_at, tmp_path):
+    """Into another language, and never to the number before; one that returns is not agreed."""
+    node = await opened_at("clinic")
+    texts, spool = node.messages, await with_modem(node, tmp_path / "spool")
+    mei, li = (
+        await expected(node, "Mei", NUMBER, "en"),
+        await expected(node, "Li", "0005550120", "en"),
+    )
+    await texts.exchange()
+    await texts.agree(mei, Tongue.ZH)
+    await node.patients.correct(li, Correction(phone="0005550121"), reason="new-phone")
+    await texts.agree(li, Tongue.EN)
+    await texts.exchange()
+    assert not list(spool.rglob("*0005550120*"))
+    hers = [each.read_text("utf-16") for each in spool.rglob(f"*{NUMBER}*")]
+    assert len(hers) == 2
+    assert not any("you" in each or "not." in each for each in hers)
+    await node.patients.correct(mei, Correction(address="Hill road"), reason="moved")
+    assert (await texts.show(mei)).number == NUMBER
+    for phone in ("0005550999", NUMBER):
+        await node.patients.correct(mei, Correction(phone=phone), reason="new-phone")
+        assert (await texts.show(mei)).lapsed
+    await texts.agree(mei, Tongue.ZH)
+    assert (await texts.show(mei)).number == NUMBER
+
+
+async def test_a_visit_planned_in_the_evening_for_tomorrow_is_not_forgotten(
+    opened_at, tmp_path, monkeypatch
+):
+    """It is on the list to call that evening, and its reminder leaves in the morning."""
+    node = await opened_at("clinic")
+    texts, spool, days = node.messages, await with_modem(node, tmp_path / "spool"), node.desk.days
+    await texts.modem(spool, from_hour=8, until_hour=20)
+    wall_ms, day, ahead = node.desk.clock.wall_ms, days.this_day() + 1, [0]
+    monkeypatch.setattr(type(node.desk.clock), "wall_ms", lambda _: wall_ms() + ahead[0])
+    ahead[0] = days.clock_ms(day, 21 * 60) - wall_ms()
+    mei, li = await person(node, phone=NUMBER), await person(node, "Li", phone="0005550120")
+    for each in (mei, li):
+        await texts.agree(each, Tongue.EN)
+        await node.visits.plan(each, day + 1)
+    assert [each.why for each in (await texts.due()).people] == ["too-late"] * 2
+    ahead[0] += 11 * 3_600_000 + 60_000
+    await node.visits.arrive(li)
+    await texts.exchange()
+    assert sum(day_text(day + 1) in each for each in leave(spool)) == 1
