@@ -6,6 +6,7 @@ person has dealt with it; a trend and a task end by themselves when newer readin
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import timedelta
 from decimal import Decimal
@@ -32,7 +33,13 @@ from p2pmed.medical.care.monitoring.facts import (
 from p2pmed.medical.care.monitoring.resources import Measure, needs_reading
 from p2pmed.medical.care.monitoring.thresholds import THRESHOLDS, Threshold, Urgency
 from p2pmed.medical.care.visits.danger import ADULT_MONTHS, BABY_MONTHS, find_danger
-from p2pmed.medical.care.visits.numbers import PULSE_PRESSURE, WEIGHT_DAYS, Before, Reading
+from p2pmed.medical.care.visits.numbers import (
+    PULSE_PRESSURE,
+    WEIGHT_DAYS,
+    Before,
+    Reading,
+    is_heavy_as_before,
+)
 from p2pmed.medical.care.visits.units import in_our_unit
 from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.fhir.json import parse
@@ -44,6 +51,7 @@ from p2pmed.values import Discreet, replace
 
 FACT: Final[msgspec.msgpack.Decoder[Fact]] = msgspec.msgpack.Decoder(Fact)
 ASK: Final = say("This reading may be wrong: ask, and correct it")
+INFANT_MONTHS: Final = 12
 NOTES_MAX: Final = 10
 """Readings in doubt with so many different notes make one alarm."""
 _READ: Final = frozenset({*TOLD_IN, "Patient", "Task", "CarePlan", "Condition", "Observation"})
@@ -94,14 +102,47 @@ class History:
         self._ages: dict[int, Age] = {}
         self.copies: dict[bytes, list[bytes]] = {}
         """By the record that counts, the others with the same reading."""
-        self.readings = self._once(
-            replace(each, doubted=True) if not each.is_read and self._is_unusual(each) else each
-            for each in every
-            if isinstance(each, Taken)
-        )
         self._weights = {each.day: each.value for each in every if isinstance(each, Weighed)}
+        taken = self._paired([each for each in every if isinstance(each, Taken)])
+        for each in sorted((e for e in taken if e.is_read), key=lambda e: (e.at, e.record)):
+            self.learn(each)
+        self.readings = self._once(
+            [
+                replace(e, doubted=True) if not e.is_read and self._is_unusual(e) else e
+                for e in taken
+            ]
+        )
         for each in self.readings:
             self.learn(each)
+
+    def _paired(self, readings: Sequence[Taken]) -> list[Taken]:
+        """An upper and a lower pressure of one moment and device, in two records, are one reading.
+
+        It has the record of the upper one; the others count as its copies.
+        """
+        found, counts = list[Taken](), Counter(each.record for each in readings)
+        halves: dict[tuple[int, str], list[Taken]] = {}
+        for each in readings:
+            is_half = each.measure is Measure.PRESSURE and each.is_whole and len(each.values) == 1
+            if (
+                is_half
+                and each.at
+                and not (each.is_read or each.misdated or counts[each.record] > 1)
+            ):
+                halves.setdefault((each.at, each.origin.device), []).append(each)
+            else:
+                found.append(each)
+        for some in halves.values():
+            values = {name: value for each in some for name, value in each.values.items()}
+            if len(values) < 2 or any(e.values.items() - values.items() for e in some):
+                found += some  # of two different numbers, nothing says which belongs to the other
+                continue
+            upper, *others = sorted(some, key=lambda e: ("upper" not in e.values, e.record))
+            self.copies[upper.record] = [each.record for each in others]
+            text = upper.text.replace("?", others[-1].text.split()[0].removeprefix("?/"))
+            doubted, mine = any(e.doubted for e in some), any(e.mine for e in some)
+            found.append(replace(upper, values=values, text=text, doubted=doubted, mine=mine))
+        return found
 
     def learn(self, reading: Taken) -> None:
         """Keep a confirmed weight, to compare others with."""
@@ -117,6 +158,8 @@ class History:
     def _is_unusual(self, reading: Taken) -> bool:
         """Whether a visit would ask about one of its values, for the age or beside the other."""
         age, values = self.age(reading.day), {} if reading.text in METER else reading.values
+        if "weight" in values and values["weight"] > usual().limits("weight", age)[2]:
+            return not is_heavy_as_before(values["weight"], age, self.weighed(reading.day))
         limits = {name: usual().limits(name, age) for name in values}
         gap = values["upper"] - values["lower"] if len(values) > 1 else PULSE_PRESSURE[0]
         fits = PULSE_PRESSURE[0] <= gap <= PULSE_PRESSURE[1]
@@ -175,7 +218,7 @@ class History:
             return []
         new = [each for each in self.readings if not self.is_dealt_with(each)]
         hits = [hit for each in new for hit in self._single(each)]
-        hits += [*self._gains(), *self._trends()]
+        hits += [*self._gains(), *self._losses(), *self._trends()]
         hits.sort(key=lambda hit: (rank(hit.urgency), -hit.reading.day, -hit.reading.at))
         topics: dict[str, list[Raised]] = {}
         for hit in hits:
@@ -230,6 +273,8 @@ class History:
             return pregnancy_by(self._clues, self._gender, age, on).alarms
         if who == "heart failure":
             return bool(problems_of(self._ill, on, closed=False).items)
+        if who == "infant":
+            return age.is_known and age.may_be(0, INFANT_MONTHS)
         return who == "all" or age.may_be(ADULT_MONTHS)
 
     def _single(self, reading: Taken) -> Iterator[Raised]:
@@ -278,6 +323,16 @@ class History:
                 is_crossed = line.is_crossed("weight", each.values["weight"] - least)
                 if is_crossed and not self.is_dealt_with(each) and self._holds(line.who, each.day):
                     yield _raised(line, each)
+
+    def _losses(self) -> Iterator[Raised]:
+        """From the highest confirmed weight of the days before, from home or from a clinic."""
+        for line in (each for each in THRESHOLDS if each.of == "loss"):
+            for each in self._timed(Measure.WEIGHT):
+                if self._holds(line.who, each.day) and not self.is_dealt_with(each):
+                    now, days = each.values["weight"], range(each.day - line.days, each.day)
+                    most = max(self._weights.get(day, now) for day in days)
+                    if line.is_crossed("weight", 100 * (most - now) / most):
+                        yield _raised(line, each)
 
     def _trends(self) -> Iterator[Raised]:
         for line in (each for each in THRESHOLDS if each.of == "median"):
@@ -380,7 +435,7 @@ def _summary(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 HOME: Final = View(
     name="home",
-    version=5,
+    version=6,
     tables={"home_fact": "fact BLOB", "home_listed": "day INT"},
     record=_facts,
     summary=_summary,

@@ -64,10 +64,10 @@ class Threshold(Value, kw_only=True):
     source: str
     at_least: dict[str, Decimal] = field(default_factory=dict)
     under: dict[str, Decimal] = field(default_factory=dict)
-    of: Literal["one", "median", "gain"] = "one"
-    who: Literal["all", "adult", "pregnant", "heart failure"] = "all"
+    of: Literal["one", "median", "gain", "loss"] = "one"
+    who: Literal["all", "adult", "pregnant", "heart failure", "infant"] = "all"
     days: int = 0
-    """Within which a gain counts."""
+    """Within which a gain counts, in kilograms; or a loss, in per cent."""
 
     def is_crossed(self, name: str, value: Decimal) -> bool:
         """Whether this value of a measurement raises the alarm."""
@@ -216,6 +216,16 @@ THRESHOLDS: Final = (
         who="heart failure",
         urgency=Urgency.TODAY,
         action=say("The weight rose quickly: call today"),
+        source=USUAL,
+    ),
+    Threshold(
+        topic="weight",
+        at_least={"weight": Decimal(10)},
+        of="loss",
+        days=28,
+        who="infant",
+        urgency=Urgency.TODAY,
+        action=say("The baby has lost weight: call, and see the baby today"),
         source=USUAL,
     ),
 )

@@ -78,6 +78,7 @@ def _days(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 DAYS: Final = View(
     name="days",
+    version=2,
     tables={
         "day_fact": "fact BLOB",
         "day_listed": "first INT, last INT, version BLOB",

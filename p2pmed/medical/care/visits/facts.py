@@ -119,6 +119,8 @@ class Fact(Discreet, kw_only=True):
     until: int = 0
     """Of a call, the day until which nobody calls again; of a plan, the day when it was made; of a
     last period, its first day."""
+    doubted: bool = False
+    """Of a measurement, that nobody has confirmed it."""
 
 
 Members: TypeAlias = Mapping[str, Any]
@@ -265,7 +267,7 @@ def _observation(members: Members) -> Read:
                 ours = exact and unit in (known.unit, known.shown)
                 number = Decimal(str(value)) if ours and isinstance(value, Number) else None
                 told = {"at": at, "code": known.name, "text": text, "value": number}
-                yield What.MEASURED, told
+                yield What.MEASURED, told | {"doubted": members.get("status") == "preliminary"}
     if any(LABORATORY in codes_in(each) for each in objects(members.get("category"))):
         yield from _result(members)
 

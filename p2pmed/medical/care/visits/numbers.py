@@ -47,6 +47,7 @@ class Before(Discreet, kw_only=True):
     value: Decimal
     days: int
     """How long ago."""
+    confirmed: bool = True
 
 
 class Question(Discreet, kw_only=True):
@@ -220,11 +221,21 @@ def _asked(name: str, what: str, doubt: str, offers: tuple[str, ...]) -> str:
     return f"{what} {doubt or 'Type it again'}"
 
 
+def is_heavy_as_before(value: Decimal, age: Age, before: Before | None) -> bool:
+    """Whether an adult's unusually high weight is within a tenth of a recent, confirmed one."""
+    if before is None or not before.confirmed or before.days > WEIGHT_DAYS:
+        return False
+    is_grown = not age.is_known or age.youngest >= ADULT_MONTHS
+    is_near = abs(value - before.value) * 10 < before.value
+    return is_grown and is_near and value > usual().limits("weight", age)[2]
+
+
 def _doubt(name: str, value: Decimal, limits: Limits, age: Age, before: Before | None) -> str:
     """Why a value that can be is looked at again; empty if there is no reason."""
     if not limits[0] <= value <= limits[3]:
         return ""
-    if not limits[1] <= value <= limits[2]:
+    is_known = name == "weight" and is_heavy_as_before(value, age, before)
+    if not limits[1] <= value <= limits[2] and not is_known:
         return "That is unusual: measure again"
     if before is None:
         return ""

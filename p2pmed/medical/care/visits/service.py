@@ -352,7 +352,7 @@ class Visits:
             planned_for=tuple(fact.text for fact in plans[:1] if fact.text),
             dangers=tuple(fact for fact in mine if fact.what is What.DANGER),
             last={
-                fact.code: Before(value=fact.value, days=day - fact.day)
+                fact.code: Before(value=fact.value, days=day - fact.day, confirmed=not fact.doubted)
                 for fact in known
                 if fact.value is not None and fact.day <= day
             },

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 from datetime import date
+from decimal import Decimal
 
 import pytest
 
@@ -13,7 +14,15 @@ from p2pmed.functions.finding import day_text
 from p2pmed.medical import Correction, Demographics, PatientName
 from p2pmed.medical.care.monitoring.advice import advice_for, needs_asking, unchecked
 from p2pmed.medical.care.monitoring.device_files import read_device_file
-from p2pmed.medical.care.monitoring.facts import Born, Dealt, Diagnosed, Plan, Taken, facts_of
+from p2pmed.medical.care.monitoring.facts import (
+    Born,
+    Dealt,
+    Diagnosed,
+    Plan,
+    Taken,
+    Weighed,
+    facts_of,
+)
 from p2pmed.medical.care.monitoring.judging import History, median_text
 from p2pmed.medical.care.monitoring.resources import (
     NAMES,
@@ -126,7 +135,7 @@ def test_a_meters_word_is_no_number_in_a_median(texts, expected):
     assert median_text(taken("sugar", *texts)) == expected
 
 
-@pytest.mark.parametrize("code", ["99504-3", "105272-9", "1558-6"])
+@pytest.mark.parametrize("code", ["99504-3", "105272-9", "1558-6", "76629-5"])
 def test_a_sensors_low_sugar_raises_an_alarm(code):
     """Under the codes for the fluid under the skin, and for fasting."""
     sent = {
@@ -689,3 +698,55 @@ def test_closing_an_alarm_about_notes_cannot_end_a_trend():
     history = History([ADULT, *noted])
     [alarm] = history.alarms()
     assert (alarm.topic, len(history.noted(alarm))) == ("pressure", 3)
+
+
+def sent_alone(code, value, unit, number, at="2026-12-01T07:00:00Z"):
+    """The facts of a device's Observation with one value."""
+    sent = {
+        "resourceType": "Observation",
+        "status": "final",
+        "category": [{"coding": [{"code": "phd"}]}],
+        "code": {"coding": [{"system": "http://loinc.org", "code": code}]},
+        "effectiveDateTime": at,
+        "valueQuantity": {"value": value, "code": unit},
+    }
+    members = parse(json.dumps(sent).encode(), "x")
+    return list(facts_of(bytes([number]) * 32, members, written_ms=WRITTEN_MS, mine=True))
+
+
+def test_two_halves_of_one_moment_are_one_pressure():
+    """Also if one is sent twice; not if they are of different moments, or ambiguous."""
+    upper, lower = sent_alone("8480-6", 150, "mm[Hg]", 3), sent_alone("8462-4", 95, "mm[Hg]", 1)
+    history = History([ADULT, *lower, *upper, *sent_alone("8462-4", 95, "mm[Hg]", 2)])
+    assert [(e.text, e.doubted) for e in history.readings] == [("150/95 mmHg", False)]
+    assert history.copies == {upper[0].record: [b"\1" * 32, b"\2" * 32]}
+    later = sent_alone("8462-4", 95, "mm[Hg]", 1, "2026-12-01T07:05:00Z")
+    assert len(History([ADULT, *upper, *later]).readings) == 2
+    assert len(History([*upper, *lower, *sent_alone("8462-4", 80, "mm[Hg]", 2)]).readings) == 3
+    [swapped] = History([ADULT, *sent_alone("8480-6", 90, "mm[Hg]", 3), *lower]).readings
+    assert swapped.doubted
+
+
+async def test_a_heavy_patient_is_asked_about_once(opened_at):
+    """At home and at a visit; a weight that nobody confirmed vouches for no other."""
+    node = await opened_at("clinic")
+    mei, record = await person(node), node.monitoring.record
+    for days in (9, 8):
+        assert (await node.visits.record(mei, weight="160", at=ago(node, days))).questions
+    assert (await record(mei, weight="160", at=ago(node, 7))).doubted
+    await node.visits.record(mei, weight="160", at=ago(node, 6), sure=True)
+    assert not (await node.visits.record(mei, weight="161", at=ago(node, 5))).questions
+    assert not (await record(mei, weight="162", at=ago(node, 4))).doubted
+    assert (await record(mei, weight="190", at=ago(node, 3))).doubted
+    sent = sent_alone("29463-7", 161, "kg", 1, day_text(DAY))
+    for known, doubted in (([], True), ([Weighed(DAY - 9, Decimal(160))], False)):
+        assert History([ADULT, *known, *sent]).readings[0].doubted is doubted
+
+
+@pytest.mark.parametrize(("second", "topics"), [("2.8", ["weight"]), ("3.1", [])])
+def test_a_baby_who_loses_a_tenth_raises_an_alarm(second, topics):
+    """Less is usual in the first week."""
+    baby = Born(birth_date=day_text(DAY - 1), gender="female", died=False)
+    weights = [replace(e, doubted=False) for e in taken("weight", "3.4", second, step=5)]
+    assert [each.topic for each in History([baby, *weights]).alarms()] == topics
+    assert not History([ADULT, *taken("weight", "70", "60", step=5)]).alarms()
