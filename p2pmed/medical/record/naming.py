@@ -154,7 +154,13 @@ def surely_of(members: Mapping[str, Any]) -> Iterator[str]:
     """What names a FHIR Patient and can be nothing else: a whole name, or a long number.
 
     For texts that nobody reviews, where "green" must stay though the patient is called so.
+    Those of the patient's contacts count too.
     """
+    for who in (members, *_listed(members, "contact")):
+        yield from _surely_of_one(who)
+
+
+def _surely_of_one(members: Mapping[str, Any]) -> Iterator[str]:
     for name in _listed(members, "name"):
         family, given = " ".join(_texts(name, "family")), " ".join(_texts(name, "given"))
         for text in (*_texts(name, "text"), f"{family} {given}", f"{given} {family}"):

@@ -66,7 +66,7 @@ async def material_of(node: Records, found: Consultation) -> Material:
             "this device does not know the patient's names, so it cannot take them out",
             hint="make the case at the place that asked, or ask the patient for a grant",
         )
-    people += await node.people.ever(found.patient)
+    people += await node.people.with_guardians(found.patient)
     terms = [term for each in people for term in of_person(each)]
     terms += (each.name for each in node.consultations.specialists(found))
     terms += _of_carers(node, found.row.place, [found.row.author, *(e.author for e in answers)])

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.naming import Names, surely_of
-from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.patients import PATIENT_KEYS, patient_row
 from p2pmed.medical.record.person import Version, put_together, versions_of
 from p2pmed.medical.record.records import first_version
 
@@ -133,9 +134,23 @@ class People:
         async with self._node.reads.announced(entries):
             return [parse(raw, "Patient") for raw in map(self._opened, entries) if raw]
 
+    async def with_guardians(self, patient: bytes) -> list[dict[str, Any]]:
+        """As ``ever``, and the same of all who are or were guardians: their names name the patient.
+
+        A guardian whose details are closed here is left out.
+        """
+        state, found = self._node.state(), await self.ever(patient)
+        linked = person_of(state, patient)
+        keys = {row.sign_key for each in linked for _, row in DELEGATIONS.scan(state, each)}
+        if keys:  # a delegation has the guardian's keys, and no pseudonym
+            rows = self._node.desk.rows(PATIENT_KEYS)
+            for each in dict.fromkeys([at[:16] async for at, row in rows if row.sign_key in keys]):
+                found += await self.ever(each)
+        return found
+
     async def sure_names(self, patient: bytes) -> Names:
-        """A person's whole names and long numbers, to keep them out of a text that leaves."""
-        terms = (term for each in await self.ever(patient) for term in surely_of(each))
+        """Whole names and long numbers that name a person, to keep them out of what leaves."""
+        terms = (term for each in await self.with_guardians(patient) for term in surely_of(each))
         return Names(terms, shapes=False)
 
     def put_together(self, patient: bytes, opened: Callable[[Entry], bytes | None]) -> bytes | None:

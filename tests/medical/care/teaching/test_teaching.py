@@ -21,6 +21,7 @@ from p2pmed.medical.care.teaching import material
 from p2pmed.medical.care.teaching.rules import case_stands
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.naming import surely_of
 from p2pmed.values import replace
 from tests.medical.care.teaching.samples import NAME, photograph, scan
 from tests.medical.patient.erasure.test_erasure import answered
@@ -284,3 +285,19 @@ async def test_a_case_has_the_age_of_its_question(opened_at: Any, monkeypatch: A
     await mu.teaching.consent(asked.id, card=await mu.cards.open(made.card.text))
     monkeypatch.setattr(material, "today", lambda _: date.fromisoformat(born) + timedelta(240))
     assert (await mu.teaching.draft(asked.id)).text.startswith("3 days")
+
+
+async def test_a_guardians_name_names_the_patient(at: Any) -> None:
+    """It leaves a case and what a trial or the county gets; a guardian from elsewhere is no bar."""
+    _, mother = await enrolled(at.mu, "Chipo Mwansa")
+    _, uncle = await enrolled(at.north, "Sai Kham")
+    await at.meet(*at.nodes)
+    for each in (mother, uncle):
+        await at.mu.consent.make_guardian(card=at.card, guardian_card=each)
+    await at.mu.teaching.consent(at.consult, card=mother)
+    draft = await at.mu.teaching.draft(at.consult, text="Chipo brought her, and Sai paid.")
+    assert draft.text == "[…] brought her, and Sai paid."
+    names = await at.mu.people.sure_names(at.patient)
+    assert names.without("Chipo Mwansa came") == "[…] came"
+    contact = {"name": {"text": "Ruth Tembo"}, "telecom": [{"value": "0977123456"}]}
+    assert {"Ruth Tembo", "0977123456"} <= {*surely_of({"contact": [contact]})}
