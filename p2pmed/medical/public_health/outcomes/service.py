@@ -236,7 +236,7 @@ def _chosen(courses: list[Course], digits: str, day: int) -> Course:
     """The one that is named, or the only one that is not over. Raises ``ConfigError``."""
     hint = "see `p2pmed outcomes list`"
     if digits:
-        name = find_one((each.id for each in courses), digits, "number", hint)
+        name = find_one((each.id for each in courses), digits, "entry", hint)
         return next(each for each in courses if each.id == name)
     going = [e for e in courses if day <= max((b for _, b in e.windows().values()), default=day)]
     if len(going) != 1:

@@ -36,6 +36,12 @@ _UNKNOWN: Final = re.compile(
     r"|\b(?:unk|asku|nask|nav|ni|261665006)\b",
     re.IGNORECASE,
 )
+_NO_ANSWER: Final = re.compile(
+    r"[-–—?¿./ ]*(?:(?:(?:lot|batch) )?(?:unknown|unk|not.(?:known|recorded|available)|illegible)"
+    r"|(?:don.?t|do not) know|none|nil|no (?:lot|batch)|n[/.]?[ak]|inconnue?|desconocid[oa]"
+    r"|(?:批号)?(?:未知|不详|不明)|不知道|无|غير معروف|مجهول|မသိ(?:ပါ)?|haijulikani)?[-–—?؟。./ ]*",
+    re.IGNORECASE,
+)
 _APART: Final = re.compile(r" (?:and|or|et|ou|y|o|&) |[;、，和或]|,(?!\d)", re.IGNORECASE)
 _WORDS: Final = re.compile(r"@|[^\W\d]{3}[ .,]{1,3}[^\W\d]{3}|[\u4e00-\u9fff]{2}")
 
@@ -71,9 +77,18 @@ def event(
     )
 
 
+def answered(text: str) -> str:
+    """A medicine or a lot as it was typed; empty if it only says that nobody knows."""
+    is_none = len(text) <= NAME_CHARS_MAX and _NO_ANSWER.fullmatch(
+        unicodedata.normalize("NFKC", text.strip())
+    )
+    return "" if is_none else text.strip()
+
+
 def lot_key(lot: str) -> str:
     """One spelling of a lot; a hyphen between two digits may tell two lots apart, and stays."""
-    return re.sub(r"\s|(?<!\d)-|-(?!\d)", "", unicodedata.normalize("NFKC", lot).upper())
+    plainly = unicodedata.normalize("NFKC", answered(lot)).upper()
+    return re.sub(r"\s|(?<!\d)-|-(?!\d)", "", plainly)
 
 
 def may_name_somebody(lot: str) -> bool:
@@ -100,12 +115,12 @@ def given(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     if found is None or found[1]:
         return
     if pack := _PACK.fullmatch(found[0][:1_000]):
-        yield pack[1], pack[2] or ""
+        yield pack[1], answered(pack[2] or "")
         return
     codings = objects((members.get("medicationCodeableConcept") or {}).get("coding"))
     name = next((plain(e.get("display")) for e in codings if e.get("system") == LIST), found[0])
     lots = [plain(e.get("value")) for e in objects(members.get("identifier")) if _is_lot(e)]
-    yield from ((name, lot) for lot in lots or [""])
+    yield from ((name, answered(lot)) for lot in lots or [""])
 
 
 def given_on(members: Mapping[str, Any]) -> str:
@@ -116,7 +131,7 @@ def given_on(members: Mapping[str, Any]) -> str:
 def reports_in(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Each suspected medicine and the day, if it is a side effect that came with no dose."""
     if members.get("resourceType") == "AdverseEvent" and not any(after_vaccine(members)):
-        names = [name for _, name, _ in suspected(members)]
+        names = [answered(name) for _, name, _ in suspected(members)]
         # A trial's safety report has that date and no suspect, and is not counted.
         for name in names or ([] if "recordedDate" in members else [""]):
             yield name, _day_of(members, "date")
@@ -166,7 +181,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
     )
     for each, name, batch in list(suspected(members)) or [({}, "", "")]:
         lots = (plain(e.get("value")) for e in objects([each.get("identifier")]) if _is_lot(e))
-        medicine, lot = " ".join(name.split()), "".join(lots) or batch
+        medicine, lot = answered(" ".join(name.split())), answered("".join(lots) or batch)
         is_given = any(e.get("use") == "official" for e in objects([each.get("identifier")]))
         said = day, medicine[:NAME_CHARS_MAX], lot.upper()[:40], _serious(members)
         yield "reaction", *said, record.ours or record.taken_over, is_given
@@ -174,7 +189,7 @@ def _rows(record: OpenedRecord) -> Iterator[Row]:
 
 REACTIONS: Final = View(
     name="reactions",
-    version=4,
+    version=5,
     tables={
         "reaction": "day TEXT, medicine TEXT, lot TEXT, serious INT, is_own INT, is_given INT",
         "reaction_names": "terms TEXT",

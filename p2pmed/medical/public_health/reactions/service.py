@@ -87,7 +87,8 @@ class Reactions:
             began = await node.charts.lived_day(patient, day, or_last=True)
             names, opened = await node.people.sure_names(patient), await node.charts.open(patient)
         what, known = what.strip(), [members for _, members in opened.records]
-        medicine, lot = self._listed(names.without(medicine.strip())), names.without(lot.strip())
+        medicine, lot = (names.without(records.answered(each)) for each in (medicine, lot))
+        medicine = self._listed(medicine)
         dose = await self._dose(patient, medicine, lot, began)
         is_graver = dose is not None and self._is_graver(known, dose, serious)
         is_recorded = opened.died or serious != Seriousness.DEATH
@@ -97,7 +98,7 @@ class Reactions:
             return replace(kept, lacks=() if is_recorded else (words.DEATH,))
         given = [pair for each in known for pair in records.given(each)]
         given += [(medicine, dose.lot)] if dose else []
-        lot = lot or (dose.lot if dose else self._lot_of(known, medicine, began))
+        lot = lot or (records.answered(dose.lot) if dose else self._lot_of(known, medicine, began))
         is_given = records.lot_key(lot) in {records.lot_key(of) for _, of in given}
         is_known = dose or medicine in dict(given) or node.medicines.ingredients(medicine)
         again = self._reported_on(known, medicine, began)
@@ -375,8 +376,9 @@ def _added(
     for place, counts in by_place.items():
         for (month, medicine, lot, serious), number in counts.items():
             if month >= since:
-                shown = spelled.setdefault(records.lot_key(lot), lot)
-                found[substance(medicine), shown].append((medicine, place, serious, number))
+                shown = spelled.setdefault(records.lot_key(lot), records.answered(lot))
+                name = records.answered(medicine)
+                found[substance(name), shown].append((name, place, serious, number))
     for (_, lot), rows in found.items():
         names = {each[0].casefold(): each[0] for each in sorted(rows, key=lambda e: e[0])[::-1]}
         yield ReactionCount(

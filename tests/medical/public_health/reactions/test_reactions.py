@@ -290,3 +290,17 @@ async def test_what_may_be_a_slip_is_asked_about(opened_at):
     assert not (await report(mei, "rash", medicine="ibuprofen", day=today - 1, **said)).lacks
     [asked] = (await report(mei, "rash", medicine="ibuprofen", **said)).lacks
     assert day_text(today - 1) in asked
+
+
+async def test_a_word_for_not_knowing_is_no_lot_and_no_medicine(opened_at):
+    """Else a report that is completed with its lot counts twice."""
+    mu = await opened_at("Mu")
+    patient = await person(mu)
+    for lot in ("unknown", "?", "N/A", "不详", "--"):
+        kept = await mu.reactions.report(patient, "rash", medicine="zinc", lot=lot)
+        assert (kept.lot, kept.lacks[0]) == ("", "Find out its lot.")
+    await mu.reactions.report(patient, "rash", medicine="zinc", lot="NA1")
+    kept = await mu.reactions.report(await person(mu, "Li Na"), "fits", medicine="Unknown")
+    assert kept.lacks[0] == "Find out which medicine it was."
+    found = [(e.medicine, e.lot, e.reports) for e in (await mu.reactions.show()).counts]
+    assert found == [("", "", 1), ("zinc", "NA1", 1)]
