@@ -54,7 +54,7 @@ _OWN: Final = b"feedback.own."
 
 
 def _box(desk: Desk, text: str) -> bytes:
-    return find_row(desk.state(), BOXES, text, "number", "see `p2pmed feedback list`")
+    return find_row(desk.state(), BOXES, text, "entry", "see `p2pmed feedback list`")
 
 
 Box: TypeAlias = Annotated[bytes, Says(help="first digits of its number", find=_box)]
@@ -263,7 +263,7 @@ class Feedback:
                 row = SLIPS.get(state, council, slips.mark_of(council, secret))
                 if row is None or (box := BOXES.get(state, row.box)) is None:
                     continue
-                if box.place == own_place(desk):
+                if self._is_at(box.place):
                     raise Denied(
                         "a slip is not taken at the facility that it is about",
                         hint="hand it in at another clinic, a pharmacy or the council",
@@ -275,6 +275,12 @@ class Feedback:
             "no slip with this code is known here",
             hint="compare the code; if it is right, keep the slip until the council's log has come",
         )
+
+    def _is_at(self, facility: str) -> bool:
+        """Whether this device is at a facility, in a part of it, or in the one it is a part of."""
+        own = own_place(self._desk)
+        is_above = bool(own) and covers(own, facility) and not self.is_council
+        return covers(facility, own) or is_above
 
     def _own(self, box: bytes) -> BoxRow:
         row = BOXES.get(self._desk.state(), box)

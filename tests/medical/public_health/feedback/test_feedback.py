@@ -185,3 +185,16 @@ async def test_the_clinic_does_no_better_than_guessing(three, meet, tmp_path):
     for way, found in right.items():
         print(f"{way}: {mean(found):.3f} ± {stdev(found) / runs**0.5:.3f} in {runs} runs")
         assert (mean(found) < 0.2 + 4 * (0.2 / runs) ** 0.5) == (way != "control"), Counter(found)
+
+
+async def test_no_part_of_a_facility_takes_its_slips(three, opened_at, meet):
+    """Whoever types a slip in sees it, and who brought it."""
+    council, mu, _ = three
+    ward = await opened_at("Ward", "pharmacy", "shan/mu/ward")
+    await meet(council, mu, ward)
+    for about, node in (("shan/mu", ward), ("shan/mu/ward", mu)):
+        code = (await council.feedback.print(about, 50)).codes[0]
+        await meet(council, node)
+        with pytest.raises(Denied, match="not taken at the facility"):
+            await node.feedback.answer(code, respect=Tick.NO)
+        await council.feedback.answer(code, respect=Tick.NO)
