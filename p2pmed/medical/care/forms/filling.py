@@ -164,9 +164,10 @@ class Filled(Mutable):
         notes = [
             say("{0}: {1}", each.item.link_id, each.note) for each in self.every() if each.note
         ]
-        return list(dict.fromkeys([*notes, *self._not_kept()]))
+        return list(dict.fromkeys([*notes, *self.not_kept()]))
 
-    def _not_kept(self) -> Iterator[str]:
+    def not_kept(self) -> Iterator[str]:
+        """Each answer that was given and is not in the response, with the reason."""
         asked = {each.path for each in self.given if each.item.is_question}
         for each in self.given:
             if each.item.type == "display" and each.path in asked:

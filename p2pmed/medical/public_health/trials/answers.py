@@ -155,6 +155,10 @@ class TrialWritten(Value, kw_only=True):
     """0 if it is of none."""
     day: str
     retracted: bool
+    participant: str = ""
+    """The later number under which it stands, if the person was enrolled twice."""
+    by: str = ""
+    """The name of the device that wrote it."""
 
 
 class TrialParticipant(Discreet, kw_only=True):
@@ -174,11 +178,15 @@ class TrialParticipant(Discreet, kw_only=True):
     is_overdue: bool = False
     """That day was before yesterday."""
     same_as: str = ""
-    """The earlier participant who is the same person, linked after both had enrolled."""
+    """The earlier participant who is the same person: linked later, or enrolled twice."""
     visits: tuple[TrialVisit, ...]
     entries: tuple[TrialWritten, ...] = ()
     has_died: bool = False
     """The record says so, and the trial has no withdrawal yet."""
+    typed_twice: tuple[int, ...] = ()
+    """Visits with forms from two devices, of which neither corrects the other."""
+    has_closed_link: bool = False
+    """A linked registration does not open here, and another site may have enrolled it."""
 
 
 class TrialParticipants(Discreet, kw_only=True):

@@ -77,6 +77,8 @@ async def _listed(site: Site, request: web.Request, told: Told, typed: Any) -> w
         devices=[(key, row, not OVERSEERS.isdisjoint(row.roles)) for _, key, row in others],
         places=sorted({row.place for _, row in members if not CARERS.isdisjoint(row.roles)}),
         handle=site.handles.handle,
+        twice=words.twice,
+        closed_link=words.CLOSED_LINK,
     )
 
 
@@ -134,13 +136,13 @@ async def _of_patient(site: Site, request: web.Request) -> dict[str, Any]:
     node, person, found = site.node, await site.person(request, strip=True), []
     for board in await node.trials.boards():
         here = TrialSite(node, board)
-        seat, version = here.seat(person.patient), board.in_force
+        one, version = await here.of_patient(person.patient), board.in_force
         is_open = board.state(node.desk.days.this_day()) == "enrolling"
-        if version and own_place(node.desk) in board.sites and (seat or is_open):
-            one = here.shown(board.participants[seat.name], person.patient) if seat else None
+        if version and own_place(node.desk) in board.sites and (one or is_open):
             texts = node.trials.protocol(board.id, version=board.number_of(version.id))
             found.append((site.handles.handle(board.id), board.terms.title, texts, one))
-    return {"person": person, "trials": found, "grades": [each.value for each in SafetyGrade]}
+    grades = [each.value for each in SafetyGrade]
+    return {"person": person, "trials": found, "grades": grades, "twice": words.twice}
 
 
 def _whose(site: Site, typed: Form) -> tuple[bytes, bytes]:

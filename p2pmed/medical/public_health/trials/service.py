@@ -317,8 +317,8 @@ class Trials:
     ) -> Receipt:
         """Commit the case form of a visit; to correct one, give a reason."""
         filled = await self.filled(patient, trial, answers, visit=visit)
-        if faults := filled.faults():
-            told = [say("{0}: {1}", each.item.link_id, error_text(each.fault)) for each in faults]
+        faults = [say("{0}: {1}", e.item.link_id, error_text(e.fault)) for e in filled.faults()]
+        if told := [*faults, *filled.not_kept()]:  # a commitment must not differ from the paper
             raise ConfigError(joined("; ", told[:20]), hint="nothing was kept: put these right")
         return await self.commit(patient, trial, visit, filled, reason)
 

@@ -21,7 +21,13 @@ from p2pmed.medical.fhir.json import Number, spelled
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.public_health.trials import packets, words
 from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
-from p2pmed.medical.public_health.trials.in_records import NAMES, grades, key_of, names_of
+from p2pmed.medical.public_health.trials.in_records import (
+    NAMES,
+    grades,
+    key_of,
+    lacks_reason,
+    names_of,
+)
 from p2pmed.medical.public_health.trials.rules import (
     SITE_READERS_MAX,
     Step,
@@ -30,11 +36,12 @@ from p2pmed.medical.public_health.trials.rules import (
     What,
 )
 from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant
-from p2pmed.medical.record.access.medicine_names import free_name, sealing_key
+from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import CategoryKey
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.naming import Names
 from p2pmed.medical.record.policy import SENSITIVE
+from p2pmed.medical.record.shredding import is_erased
 from p2pmed.medical.record.telling import Use
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -90,7 +97,7 @@ class TrialSite:
         return next(iter(self._seats(patient)), None)
 
     def _seats(self, patient: bytes) -> list[Seat]:
-        """The earliest first. Several, if registrations were linked after each had enrolled."""
+        """The earliest first. Several after a late link, or if two devices each enrolled one."""
         found = [
             (one.first.hlc, Seat(each, key, name, one.label))
             for each in person_of(self._node.state(), patient)
@@ -108,10 +115,17 @@ class TrialSite:
         if seat is None and (state != "enrolling" or board.state(self._today) == "overdue"):
             raise ConfigError(words.STATES[state if state == "registered" else "closed"])
         signed = self._signed(version, day)
+        if seat is None and self._has_closed_link(patient):
+            raise ConfigError(
+                "a linked registration does not open here, and may be enrolled at another site",
+                hint="ask the patient for a grant to that record, then record the consent",
+            )
         one = board.participants[seat.name] if seat else None
         is_same = one and (one.standing.what, one.standing.about) == (What.CONSENT, signed.id)
         if one and is_same and day in (None, one.standing.day):
             raise ConfigError("this consent is recorded already")
+        if one and one.standing.what == What.WITHDRAWAL and day is None:
+            _must_follow(self._today, one)
         if day is not None:
             _must_follow(day, one)
             if day < (signed.hlc >> 16) // DAY_MS - 1:  # the site's day may be behind the sponsor's
@@ -121,6 +135,17 @@ class TrialSite:
         count = one.first.number if one else max(ours, default=0) + 1
         seat = seat or self._new_seat(patient, count)
         return await self._write(seat, What.CONSENT, count, day, {"how": how.value}, signed)
+
+    def _has_closed_link(self, patient: bytes) -> bool:
+        """Whether another site may have enrolled this person without this device seeing it."""
+        node, state = self._node, self._node.state()
+        others = [e for e in person_of(state, patient) if e != patient and not is_erased(state, e)]
+        if not others or all(
+            each.first.place == self._place for each in self._board.participants.values()
+        ):
+            return False
+        category = hints_at(self._board.terms.title) or Use.TRIAL.category
+        return any(next(open_keys(node, each, category), None) is None for each in others)
 
     def _signed(self, number: int, day: int | None) -> Step:
         """The version in force, or an earlier one that held on the day of a paper."""
@@ -231,7 +256,7 @@ class TrialSite:
         self._seated(patient)
         seats, board = {each.name: each for each in self._seats(patient)}, self._board
         ours = {e.id: e for e in board.entries if e.name in seats and e.place == self._place}
-        step = ours[find_one(ours, digits, "number", "see `p2pmed patient timeline`")]
+        step = ours[find_one(ours, digits, "entry", "see `p2pmed patient timeline`")]
         if step.id in board.retracted:
             raise ConfigError("this entry was taken back already")
         if step.what == What.RETRACTION:
@@ -264,7 +289,11 @@ class TrialSite:
         async for one, who in paced(zip(ours, patients, strict=True), 20):
             person = people.get(who) if who else None
             shown = self.shown(one, who, person.name if person else "")
-            first = self.seat(who) if who and len(linked[who]) > 1 else None
+            first = self.seat(who) if who else None
+            if who and shown.version:
+                shown = replace(shown, has_closed_link=self._has_closed_link(who))
+            if who:
+                shown = replace(shown, typed_twice=await self._typed_twice(one, who))
             if first and first.name != one.first.name:  # the mark stands at the first
                 shown = replace(shown, same_as=first.label)
             elif who and person:
@@ -277,6 +306,29 @@ class TrialSite:
                 )
             found.append(shown)
         return found
+
+    async def of_patient(self, patient: bytes) -> TrialParticipant | None:
+        """A patient's participant; with the entries of later numbers, so they can be taken back."""
+        if not (seats := self._seats(patient)):
+            return None
+        first, *later = (self._board.participants[each.name] for each in seats)
+        more = [
+            replace(entry, participant=one.label)
+            for one in later
+            for entry in self.shown(one, patient).entries
+        ]
+        shown, twice = self.shown(first, patient), await self._typed_twice(first, seats[0].patient)
+        return replace(shown, entries=(*shown.entries, *more), typed_twice=twice)
+
+    async def _typed_twice(self, one: Participant, patient: bytes) -> tuple[int, ...]:
+        """Visits whose newest form is no correction: its device had not heard of the other."""
+        found = []
+        for visit in range(1, len(self._board.terms.visits) + 1):
+            forms = one.visit(visit, What.FORM)
+            is_shared = len({each.device for each in forms}) > 1
+            if is_shared and await lacks_reason(self._node, patient, forms[-1].id):
+                found.append(visit)
+        return tuple(found)
 
     async def _owes(
         self,
@@ -340,6 +392,7 @@ class TrialSite:
                     visit=each.number if each.what in (What.FORM, What.MISSING) else 0,
                     day=day_text(each.day),
                     retracted=each.id in board.retracted,
+                    by=self._node.desk.describe(each.device).name or "",
                 )
                 for each in sorted((*one.steps, *gone), key=lambda e: (e.hlc, e.id))
                 if each.what != What.RETRACTION

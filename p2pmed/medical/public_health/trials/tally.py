@@ -40,20 +40,36 @@ class Participant(Value):
     @property
     def standing(self) -> Step:
         """The newest consent or withdrawal."""
-        return [e for e in self.steps if e.what in (What.CONSENT, What.WITHDRAWAL)][-1]
+        return decisions(self.steps)[-1]
 
     def consent_for(self, day: int, before: Step | None = None) -> Step | None:
         """The consent under which a visit of ``day`` is committed, now or ``before`` an entry.
 
         A withdrawal ends it, but for the visits up to its day: their paper may be typed later.
         """
-        steps = self.steps[: self.steps.index(before)] if before else self.steps
+        steps = decisions(self.steps[: self.steps.index(before)] if before else self.steps)
         consents = [each for each in steps if each.what == What.CONSENT]
         return consents[-1] if consents and not _is_out(steps, day) else None
 
     def visit(self, number: int, what: What) -> list[Step]:
         """All forms of a visit, or all declarations that it is missing."""
         return [each for each in self.steps if (each.what, each.number) == (what, number)]
+
+
+def decisions(steps: Iterable[Step]) -> list[Step]:
+    """Consents and withdrawals, without a further consent older than a withdrawal before it.
+
+    A device that had not heard of the withdrawal may have typed that paper in later.
+    """
+    found, left, is_enrolled = [], 0, False
+    for each in steps:
+        if each.what == What.WITHDRAWAL:
+            found.append(each)
+            left = max(left, each.day)
+        elif each.what == What.CONSENT and (each.day >= left or not is_enrolled):
+            found.append(each)
+            is_enrolled = True
+    return found
 
 
 def _is_out(steps: Iterable[Step], day: int, *, on_the_day: bool = False) -> bool:
@@ -155,7 +171,7 @@ class Board:
 
     def visits(self, one: Participant, today: int) -> Iterator[tuple[int, int, str]]:
         """Each visit's number, day and state."""
-        decided = [e for e in one.steps if e.what in (What.CONSENT, What.WITHDRAWAL)]
+        decided = decisions(one.steps)
         for number, days in enumerate(self.terms.visits, 1):
             day = one.first.day + days
             if one.visit(number, What.FORM):

@@ -16,6 +16,14 @@ STATES: Final = {
     "revealed": say("The sponsor says what it has revealed: only a check of the file proves it."),
     "opened": say("It was opened by escrow: only a check of the file proves what is in it."),
 }
+CLOSED_LINK: Final = say(
+    "A linked registration does not open here, and may be enrolled too: ask for a grant."
+)
+
+
+def twice(visit: int) -> str:
+    """Asks which of two first forms holds."""
+    return say("Visit {0} was typed in on two devices: take one form back, or correct it.", visit)
 
 
 def flow(n: Mapping[str, int]) -> list[str]:
@@ -129,6 +137,12 @@ def participants(answer: Mapping[str, Any]) -> list[str]:
             say("{0} is the same person as {1}.", one["participant"], one["same_as"])
             for one in answer["participants"]
             if one["same_as"]
+        ),
+        *(
+            say("{0}: {1}", one["participant"], doubt)
+            for one in answer["participants"]
+            for doubt in (*map(twice, one["typed_twice"]), one["has_closed_link"] and CLOSED_LINK)
+            if doubt
         ),
     ]
 

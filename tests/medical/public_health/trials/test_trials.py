@@ -579,3 +579,65 @@ def test_one_report_does_not_hide_another_event():
     assert unreported(events, [("2027-03-01", "2027-03-06", 3)]) == ["2027-03-05"]
     assert unreported(events[:1], [("2027-03-04", "2027-03-06", 3)]) == ["2027-03-01"]
     assert unreported(events, [("", "2027-03-06", 1), ("", "2027-03-06", 3)]) == []
+
+
+async def test_one_person_at_two_sites(net, meet):
+    """Without the first record the second site would enrol her again, and hide her withdrawal."""
+    trial, mu, north = await net.begin(), net.mu, net.north
+    gated = {"question": "healed", "operator": "=", "answerBoolean": False}
+    form = json.loads(FORM)
+    form["item"][1]["enableWhen"] = [gated]
+    await net.sponsor.trials.amend(trial, "more", form=json.dumps(form), sites=("shan/north",))
+    await meet(*net.nodes)
+    await net.board.trials.approve(trial, 2)
+    await meet(*net.nodes)
+    there, here = await person(mu), await person(north)
+    await mu.trials.consent(there, trial, 2, ConsentBy.PATIENT)
+    with pytest.raises(ConfigError, match="note: not asked"):
+        await mu.trials.fill(there, trial, 1, {"healed": "yes", "note": "still open"})
+    await meet(mu, north)
+    await north.linking.link(here, there, reason="moved")
+    with pytest.raises(ConfigError, match="may be enrolled at another site"):
+        await north.trials.consent(here, trial, 2, ConsentBy.PATIENT)
+    await north.trials.consent(await person(north, "Sai Kham"), trial, 2, ConsentBy.PATIENT)
+    await meet(mu, north)
+    assert "ask for a grant" in words.participants(plain(await mu.trials.participants(trial)))[-1]
+    await mu.consent.grant(there, north.keys.box_public)
+    await meet(mu, north)
+    await north.trials.withdraw(here, trial)
+    await meet(mu, north)
+    [one] = (await mu.trials.participants(trial)).participants
+    assert (one.version, one.has_closed_link) == (0, False)
+
+
+async def test_two_laptops_of_a_site_out_of_touch(net, opened_at, meet, later):
+    """What both wrote is marked, and an older paper does not undo a withdrawal."""
+    trial, mu, other = await net.begin(), net.mu, await opened_at("Mu 2", "clinic", "shan/mu")
+    another = await net.begin("Honey for wounds")
+    await meet(other, *net.nodes)
+    mei, li = await person(mu), await person(mu, "Li Na")
+    for each in (mei, li):
+        await mu.consent.grant(each, other.keys.box_public)
+    await mu.trials.consent(mei, trial, 1, ConsentBy.PATIENT)
+    await meet(mu, other)
+    later(5)
+    await mu.trials.consent(li, another, 1, ConsentBy.PATIENT)  # so the two choose different names
+    for node, healed in ((mu, "yes"), (other, "no")):
+        await node.trials.fill(mei, trial, 1, {"healed": healed})
+        await node.trials.consent(li, trial, 1, ConsentBy.PATIENT)
+    await mu.trials.withdraw(mei, trial)
+    await other.trials.consent(mei, trial, 1, ConsentBy.PATIENT, day=mu.desk.days.this_day() - 2)
+    await meet(mu, other)
+    listed = await mu.trials.participants(trial)
+    one, first, second = listed.participants
+    assert (one.version, one.typed_twice, one.visits[1].state) == (0, (1,), "withdrawn")
+    assert sorted(each.by for each in one.entries if each.visit) == ["Mu", "Mu 2"]
+    assert (first.same_as, second.same_as) == ("", first.participant)
+    assert "Visit 1 was typed in on two devices" in words.participants(plain(listed))[-1]
+    await other.trials.fill(mei, trial, 1, {"healed": "yes"}, reason="as on the paper")
+    await meet(mu, other)
+    double = (await (await mu.trials.site(trial)).of_patient(li)).entries[-1]
+    assert double.participant == second.participant
+    await mu.trials.retract(li, trial, double.entry.hex(), "enrolled twice")
+    listed = (await mu.trials.participants(trial)).participants
+    assert [(each.typed_twice, each.same_as) for each in listed] == [((), "")] * 2
