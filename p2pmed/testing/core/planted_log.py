@@ -213,6 +213,7 @@ LOG_DEFECTS: Final[Mapping[str, CoreDefect]] = MappingProxyType(
             "PySyncObj#169",
             "state machine safety",
             _old_terms_counted,
+            within=400,
         ),
         "raft: inherited block attested": defect(
             "raft",
@@ -220,6 +221,7 @@ LOG_DEFECTS: Final[Mapping[str, CoreDefect]] = MappingProxyType(
             "figure 8",
             "agreement",
             _inherited_attested,
+            within=400,
         ),
         "raft: attested before fsync": defect(
             "raft",
@@ -271,6 +273,7 @@ LOG_DEFECTS: Final[Mapping[str, CoreDefect]] = MappingProxyType(
             "Rustchain#2256",
             "certificates",
             _stale_attested,
+            within=400,
         ),
         "raft: decided unchecked": defect(
             "raft", "only what is valid is decided", "raft.md", "exactly once", _undecided_checks
