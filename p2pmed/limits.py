@@ -54,6 +54,8 @@ REFS_MAX: Final = 64
 BLOCK_ENTRIES_MAX: Final = 4_096
 BLOCK_BYTES_MAX: Final = 4 * 1024 * 1024
 """Newly ordered by one block."""
+PROPOSED_ENTRIES_MAX: Final = 512
+"""In a block that this program builds: executing it holds the event loop for about 50 ms."""
 
 BLOCK_TIPS_MAX: Final = 1_536
 BLOCK_CONTENT_BYTES_MAX: Final = 160 * 1024

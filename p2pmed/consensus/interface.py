@@ -112,6 +112,9 @@ class Bodies(Protocol):
     def takes_offers(self, seat: int) -> bool:
         """Whether the program in ``seat`` knows ``Offer``."""
 
+    def is_large(self, block: Block) -> bool:
+        """Whether they are so many that a step should execute no further block."""
+
 
 class Signer(Protocol):
     """The validator's epoch key."""

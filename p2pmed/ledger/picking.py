@@ -24,6 +24,7 @@ from p2pmed.limits import (
     BLOCK_TIPS_MAX,
     ENTRY_BYTES_MAX,
     INCARNATIONS_MAX,
+    PROPOSED_ENTRIES_MAX,
 )
 
 assert BLOCK_BYTES_MAX >= ENTRY_BYTES_MAX
@@ -60,7 +61,7 @@ class Picker:
         fresh = len(spans)
         entries: list[Entry] = []
         tips: dict[LaneKey, Tip] = {}
-        room, space = BLOCK_ENTRIES_MAX, BLOCK_BYTES_MAX
+        room, space = PROPOSED_ENTRIES_MAX, BLOCK_BYTES_MAX
         taken: dict[bytes, None] = {}
         stopped: dict[bytes, list[_Span]] = {}
         """By what they wait for."""

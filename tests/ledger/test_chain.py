@@ -17,7 +17,7 @@ from p2pmed.ledger import lthash
 from p2pmed.ledger.block import Body, content_hash, decode_body, tips_root
 from p2pmed.ledger.merkle import merkle_root
 from p2pmed.ledger.state import Verdict
-from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX
+from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, BLOCK_ENTRIES_MAX, PROPOSED_ENTRIES_MAX
 from p2pmed.storage.memory import MemoryDisk
 from p2pmed.wire import codec
 from p2pmed.wire.hashing import hash_bytes
@@ -454,15 +454,28 @@ def test_whoever_builds_all_end_alike(turns: list[tuple[int, int, bool]]) -> Non
 
 
 def test_a_backlog_is_ordered_in_few_blocks_and_a_short_log_is_not_kept_waiting() -> None:
-    """A block takes 4,096 entries at most; a log with little to say is in the first one."""
+    """A proposer takes 512 entries at most; a log with little to say is in the first one."""
     node, long, short = ToyNode(GENESIS), Writer(SEATS[0]), Writer(SEATS[1])
-    node.hold(*long.many(5_000))
+    node.hold(*long.many(900))
     node.hold(*short.many(3))
     decided = node.order()
-    assert len(decided.entries) == BLOCK_ENTRIES_MAX
+    assert len(decided.entries) == PROPOSED_ENTRIES_MAX
     assert node.chain.ordered_next(short.lane) == 3
-    assert len(node.order().entries) == 5_003 - BLOCK_ENTRIES_MAX
+    assert len(node.order().entries) == 903 - PROPOSED_ENTRIES_MAX
     assert node.propose() is None
+
+
+def test_a_block_as_full_as_a_released_program_builds_it_is_valid(monkeypatch) -> None:
+    """This program proposes fewer entries than the rules allow."""
+    old, new = ToyNode(GENESIS), ToyNode(GENESIS)
+    entries = Writer(SEATS[0]).many(BLOCK_ENTRIES_MAX)
+    old.hold(*entries)
+    new.hold(*entries)
+    with monkeypatch.context() as patch:
+        patch.setattr("p2pmed.ledger.picking.PROPOSED_ENTRIES_MAX", BLOCK_ENTRIES_MAX)
+        block = old.propose()
+    assert new.chain.check(block) is Check.VALID
+    assert len(new.chain.decide(block, None).entries) == BLOCK_ENTRIES_MAX
 
 
 # --- time -----------------------------------------------------------------------------------

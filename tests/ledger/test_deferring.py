@@ -108,7 +108,7 @@ def test_what_refers_beyond_the_room_of_a_block_waits_for_the_next(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A short log and one with more than a block holds: the short one refers to its end."""
-    monkeypatch.setattr(picking, "BLOCK_ENTRIES_MAX", 32)
+    monkeypatch.setattr(picking, "PROPOSED_ENTRIES_MAX", 32)
     clinic, away = map(Writer, SEATS[:2])
     builder = Builder()
     many = away.many(40)

@@ -125,6 +125,7 @@ class RaftEngine:
             verify=verify,
             tip=tip,
             tip_certificate=tip_certificate,
+            bodies=bodies,
         )
         self._replica = Replica(
             epoch=epoch,

@@ -28,6 +28,7 @@ from dataclasses import dataclass, field
 from p2pmed.consensus.interface import (
     Application,
     Block,
+    Bodies,
     Check,
     Decide,
     Header,
@@ -75,7 +76,9 @@ class Finality:
         verify: Verify,
         tip: Header | None,
         tip_certificate: Certificate | None,
+        bodies: Bodies | None = None,
     ) -> None:
+        self._bodies = bodies
         self._epoch = epoch
         self._seat = seat
         self._signer = signer
@@ -112,6 +115,9 @@ class Finality:
                 self._stalled = True  # a leftover that the leader will replace
                 return False
             self.note(slot.block, slot.digest, self._application.check(slot.block))
+            is_last = log.at_height(self.checked + 1) is None
+            if not is_last and self._bodies is not None and self._bodies.is_large(slot.block):
+                break
         return not self._stalled and log.at_height(self.checked + 1) is not None
 
     def note(self, block: Block, digest: bytes, answer: Check) -> bool:

@@ -233,6 +233,8 @@ class Leadership:
                 return
             self._barren = False
             self.wake()
+            if r.bodies is not None and r.bodies.is_large(block):
+                return  # the step that hears of its flush goes on
 
     def _has_room(self, last: Slot | None, height: int) -> bool:
         """Whether another block may be put upon the last one of the log."""

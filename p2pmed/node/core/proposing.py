@@ -22,7 +22,7 @@ from typing import Final
 
 from p2pmed.consensus.interface import Block, Check, Content
 from p2pmed.errors import DecodeError
-from p2pmed.ledger.block import Tip, decode_body
+from p2pmed.ledger.block import Body, Tip, decode_body
 from p2pmed.ledger.chain import Chain
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import LaneKey
@@ -33,6 +33,7 @@ EARLY: Final = 3
 EARLY_ENTRIES_MAX: Final = 64
 EARLY_BYTES_MAX: Final = 64 * 1024
 """Of one log, above what is ordered. More is a backlog, which voters need time to fetch."""
+LARGE_ENTRIES: Final = 128
 
 
 class Proposing:
@@ -56,7 +57,7 @@ class Proposing:
         self._me, self._logs, self._links, self._holds = me, logs, links, holds
         self._early = False
         """Whether the block that is being built may order fresh entries."""
-        self._tips = lru_cache(1)(_tips_of)
+        self._body = lru_cache(1)(_body_of)
 
     # --- the engines' Application ---------------------------------------------------------
 
@@ -133,10 +134,19 @@ class Proposing:
         """See ``Bodies.takes_offers``; such a seat also proposes early."""
         return self._links.get(self.chain.epoch.validators[seat].node, 0) >= EARLY
 
+    def is_large(self, block: Block) -> bool:
+        """See ``Bodies.is_large``."""
+        body = self._body(block.content)
+        return body is not None and body.summary.count >= LARGE_ENTRIES
 
-def _tips_of(content: bytes) -> tuple[Tip, ...]:
-    """The tips of a block of the own log; none if its check will refuse it anyway."""
+    def _tips(self, content: bytes) -> tuple[Tip, ...]:
+        body = self._body(content)
+        return () if body is None else body.tips
+
+
+def _body_of(content: bytes) -> Body | None:
+    """The body of a block of the own log; ``None`` if its check will refuse it anyway."""
     try:
-        return decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX).tips
+        return decode_body(content, limit=BLOCK_CONTENT_BYTES_MAX)
     except DecodeError:
-        return ()
+        return None

@@ -19,11 +19,11 @@ from typing import Final
 from p2pmed.consensus.interface import Check
 from p2pmed.ledger.chain import Chain
 from p2pmed.ledger.stored import StoredBlock
-from p2pmed.limits import BLOCK_ENTRIES_MAX
+from p2pmed.limits import PROPOSED_ENTRIES_MAX
 
 WAITING_BLOCKS_MAX: Final = 512
 """Decided blocks kept while their bodies arrive; the rest is asked for again."""
-ENTRIES_A_TURN: Final = BLOCK_ENTRIES_MAX
+ENTRIES_A_TURN: Final = PROPOSED_ENTRIES_MAX
 """As many as one full block has; a block counts as one more."""
 
 

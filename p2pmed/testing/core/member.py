@@ -100,6 +100,10 @@ class Holders:
         """Every third seat stands for an older program."""
         return seat % 3 != 2
 
+    def is_large(self, block: Block) -> bool:
+        """Two items stand for hundreds of entries."""
+        return len(read_items(block.content) or ()) > 1
+
 
 class Member:
     """A driver, its engine, its disk, its application and its clock."""

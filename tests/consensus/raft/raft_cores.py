@@ -46,6 +46,7 @@ class Core:
         certificate: Certificate | None = None,
         now: int = 0,
         number: int = 0,
+        bodies: Any = None,
     ) -> None:
         self.epoch = make_epoch(members, number)
         self.seat = seat
@@ -64,6 +65,7 @@ class Core:
             tip_certificate=certificate,
             now=self.now,
             verify=ideal_verify,
+            bodies=bodies,
         )
         self.effects: list[Any] = []
         """Everything ever returned, in order."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -372,6 +373,19 @@ def test_many_blocks_are_checked_over_several_steps() -> None:
     assert follower.engine.deadline == follower.now
     follower.wait(0)
     assert follower.status["checked"] == CHECKS_PER_STEP_MAX + 4
+
+
+def test_a_step_checks_one_large_block() -> None:
+    """Each takes tens of milliseconds, and a flush may bring eight."""
+    follower = Core(3, 1, bodies=SimpleNamespace(is_large=lambda block: True))
+    first = block(1, 1, parent=LEDGER)
+    second = block(2, 2, parent=header_digest(first.header))
+    follower.book.heard |= {1: None, 2: None}
+    follower.tell(0, beat(follower, 1, entries=(raw(first), raw(second))))
+    follower.flush()
+    assert follower.status["checked"] == 1
+    follower.wait(0)
+    assert follower.status["checked"] == 2
 
 
 def test_one_message_carries_what_fits_and_at_least_one() -> None:
