@@ -39,6 +39,7 @@ from p2pmed.medical.care.traditional.typed import (
     read_ingredients,
 )
 from p2pmed.medical.care.visits.resources import About
+from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.record.access.by_hand import by_hand
 from p2pmed.medical.supply.medicines.alike import herb_key
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
@@ -243,7 +244,9 @@ def _which_ingredients() -> ConfigError:
 
 
 def _wishes(name: str, parts: Sequence[Ingredient], days: int) -> list[Wish]:
-    return [Wish(medicine=e.name, dose=amount_of(e), days=days, formula=name) for e in parts]
+    """A name that tells a secret would close the ingredients, and hide them from other clinics."""
+    shown = UNNAMED if secret_of(name) else name
+    return [Wish(medicine=e.name, dose=amount_of(e), days=days, formula=shown) for e in parts]
 
 
 def _must_pass(judged: Sequence[Judged], because: str, *, seconded: bool) -> None:

@@ -31,6 +31,14 @@ _LINE: Final = re.compile(
 )
 _POINT: Final = tuple(".。·・٫'’")
 """Between a name and its digits: ``.5 g`` may be a half or five."""
+_NOT_FOR_A_DAY: Final = re.compile(
+    r"\b(?:twice|thrice|times|each|every|per|dose|weekly|week|kg|morning|evening|night"
+    r"|b\.?i?\.?d|[tq]\.?i\.?d|tds|qds|qod|prn|fois|chaque|prise|veces|cada|dosis)\b"
+    r"|(?<!分)[一二两兩三四五六]次|每[次服周週]|[隔早][日天晚]|各|مرتين|مرات|جرعة"
+    r"|(?:တစ်|နှစ်|သုံး)ကြိမ်",
+    re.IGNORECASE,
+)
+"""Words by which an amount may be for one dose or one week. 分三次 divides a day's amount."""
 _HAN: Final = r"[\u3400-\u9fff]{1,12}"
 _EACH: Final = re.compile(
     rf"(?<![^\n;,、 ])((?:{_HAN}[、 ]){{1,39}}{_HAN}) ?各 ?"
@@ -65,12 +73,16 @@ def read_ingredients(texts: Iterable[str]) -> tuple[Ingredient, ...]:
 def _ingredient(number: int, line: str) -> Ingredient:
     match = _LINE.fullmatch(line) if len(line) <= LINE_MAX else None
     name = " ".join(filter(None, (match[1].strip(" :"), match[6]))) if match else ""
-    is_several = match is not None and match[1].strip(" :").lower().endswith(("各", " each"))
-    is_unsure = is_several or (match is not None and match[1].endswith(_POINT))
+    is_unsure = match is not None and match[1].endswith(_POINT)
     if match is None or is_unsure or not plainly(name) or len(name) > NAME_MAX:
         raise ConfigError(
             say("ingredient {0}: its name, and how much for one day?", number),
             hint="in grams or pieces: Gui Zhi 9 g, Da Zao 4 pieces",
+        )
+    if _NOT_FOR_A_DAY.search(name):
+        raise ConfigError(
+            say("ingredient {0}: its name, and how much for one day?", number),
+            hint="write one name with its whole amount for a day; how often belongs in --how",
         )
     thousandths = exact(match[2], "ingredient") * (1 if match[4] else 1_000)
     if thousandths.denominator != 1 or not 1 <= thousandths <= 1_000_000:

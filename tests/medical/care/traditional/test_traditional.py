@@ -41,6 +41,7 @@ async def patient_of(node: Any) -> bytes:
         ("桂枝9克，白芍９ｇ、大枣4枚", ["桂枝 9 g", "白芍 9 g", "大枣 4 pieces"]),
         ("桂枝9g 附子6g(先煎)", ["桂枝 9 g", "附子 (先煎) 6 g"]),
         ("大枣4枚、桂枝、白芍各9克", ["大枣 4 pieces", "桂枝 9 g", "白芍 9 g"]),
+        ("三七3克(分两次冲服)", ["三七 (分两次冲服) 3 g"]),
         ("桂枝 白芍 各9g 甘草6g", ["桂枝 9 g", "白芍 9 g", "甘草 6 g"]),
         ("Gan Cao 1,5 g, She Xiang 125 mg", ["Gan Cao 1.5 g", "She Xiang 0.1250 g"]),
     ],
@@ -70,6 +71,12 @@ def test_ingredients_are_read_as_practitioners_write_them(typed: str, lines: lis
         "Xi Xin .5 g",
         "细辛。5克",
         "Xi Xin O.5 g",
+        "Xi Xin 3 g (twice a day)",
+        "Xi Xin 3 g (t.i.d.)",
+        "Xi Xin per dose 3 g",
+        "细辛3克(每日三次)",
+        "细辛每次3克",
+        "细辛3克(隔日)",
     ],
 )
 def test_an_amount_that_is_not_sure_is_asked_about(typed: str) -> None:
@@ -283,3 +290,18 @@ async def test_stock_in_another_unit_and_a_finished_supply_are_named(opened_at: 
     lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
     [marked] = [each for each in lines if "given are over" in each]
     assert "Amox" in marked
+
+
+async def test_a_secret_in_a_formulas_name_leaves_its_ingredients_open(opened_at: Any) -> None:
+    """Else they are missing from the patient's copy, and from the checks of other clinics."""
+    node = await opened_at("clinic")
+    patient = await patient_of(node)
+    await node.traditional.record(patient, "HIV support tea", ingredients=HERBS, days=3)
+    items = await node.timelines.of(patient)
+    assert sum(each.kind == "MedicationDispense" for each in items) == len(HERBS)
+    for item in items:
+        is_closed = node.patients.category_of(node.find(item.id)) is Category.HIV_STI
+        assert is_closed == (item.kind == "CarePlan") == (b"HIV" in item.resource)
+    await node.episodes.stop(patient, "Bai Shao")
+    lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
+    assert any("HIV" in each and "ask before taking more" in each for each in lines)
