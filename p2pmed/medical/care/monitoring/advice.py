@@ -94,12 +94,19 @@ _PLAIN: Final = re.compile(
     re.IGNORECASE,
 )
 """The whole name counts: the advice knows neither pulmonary hypertension nor a diabetic's eyes."""
-DIET_MEDICINES: Final = "warfarin,acenocoumarol,spironolactone,amiloride,lithium,华法林,螺内酯"
+DIET_MEDICINES: Final = (
+    "warfarin*,coumadin*,marevan,jantoven,acenocoumarol,acenocumarol,sintrom,phenprocoumon,"
+    "fluindione,spironolacton*,espironolactona,aldactone,eplerenone,amilorid*,triamterene,lithium,"
+    "litio,华法林,华法令,螺内酯,安体舒通,碳酸锂,وارفارين"
+)
 """With these, a change of vegetables, potassium or salt changes their effect."""
 LOWER_SUGAR: Final = (
     "insulin*,mixtard,actrapid,lantus,humulin,novolin,"
     "glibenclamide,glyburide,gliclazide,glimepiride,glipizide,胰岛素,格列本脲,格列齐特,"
-    "格列美脲,格列吡嗪"
+    "格列美脲,格列吡嗪,格列喹酮,消渴丸,优降糖,达美康,瑞格列奈,那格列奈,诺和灵,优泌林,"
+    "glibenclamida,gliclazida,glimepirida,gliquidone,tolbutamide,chlorpropamide,repaglinid*,"
+    "nateglinid*,diamicron,daonil,amaryl,glargine,detemir,degludec,lispro,aspart,novomix,"
+    "novorapid,humalog,levemir,insulatard,انسولين,الانسولين,အင်ဆူလင်"
 )
 """With these, less food or more effort can make the sugar too low."""
 
@@ -193,11 +200,15 @@ def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
 
 
 def unchecked(chart: Chart) -> tuple[str, ...]:
-    """The patient's illnesses of which the advice knows nothing: it may not fit them."""
+    """The illnesses and medicines of which the advice knows nothing: it may not fit them."""
+    if chart.died:
+        return ()
     known = (OWN_DIET, HEART, HEART_FAILURE, FRAIL, GUT, EATING)
-    items = () if chart.died else chart.problems.items
-    others = (e.name for e in items if not any(i.is_in(e.resource) for i in known))
-    return tuple(dict.fromkeys(each for each in others if not _PLAIN.fullmatch(each)))
+    others = (e.name for e in chart.problems.items if not any(i.is_in(e.resource) for i in known))
+    illnesses = (each for each in others if not _PLAIN.fullmatch(each))
+    heeded = f"{DIET_MEDICINES},{LOWER_SUGAR}"
+    medicines = (each.name for each in chart.medicines.items if not names_any(each.name, heeded))
+    return tuple(dict.fromkeys((*illnesses, *medicines)))
 
 
 def _has(chart: Chart, *illnesses: Illness) -> bool:
@@ -209,17 +220,18 @@ def _takes(chart: Chart, medicines: str) -> bool:
 
 
 def _food(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[tuple[str, str]]:
+    low = say("Your medicine can make your sugar too low: skip no meal, and carry sugar.")
+    warned = [(low, OWN_RULE)] if _takes(chart, LOWER_SUGAR) else []
     if alarmed or _takes(chart, DIET_MEDICINES) or _has(chart, OWN_DIET, GUT, EATING):
-        return [(say("Ask your clinician before you change what you eat or drink."), OWN_RULE)]
+        ask = say("Ask your clinician before you change what you eat or drink.")
+        return [(ask, OWN_RULE), *warned]
     found = list(general)
     is_grown = not (chart.age.may_be(0, ADULT) or chart.pregnancy.is_likely)
     if is_grown and _has(chart, HYPERTENSION, HEART_FAILURE):
         found.append((say("Less salt helps to keep your blood pressure down."), DIET))
     if not chart.age.may_be(0, 24) and _has(chart, DIABETES):
         found.append((say("Honey, syrup and fruit juice count as sugar."), DIET))
-    if _takes(chart, LOWER_SUGAR):
-        text = say("Your medicine can make your sugar too low: skip no meal, and carry sugar.")
-        found.append((text, OWN_RULE))
+    found += warned
     if chart.must_not_have.items:
         found.append((say("Leave out whatever you are allergic to."), OWN_RULE))
     return found

@@ -113,7 +113,7 @@ class Advice(Discreet, kw_only=True):
     closed: bool
     """Whether records are closed to this reader, so that it may not fit."""
     unchecked: tuple[str, ...] = ()
-    """Illnesses of which the advice knows nothing. For the staff: they may be secret."""
+    """Illnesses and medicines of which the advice knows nothing. For the staff: may be secret."""
 
 
 class Monitored(Discreet, kw_only=True):

@@ -750,3 +750,24 @@ def test_a_baby_who_loses_a_tenth_raises_an_alarm(second, topics):
     weights = [replace(e, doubted=False) for e in taken("weight", "3.4", second, step=5)]
     assert [each.topic for each in History([baby, *weights]).alarms()] == topics
     assert not History([ADULT, *taken("weight", "70", "60", step=5)]).alarms()
+
+
+def taking(name):
+    """The chart of somebody who takes one medicine."""
+    stated = {"resourceType": "MedicationStatement", "status": "active"}
+    records = [(b"m", {**stated, "medicationCodeableConcept": {"text": name}})]
+    return chart_of({"birthDate": "1960"}, records, date(2026, 12, 20))
+
+
+@pytest.mark.parametrize("name", ["Diamicron 60 mg", "Repaglinide 1 mg", "消渴丸", "أنسولين"])
+@pytest.mark.parametrize("alarmed", [False, True])
+def test_advice_warns_of_low_sugar_also_while_it_says_to_ask(name, alarmed):
+    """The open alarm may be a low sugar."""
+    assert any("too low" in each.text for each in advice_for(taking(name), alarmed=alarmed))
+    assert not unchecked(taking(name))
+
+
+def test_advice_names_the_medicines_that_it_does_not_know():
+    """No list has every brand."""
+    assert not any("vegetables" in each.text for each in advice_for(taking("Coumadin 5 mg")))
+    assert unchecked(taking("Zorbex 5 mg")) == ("Zorbex 5 mg",)
