@@ -19,3 +19,5 @@ class SealedCopy(Written, Discreet, kw_only=True):
     """Lines whose letters this computer's fonts may lack: the file marks them."""
     delicate: tuple[str, ...] = ()
     """Lines of a copy without closed entries that still hint at one, as a medicine for HIV does."""
+    left_out: tuple[str, ...] = ()
+    """Medicines and allergies that the copy lacks, because their entries are closed."""

@@ -10,6 +10,7 @@ import re
 
 from aiohttp import web
 
+from p2pmed.medical.care.takehome.words import LEFT_OUT
 from p2pmed.sentences import Sentence, in_words
 from p2pmed.web.pages.languages import LANGUAGES, Language
 from p2pmed.web.pages.offers import Offers, square_for
@@ -40,6 +41,7 @@ def add_takehome(site: Site) -> None:
             "takehome.html",
             person=await site.person(request),
             made=made,
+            left_out=LEFT_OUT,
             at=at,
             square=square_for(site, at),
         )

@@ -70,7 +70,7 @@ class TakeHome:
             refuse_existing(Path(file), force=False)
         if await node.charts.died(patient):
             raise ConfigError("this patient has died", hint="if not, correct the record first")
-        sheet, delicate = await self._sheet(patient, with_closed, translate)
+        sheet, delicate, left_out = await self._sheet(patient, with_closed, translate)
         code = new_code(node.desk.entropy)
         document, doubtful = await asyncio.to_thread(
             lambda: (seal(print_sheet(sheet, paper=PAPER), code), marked_lines(sheet))
@@ -87,12 +87,13 @@ class TakeHome:
             document=b"" if file else document,
             doubtful=doubtful,
             delicate=() if with_closed else delicate,
+            left_out=left_out,
         )
 
     async def _sheet(
         self, patient: bytes, with_closed: bool, translate: Callable[[str], str]
-    ) -> tuple[Sheet, tuple[str, ...]]:
-        """What is printed, and its lines that hint at a secret."""
+    ) -> tuple[Sheet, tuple[str, ...], tuple[str, ...]]:
+        """What is printed, its lines that hint at a secret, and closed medicines and allergies."""
         node = self._node
         every = await node.timelines.of(patient, person=True, bundles=True)
         items = [
@@ -121,7 +122,10 @@ class TakeHome:
             notes=[*map(translate, remarks)],
             code=printed.code,
         )
-        return sheet, delicate
+        chart, kept = node.charts.of(opened), {each.id for each in items}
+        vital = (*chart.medicines.items, *chart.must_not_have.items)
+        left_out = dict.fromkeys(each.name for each in vital if each.record not in kept)
+        return sheet, delicate, tuple(left_out)
 
     async def _dates(self, patient: bytes) -> AsyncIterator[str]:
         """Without their reasons."""

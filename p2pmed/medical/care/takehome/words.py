@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 from p2pmed.sentences import say
+
+LEFT_OUT: Final = say("Tell the patient: this medicine or allergy is closed, and not in the copy")
 
 
 def sealed(answer: Mapping[str, Any]) -> list[str]:
@@ -18,4 +20,5 @@ def sealed(answer: Mapping[str, Any]) -> list[str]:
         say("its code, which is shown only now: {0}", answer["code"]),
         *([no_font] if answer["doubtful"] else []),
         *(say("Ask the patient first: the copy names {0}", each) for each in answer["delicate"]),
+        *(say("{0}: {1}", LEFT_OUT, each) for each in answer["left_out"]),
     ]

@@ -129,3 +129,14 @@ async def test_the_copy_has_the_date_that_another_place_planned(opened_at, meet,
     await meet(node, other)
     made = await other.takehome.seal(mei, tmp_path / "copy.pdf")
     assert f"At another place: {day}" in read(tmp_path / "copy.pdf", made.code)
+
+
+async def test_the_maker_is_told_of_a_medicine_that_the_copy_lacks(clinic):
+    """Words beside its name have closed it, and the list of medicines looks complete."""
+    mei, _ = await patient_of(clinic.node)
+    await clinic.node.visits.record(mei, takes=("Sertraline 50 mg for depression",))
+    [name] = (await clinic.node.takehome.seal(mei)).left_out
+    assert "Sertraline" in name
+    assert not (await clinic.node.takehome.seal(mei, with_closed=True)).left_out
+    _, _, page = await clinic.post(f"{await clinic.find('Quetzal')}/takehome", tongue="en")
+    assert re.search("not in the copy.*Sertraline", page)
