@@ -49,6 +49,8 @@ class TrialCounts(Value, kw_only=True):
     """Protocols, consents, reasons, safety reports, and what was retracted."""
     unenrolled: int = 0
     """Enrolments that their site took back; they are not among ``enrolled``."""
+    conflicting: int = 0
+    """With forms from two devices, of which neither corrects the other; not among ``corrected``."""
 
 
 class TrialGap(Value, kw_only=True):
@@ -186,11 +188,11 @@ class TrialParticipant(Discreet, kw_only=True):
     typed_twice: tuple[int, ...] = ()
     """Visits with forms from two devices, of which neither corrects the other."""
     has_closed_link: bool = False
-    """A linked registration does not open here, and another site may have enrolled it."""
+    """A linked registration does not open here: it may have a serious event, or be enrolled too."""
 
 
 class TrialParticipants(Discreet, kw_only=True):
-    """This site's participants."""
+    """This site's participants, and those of other sites whose safety report it can see is owed."""
 
     participants: tuple[TrialParticipant, ...]
 

@@ -71,21 +71,6 @@ async def grades(
     return [(e.get("detected", ""), e["recordedDate"], e["seriousness"]["text"]) for e in said]
 
 
-async def lacks_reason(node: Records, patient: bytes, form: bytes) -> bool:
-    """Whether a form opens here, and was committed as the first of its visit."""
-    entry = node.find(form)
-    body = node.body(entry) if entry and not entry.is_blank else None
-    if entry is None or not isinstance(body, TrialEntry):
-        return False
-    with node.reads.unnamed():
-        await Islands(node, "trial").announce(patient, [entry], under=node.opener.leave(patient)[0])
-    keys = [key_of(each, body.packet.commitment) for each in _keys(node, patient)]
-    if item := packets.opened(entry.id, body.packet, keys):
-        with suppress(InvalidTransaction, TypeError):  # no honest site wrote that
-            return "reason" not in parse(item.content.encode(), "record")
-    return False
-
-
 def _board_of(node: Records, row: TrialRow, name: bytes) -> Board:
     """A trial with one participant's steps, so that opening a record reads nobody else's."""
     own = (STEPS.get(node.state(), row.id, each.id) for each in node.desk.logs.about(name))

@@ -134,7 +134,8 @@ class TrialEntry(Wire, kw_only=True):
     ]
     """Of a consent: the pseudonym, wrapped to the site."""
     target: OptionalId = b""
-    """Of a retraction: the entry that should not have been written."""
+    """Of a retraction, the entry that should not have been written; of a correction, the newest
+    form of its visit that its device knew."""
 
 
 class TrialSafety(TrialEntry, kw_only=True):
@@ -189,6 +190,7 @@ class Step(Newest, kw_only=True, gc=False):
     commitment: OptionalId = b""
     sites: tuple[Text, ...] = ()
     items: Ids = ()
+    """What a reveal lists, or the form that a form corrects."""
 
 
 TRIALS: Final = Table("trial", TrialRow, b"Tr")
@@ -205,7 +207,8 @@ def _check(act: Act[Any], view: View) -> Checked:
     body, name = act.body, act.entry.envelope.subject
     if isinstance(body, TrialEntry):
         fits = body.what in OF_SITES and (body.what == What.SAFETY) == isinstance(body, TrialSafety)
-        fits = fits and (body.what == What.RETRACTION) == bool(body.target)
+        if body.what != What.FORM:
+            fits = fits and (body.what == What.RETRACTION) == bool(body.target)
         return None if fits and len(name) == NAME_BYTES else Rejection.MALFORMED
     if isinstance(body, TrialRegister):
         if act.entry.author in (body.terms.board, *body.terms.holders):
@@ -222,7 +225,10 @@ def _public(body: Any) -> dict[str, Any]:
         case TrialApprove():
             return {"what": What.APPROVAL, "about": body.version}
         case TrialEntry():
-            said = {"what": body.what, "about": body.target or body.version, "number": body.number}
+            about = body.target or body.version
+            said: dict[str, Any] = {"what": body.what, "about": about, "number": body.number}
+            if body.what == What.FORM and body.target:
+                said |= {"about": body.version, "items": (body.target,)}
             return said | {"day": body.day, "commitment": body.packet.commitment}
         case TrialForward():
             return {"what": What.FORWARDED, "about": body.report}

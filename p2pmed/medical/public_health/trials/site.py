@@ -14,20 +14,14 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.desk import Receipt
-from p2pmed.functions.finding import built, day_text, find_one, own_place
+from p2pmed.functions.finding import built, day_of, day_text, find_one, own_place
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import Number, spelled
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.public_health.trials import packets, words
 from p2pmed.medical.public_health.trials.answers import TrialParticipant, TrialVisit, TrialWritten
-from p2pmed.medical.public_health.trials.in_records import (
-    NAMES,
-    grades,
-    key_of,
-    lacks_reason,
-    names_of,
-)
+from p2pmed.medical.public_health.trials.in_records import NAMES, grades, key_of, names_of
 from p2pmed.medical.public_health.trials.rules import (
     SITE_READERS_MAX,
     Step,
@@ -38,7 +32,7 @@ from p2pmed.medical.public_health.trials.rules import (
 from p2pmed.medical.public_health.trials.tally import FORM_DAYS, Board, Participant
 from p2pmed.medical.record.access.medicine_names import free_name, open_keys, sealing_key
 from p2pmed.medical.record.category_keys import CategoryKey
-from p2pmed.medical.record.links import person_of
+from p2pmed.medical.record.links import LINKS, person_of
 from p2pmed.medical.record.naming import Names
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.shredding import is_erased
@@ -53,6 +47,9 @@ if TYPE_CHECKING:
 ADULT_MONTHS: Final = 18 * 12
 REPORT_DAYS: Final = 1
 """From an event to the site's safety report. No regulator confirmed it."""
+ONSET_DAYS: Final = 7
+"""So long after the day that a safety report gives, the record may date the same event."""
+_DEATH: Final = 3
 WATCHED_DAYS: Final = 30
 """After a withdrawal, which the event itself may have caused. No regulator confirmed it."""
 
@@ -115,7 +112,7 @@ class TrialSite:
         if seat is None and (state != "enrolling" or board.state(self._today) == "overdue"):
             raise ConfigError(words.STATES[state if state == "registered" else "closed"])
         signed = self._signed(version, day)
-        if seat is None and self._has_closed_link(patient):
+        if seat is None and self._elsewhere() and self._has_closed_link(patient):
             raise ConfigError(
                 "a linked registration does not open here, and may be enrolled at another site",
                 hint="ask the patient for a grant to that record, then record the consent",
@@ -136,14 +133,14 @@ class TrialSite:
         seat = seat or self._new_seat(patient, count)
         return await self._write(seat, What.CONSENT, count, day, {"how": how.value}, signed)
 
+    def _elsewhere(self) -> bool:
+        """Whether another site has participants."""
+        return any(each.first.place != self._place for each in self._board.participants.values())
+
     def _has_closed_link(self, patient: bytes) -> bool:
-        """Whether another site may have enrolled this person without this device seeing it."""
+        """Whether this person has a registration whose events and enrolments are not seen here."""
         node, state = self._node, self._node.state()
         others = [e for e in person_of(state, patient) if e != patient and not is_erased(state, e)]
-        if not others or all(
-            each.first.place == self._place for each in self._board.participants.values()
-        ):
-            return False
         category = hints_at(self._board.terms.title) or Use.TRIAL.category
         return any(next(open_keys(node, each, category), None) is None for each in others)
 
@@ -182,7 +179,8 @@ class TrialSite:
                 hint="nothing was kept: put these right",
             )
         said = {"answers": response} | ({"reason": reason.strip()} if reason.strip() else {})
-        return await self._write(seat, What.FORM, visit, None, said, self.version_for(one, visit))
+        version, last = self.version_for(one, visit), (None, *one.visit(visit, What.FORM))[-1]
+        return await self._write(seat, What.FORM, visit, None, said, version, target=last)
 
     def may_fill(self, patient: bytes, visit: int) -> tuple[Seat, Participant]:
         """Raises ``ConfigError`` unless a form of this visit may be committed."""
@@ -200,7 +198,7 @@ class TrialSite:
         board, planned = self._board, self._planned(one, visit)
         forms = one.visit(visit, What.FORM)
         if (agreed := forms[0] if forms else one.consent_for(planned)) is None:
-            raise ConfigError("this participant has withdrawn")
+            raise _not_due(one)
         own = next((each for each in board.versions if each.id == agreed.about), None)
         is_over = forms or one.standing.what == What.WITHDRAWAL
         if own and (is_over or own.id == self.in_force().id or board.held_on(own.id, planned)):
@@ -213,7 +211,7 @@ class TrialSite:
         if one.visit(visit, What.FORM):
             raise ConfigError("this visit has a form")
         if one.consent_for(self._planned(one, visit)) is None:
-            raise ConfigError("this participant has withdrawn")
+            raise _not_due(one)
         return await self._write(seat, What.MISSING, visit, None, {"reason": _said(reason)})
 
     async def withdraw(self, patient: bytes, reason: str, day: int | None = None) -> Receipt:
@@ -278,10 +276,17 @@ class TrialSite:
         return version
 
     async def participants(self) -> list[TrialParticipant]:
-        """Those enrolled here; with names, as far as this device has the keys of their records."""
+        """Those enrolled here; with names, as far as this device has the keys of their records.
+
+        Somebody who has moved here is listed too while a safety report is owed: the site that
+        enrolled them may not be able to read the event.
+        """
         ours = [e for e in self._board.participants.values() if e.first.place == self._place]
         paced = self._node.desk.paced
         patients = [self._patient(each) async for each in paced(ours, 20)]
+        async for seat in paced(await self._moved(), 20):
+            ours.append(self._board.participants[seat.name])
+            patients.append(seat.patient)
         linked = {who: person_of(self._node.state(), who) for who in patients if who}
         people = await self._node.visits.people([e for some in linked.values() for e in some])
         serious = await self._node.reactions.serious(people) if people else {}
@@ -292,8 +297,6 @@ class TrialSite:
             first = self.seat(who) if who else None
             if who and shown.version:
                 shown = replace(shown, has_closed_link=self._has_closed_link(who))
-            if who:
-                shown = replace(shown, typed_twice=await self._typed_twice(one, who))
             if first and first.name != one.first.name:  # the mark stands at the first
                 shown = replace(shown, same_as=first.label)
             elif who and person:
@@ -304,8 +307,18 @@ class TrialSite:
                 shown = replace(
                     shown, must_report=bool(since), report_since=since, is_overdue=is_late
                 )
-            found.append(shown)
+            if one.first.place == self._place or shown.must_report:
+                found.append(shown)
         return found
+
+    async def _moved(self) -> list[Seat]:
+        """The places of other sites' participants who have a linked registration."""
+        if not (self._elsewhere() and self._place in self._board.sites):
+            return []
+        links = [row for _, row in LINKS.scan(self._node.state()) if not row.undone_by]
+        seats = [self.seat(each.one) async for each in self._node.desk.paced(links, 20)]
+        every, once = self._board.participants, {each.name: each for each in seats if each}
+        return [seat for name, seat in once.items() if every[name].first.place != self._place]
 
     async def of_patient(self, patient: bytes) -> TrialParticipant | None:
         """A patient's participant; with the entries of later numbers, so they can be taken back."""
@@ -317,18 +330,8 @@ class TrialSite:
             for one in later
             for entry in self.shown(one, patient).entries
         ]
-        shown, twice = self.shown(first, patient), await self._typed_twice(first, seats[0].patient)
-        return replace(shown, entries=(*shown.entries, *more), typed_twice=twice)
-
-    async def _typed_twice(self, one: Participant, patient: bytes) -> tuple[int, ...]:
-        """Visits whose newest form is no correction: its device had not heard of the other."""
-        found = []
-        for visit in range(1, len(self._board.terms.visits) + 1):
-            forms = one.visit(visit, What.FORM)
-            is_shared = len({each.device for each in forms}) > 1
-            if is_shared and await lacks_reason(self._node, patient, forms[-1].id):
-                found.append(visit)
-        return tuple(found)
+        shown = self.shown(first, patient)
+        return replace(shown, entries=(*shown.entries, *more))
 
     async def _owes(
         self,
@@ -375,6 +378,11 @@ class TrialSite:
             name=name,
             version=board.number_of(one.standing.about) if is_in else 0,
             must_consent=is_behind,
+            typed_twice=tuple(
+                number
+                for number in range(1, len(board.terms.visits) + 1)
+                if board.is_conflict(one.visit(number, What.FORM))
+            ),
             visits=tuple(
                 TrialVisit(
                     number=number,
@@ -526,9 +534,18 @@ def unreported(events: Iterable[tuple[str, int]], sent: list[tuple[str, str, int
     owed = dict(sorted(events))  # the gravest of each day
     for began, written, grave in sorted(sent, key=lambda e: (not e[0], e[1], e[2])):
         fitting = [d for d, was in owed.items() if began[: len(d)] <= d <= written and was <= grave]
+        if began:  # a death can come long after the event began, and comes once
+            last = day_text((day_of(began) or 0) + ONSET_DAYS)
+            fitting = [d for d in fitting if d <= last or owed[d] == _DEATH]
         if fitting:
             del owed[fitting[0] if began else max(fitting, key=lambda day: (owed[day], day))]
     return list(owed)
+
+
+def _not_due(one: Participant) -> ConfigError:
+    if one.standing.what == What.WITHDRAWAL:
+        return ConfigError("this participant has withdrawn")
+    return ConfigError("this visit is not due: the participant had withdrawn at that time")
 
 
 def _must_follow(day: int, one: Participant | None) -> None:

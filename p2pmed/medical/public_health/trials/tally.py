@@ -192,7 +192,7 @@ class Board:
                 n[state] += 1
                 if forms := one.visit(number, What.FORM):
                     n["late"] += (forms[0].hlc >> 16) // DAY_MS > day + FORM_DAYS
-                    n["corrected"] += len(forms) > 1
+                    n["conflicting" if self.is_conflict(forms) else "corrected"] += len(forms) > 1
                     n["unconsented"] += not all(self._is_consented(one, each) for each in forms)
                     if shown is not None:
                         is_shown = all(each.id in shown for each in forms)
@@ -212,6 +212,16 @@ class Board:
         n["enrolled"] = len(self.participants)
         n["due"] = n["committed"] + n["missing"] + n["silent"]
         return TrialCounts(**n), gaps
+
+    def is_conflict(self, forms: Sequence[Step]) -> bool:
+        """Whether a visit's newest form was written without knowing the one before it."""
+        if len(forms) < 2 or forms[-1].device == forms[-2].device:
+            return False
+        before, seen = forms[-2], forms[-1].items
+        if before.id in seen:
+            return False
+        since = (e for e in self.entries if e.id in seen and e.id in self.retracted)
+        return not any(each.hlc > before.hlc for each in since)
 
     def _is_form(self, step: Step) -> bool:
         stands = step.what == What.FORM and step.id not in self.retracted

@@ -17,7 +17,8 @@ STATES: Final = {
     "opened": say("It was opened by escrow: only a check of the file proves what is in it."),
 }
 CLOSED_LINK: Final = say(
-    "A linked registration does not open here, and may be enrolled too: ask for a grant."
+    "A linked registration does not open here, and may have a serious event or be enrolled too: "
+    "ask for a grant."
 )
 
 
@@ -40,6 +41,10 @@ def flow(n: Mapping[str, int]) -> list[str]:
         (n["withdrawn"], say("Forms not due after a withdrawal: {0}", n["withdrawn"])),
         (n["late"], say("Forms committed late: {0}", n["late"])),
         (n["corrected"], say("Forms that were corrected: {0}", n["corrected"])),
+        (
+            n["conflicting"],
+            say("Visits with two forms that nobody has compared: {0}", n["conflicting"]),
+        ),
         (n["retracted"], say("Entries that their site took back: {0}", n["retracted"])),
         (n["unenrolled"], say("Enrolments that their site took back: {0}", n["unenrolled"])),
         (n["unconsented"], say("Forms without consent to their version: {0}", n["unconsented"])),

@@ -16,7 +16,14 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
 from p2pmed.identity import sealing
 from p2pmed.identity.persons import PersonKeys
-from p2pmed.medical import Correction, Demographics, PatientName, SeriousReaction, ShredReason
+from p2pmed.medical import (
+    Correction,
+    Demographics,
+    PatientName,
+    Seriousness,
+    SeriousReaction,
+    ShredReason,
+)
 from p2pmed.medical.clinic_time import ClinicDays
 from p2pmed.medical.public_health import shares
 from p2pmed.medical.public_health.trials import packets, rules, words
@@ -579,6 +586,9 @@ def test_one_report_does_not_hide_another_event():
     assert unreported(events, [("2027-03-01", "2027-03-06", 3)]) == ["2027-03-05"]
     assert unreported(events[:1], [("2027-03-04", "2027-03-06", 3)]) == ["2027-03-01"]
     assert unreported(events, [("", "2027-03-06", 1), ("", "2027-03-06", 3)]) == []
+    assert unreported(events[:1], [("2027-02-21", "2027-03-06", 3)]) == ["2027-03-01"]
+    assert unreported(events[:1], [("2027-02-22", "2027-03-06", 1)]) == []
+    assert unreported([("2027-03-01", 3)], [("2027-01-01", "2027-03-06", 3)]) == []
 
 
 async def test_one_person_at_two_sites(net, meet):
@@ -599,15 +609,19 @@ async def test_one_person_at_two_sites(net, meet):
     await north.linking.link(here, there, reason="moved")
     with pytest.raises(ConfigError, match="may be enrolled at another site"):
         await north.trials.consent(here, trial, 2, ConsentBy.PATIENT)
-    await north.trials.consent(await person(north, "Sai Kham"), trial, 2, ConsentBy.PATIENT)
+    await north.reactions.report(here, "bleeding", serious=Seriousness.DANGER)
     await meet(mu, north)
     assert "ask for a grant" in words.participants(plain(await mu.trials.participants(trial)))[-1]
     await mu.consent.grant(there, north.keys.box_public)
     await meet(mu, north)
+    assert (await mu.trials.owed(), len(await north.trials.owed())) == ([], 1)
+    await north.trials.safety(here, trial, SafetyGrade.DANGER, "bleeding")
+    assert (await north.trials.participants(trial)).participants == ()
     await north.trials.withdraw(here, trial)
     await meet(mu, north)
     [one] = (await mu.trials.participants(trial)).participants
     assert (one.version, one.has_closed_link) == (0, False)
+    await north.trials.consent(await person(north, "Sai Kham"), trial, 2, ConsentBy.PATIENT)
 
 
 async def test_two_laptops_of_a_site_out_of_touch(net, opened_at, meet, later):
@@ -634,8 +648,18 @@ async def test_two_laptops_of_a_site_out_of_touch(net, opened_at, meet, later):
     assert sorted(each.by for each in one.entries if each.visit) == ["Mu", "Mu 2"]
     assert (first.same_as, second.same_as) == ("", first.participant)
     assert "Visit 1 was typed in on two devices" in words.participants(plain(listed))[-1]
-    await other.trials.fill(mei, trial, 1, {"healed": "yes"}, reason="as on the paper")
-    await meet(mu, other)
+
+    async def counted():
+        await meet(mu, other)
+        counts = (await mu.trials.show(trial)).counts
+        return counts.conflicting, counts.corrected
+
+    assert await counted() == (1, 0)
+    for node in (mu, other):
+        await node.trials.fill(mei, trial, 1, {"healed": "no"}, reason="each corrects it")
+    assert await counted() == (1, 0)
+    await mu.trials.fill(mei, trial, 1, {"healed": "yes"}, reason="as on the paper")
+    assert await counted() == (0, 1)
     double = (await (await mu.trials.site(trial)).of_patient(li)).entries[-1]
     assert double.participant == second.participant
     await mu.trials.retract(li, trial, double.entry.hex(), "enrolled twice")
