@@ -233,12 +233,13 @@ def _is_yes(said: str) -> bool:
 
 
 def _chosen(courses: list[Course], digits: str, day: int) -> Course:
-    """The one that is named, or the only one that is not over. Raises ``ConfigError``."""
+    """The named one; else the only one, or the only one not over. Raises ``ConfigError``."""
     hint = "see `p2pmed outcomes list`"
     if digits:
         name = find_one((each.id for each in courses), digits, "entry", hint)
         return next(each for each in courses if each.id == name)
     going = [e for e in courses if day <= max((b for _, b in e.windows().values()), default=day)]
+    going = going or courses  # a late answer is kept, and not counted
     if len(going) != 1:
         raise ConfigError(
             say("this patient has {0} operations and rehabilitations to ask about", len(going)),

@@ -56,6 +56,8 @@ _NOBODY: Final = Names(())
 Members = Mapping[str, Any]
 _Key = tuple[str, str, str, bool | None]
 """Month, medicine, lot, and whether serious."""
+_Counts = Counter[tuple[_Key, str]]
+"""Also by the first digits of the device that wrote the event's first report."""
 
 
 class Reactions:
@@ -192,12 +194,15 @@ class Reactions:
         by_place: dict[str, Counter[_Key]] = defaultdict(Counter)
         closed, silent = 0, []
         if node.reports.treats:
-            by_place[own], closed = await self._own(secrets=node.desk.reads_records())
+            ours, closed = await self._own(secrets=node.desk.reads_records())
+            for (key, _), number in ours.items():
+                by_place[own][key] += number
         for place in sorted(node.reports.places() - {own}) if node.reports.oversees else ():
             if (sums := node.reports.sums(_PERIOD, place)) is None:
                 silent.append(place)
                 continue
-            by_place[place].update(dict(_read(sums)))
+            for (key, _), number in _read(sums):
+                by_place[place][key] += number
             closed += sums.not_counted[0]
         for told in self._of_doses().values():
             last, is_serious = told[-1], any(each.serious for each in told)
@@ -212,9 +217,10 @@ class Reactions:
     async def send(self) -> ReactionsSent:
         """Seal this facility's counts for the county, if they changed; a node does so daily."""
         node, (counts, closed) = self._node, await self._own(secrets=False)
-        named = ((json.dumps(key, ensure_ascii=False), n) for key, n in counts.items())
+        if held := node.reports.sums(_PERIOD, own_place(node.desk)):
+            counts |= self._of_colleagues(held)
+        named = ((json.dumps([*key, by], ensure_ascii=False), n) for (key, by), n in counts.items())
         cells = tuple(Cell(name, number, True) for name, number in sorted(named))
-        held = node.reports.sums(_PERIOD, own_place(node.desk))
         if held is not None and (held.cells, held.not_counted[0]) == (cells, closed):
             return ReactionsSent(is_sent=False)
         sums = Sums(
@@ -228,6 +234,25 @@ class Reactions:
         )
         await node.reports.submit_sums(_PERIOD, sums)
         return ReactionsSent(is_sent=True)
+
+    def _of_colleagues(self, held: Sums) -> _Counts:
+        """What was sent of devices that have patients whose records do not open here.
+
+        A facility's counts replace its earlier ones, so these would be lost otherwise.
+        """
+        sql = """SELECT record FROM closed WHERE view = ? AND ours
+            AND patient NOT IN (SELECT patient FROM reaction_names)"""
+        rows = self._node.views.query(REACTIONS, sql, (REACTIONS.name,))
+        others = {self._written(record)[1] for (record,) in rows} - {_digits(self._node.key)}
+        since = self._since()
+        return Counter(
+            {(key, by): n for (key, by), n in _read(held) if by in others and key[0] >= since}
+        )
+
+    def _written(self, record: bytes) -> tuple[int, str]:
+        """When a record was written, and by which device."""
+        entry = self._node.find(record)
+        return (entry.envelope.hlc, _digits(entry.author)) if entry else (0, "")
 
     async def keep(self) -> None:
         """Background task: send what was reported on earlier days."""
@@ -297,16 +322,18 @@ class Reactions:
                 found[each].append((day, grave))
         return {each: found[each] for each in linked if found.get(each)}
 
-    async def _own(self, *, secrets: bool) -> tuple[Counter[_Key], int]:
+    async def _own(self, *, secrets: bool) -> tuple[_Counts, int]:
         """This facility's reports, and how many records are left out."""
-        views, counts = self._node.views, Counter[_Key]()
+        views, counts = self._node.views, _Counts()
         await views.refresh(REACTIONS)
         closed = views.closed(REACTIONS, ours=True)
-        sql = """SELECT person, day, category, medicine, lot, serious, is_given FROM reaction
-            JOIN registration USING (patient) WHERE is_own AND day >= ? ORDER BY lot = ''"""
+        sql = """SELECT record, person, day, category, medicine, lot, serious, is_given
+            FROM reaction JOIN registration USING (patient)
+            WHERE is_own AND day >= ? ORDER BY lot = ''"""
         substance, several, sure = cache(self._substance), cache(self._several), set[str]()
         same: dict[tuple[Any, ...], list[tuple[str, str, int | None]]] = defaultdict(list)
-        for person, day, category, medicine, lot, serious, is_given in views.query(
+        records_of: dict[tuple[Any, ...], list[bytes]] = defaultdict(list)
+        for record, person, day, category, medicine, lot, serious, is_given in views.query(
             REACTIONS, sql, (self._since(),)
         ):
             about = person, day, not secrets and category in SENSITIVE
@@ -314,6 +341,7 @@ class Reactions:
             is_one = lot or (*about, substance(medicine)) in same  # a lot is of one product
             for one in [medicine] if is_one else several(medicine):
                 same[(*about, substance(one))].append((one, lot, serious))
+                records_of[(*about, substance(one))].append(record)
         doses = {e.event: substance(e.vaccine) for some in self._of_doses().values() for e in some}
         vaccines = frozenset(doses.values())
         async for (person, day, is_closed, of), said in self._node.desk.paced(same.items(), 20):
@@ -323,6 +351,7 @@ class Reactions:
                 closed += 1
                 continue
             names = Names(() if secrets else self._terms(person), shapes=False)
+            _, by = min(map(self._written, records_of[person, day, is_closed, of]))
             for key in {records.lot_key(lot) for _, lot, _ in said if lot} or {""}:
                 of_lot = [each for each in said if records.lot_key(each[1]) in (key, "")]
                 lot, medicine = max((lot, medicine) for medicine, lot, _ in of_lot)
@@ -331,7 +360,7 @@ class Reactions:
                 is_named = names.without(lot) != lot or records.may_name_somebody(lot)
                 if not secrets and key not in sure and is_named:
                     lot = GONE
-                counts[day[:7], medicine, lot, judged] += 1
+                counts[(day[:7], medicine, lot, judged), by] += 1
         return counts, closed
 
     def _terms(self, person: bytes) -> list[str]:
@@ -360,12 +389,17 @@ class Reactions:
         )
 
 
-def _read(sums: Sums) -> Iterator[tuple[_Key, int]]:
+def _digits(device: bytes) -> str:
+    return device.hex()[:8]
+
+
+def _read(sums: Sums) -> Iterator[tuple[tuple[_Key, str], int]]:
     for cell in sums.cells:
         with suppress(ValueError, TypeError):  # no honest device wrote that
-            month, medicine, lot, serious = json.loads(cell.name)
+            month, medicine, lot, serious, *by = json.loads(cell.name)
             judged = None if serious is None else bool(serious)
-            yield (str(month), str(medicine), str(lot), judged), max(cell.value, 0)
+            key = str(month), str(medicine), str(lot), judged
+            yield (key, "".join(by)), max(cell.value, 0)
 
 
 def _added(

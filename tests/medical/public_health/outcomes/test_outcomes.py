@@ -187,3 +187,11 @@ async def test_a_rehabilitation_ends_early_or_is_entered_again(opened_at):
     await asks.begin(mei, today - 2)
     await asks.answer(mei, pain=1)
     assert [(e.expected, e.pain) for e in (await asks.show()).rows] == [(1, 8), (1, 1)]
+
+
+async def test_an_answer_after_the_last_time_is_kept(opened_at):
+    """It counts for nothing, and is not refused."""
+    mu = await opened_at("Mu")
+    mei, today = await person(mu), mu.desk.days.this_day()
+    await mu.outcomes.begin(mei, today - 31, day=today - 90)
+    assert (await mu.outcomes.answer(mei, pain=3)).counts == ""

@@ -304,3 +304,25 @@ async def test_a_word_for_not_knowing_is_no_lot_and_no_medicine(opened_at):
     assert kept.lacks[0] == "Find out which medicine it was."
     found = [(e.medicine, e.lot, e.reports) for e in (await mu.reactions.show()).counts]
     assert found == [("", "", 1), ("zinc", "NA1", 1)]
+
+
+async def test_a_second_laptop_keeps_the_counts_of_the_first(opened_at, meet):
+    """Neither reads the other's patient; a shared one counts once, and a withdrawal arrives."""
+    county = await opened_at("Office", "county", "shan")
+    mu, other = await opened_at("Mu"), await opened_at("Mu 2", "clinic", "shan/mu")
+    mei, li, sai = await person(mu), await person(mu, "Li Na"), await person(other, "Sai")
+    await mu.consent.grant(mei, other.keys.box_public)
+    await meet(county, mu, other)
+    for node, who, lot in ((mu, mei, "A1"), (other, mei, "A1"), (other, sai, "B1"), (mu, li, "B1")):
+        last = await node.reactions.report(who, "rash", medicine="zinc", lot=lot)
+
+    async def counted():
+        for node in (mu, other):
+            await meet(county, mu, other)
+            await node.reactions.send()
+        await meet(county, other)
+        return {each.lot: each.reports for each in (await county.reactions.show()).counts}
+
+    assert await counted() == {"A1": 1, "B1": 2}
+    await mu.patients.retract(last.receipt.id, reason="wrong-patient")
+    assert await counted() == {"A1": 1, "B1": 1}
