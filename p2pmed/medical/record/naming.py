@@ -22,6 +22,10 @@ _UNWRITTEN: Final = re.compile("[\u00ad\u0640\u200b-\u200f\u202a-\u202e\u2060-\u
 _SAME_LETTERS: Final = {0x629: 0x647, 0x649: 0x64A, 0x6CC: 0x64A} | dict.fromkeys(
     (0x60, 0x2BC, 0x2018, 0x2019), 0x27
 )
+_PLAIN_LETTERS: Final = str.maketrans(
+    dict(zip("đðłøıħŧŋɓɗƙɔɛəæœþ", (*"ddloihtnbdkoee", "ae", "oe", "th"), strict=True))
+)
+"""Letters whose stroke or hook Unicode does not treat as an accent."""
 _WORD: Final = re.compile(r"[^\s,.;:/^()，、·-]+")
 _UNSPACED: Final = re.compile("[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u9fff]")
 """Scripts without spaces between words."""
@@ -32,9 +36,11 @@ _BREAK: Final = re.compile(
 _GAP: Final = r"[ ().-]{0,2}"
 _HAN_PLACE: Final = re.compile("([\u4e00-\u9fff]{1,8}?)([省市县区镇乡村寨路街])")
 _NO_NAMES: Final = re.compile(
-    "dr|mrs?|ms|miss|daw|del?|l[ae]|[ae]l|v[ao]n|bin|of|the|and|nurse|doctor|keeper|village|town"
+    "dr|mrs?|ms|miss|daw|of|the|and|nurse|doctor|keeper|village|town"
     "|city|county|district|road|street|lane|house|clinic|hospital"
 )
+_PARTICLE: Final = re.compile("del?|l[ae]|[ae]l|v[ao]n|bin")
+"""Small words, which are taken for a name, such as Lê or Bin, only with a capital or an accent."""
 _MONTH: Final = (
     r"(?:jan(?:uary|vier)?|feb(?:ruary|rero)?|fevrier|mar(?:ch|s|zo)?|apr(?:il)?|a[bv]ril|mayo?|mai"
     r"|jun(?:e|io)?|juin|jul(?:y|io)?|juillet|aug(?:ust)?|aout|agosto|sep(?:t|tember|ti?embre)?"
@@ -45,7 +51,9 @@ _MONTH: Final = (
 )
 _SURNAMES: Final = "王李张刘陈杨黄赵吴周徐孙马朱胡郭何林罗郑梁谢宋唐许韩冯邓曹彭"
 _HAN_DIGIT: Final = "[〇零一二三四五六七八九十廿]"
-_SPELLED_OUT: Final = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue", "ø": "oe", "å": "aa"})
+_SPELLED_OUT: Final = str.maketrans(
+    {"ä": "ae", "ö": "oe", "ü": "ue", "ø": "oe", "å": "aa", "đ": "dj"}
+)
 _RUSSIAN_END: Final = "(?:[аяуюеыиь]|[оеаы]и|[оеы][мхю]|ая|ую|ого|ому|ими?)?"
 """Of the cases, folded."""
 _NUMBER_OF: Final = (
@@ -61,6 +69,7 @@ _SHAPES: Final = re.compile(
         (
             r"[a-z0-9_.+-]{1,64}@[a-z0-9.-]{1,255}|(?:https?://|www\.)\S{1,2000}",
             r"\b(?:[a-z0-9-]{2,63}\.){1,4}(?:com|org|net|gov|edu|info)\b(?:/\S{0,2000})?",
+            r"\bwxid_[a-z0-9_-]{4,32}|(?<!\w)@[a-z]{3,32}[\d_][a-z\d_]{0,32}",
             r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3,4}(?!\d)",
             r"(?<![\d.])\d\d?\.\d{4,12}°? ?[ns]?[,; ]{1,3}-?\d{1,3}\.\d{4,12}",
             r"\(0?\d{2,4}\) ?\d(?:[ .-]?\d){6,9}(?!\d)|(?<![\d.])\d{3}\.\d{3}\.\d{4}(?!\d)",
@@ -93,7 +102,8 @@ def _folded(text: str) -> tuple[str, list[int]]:
     """In one case and width, without accents; and where each character stood in ``text``."""
     letters, places = list[str](), list[int]()
     for at, char in enumerate(text):
-        for each in unicodedata.normalize("NFKD", char).casefold().translate(_SAME_LETTERS):
+        small = unicodedata.normalize("NFKD", char).casefold()
+        for each in small.translate(_SAME_LETTERS).translate(_PLAIN_LETTERS):
             if unicodedata.category(each) != "Mn" and not _UNWRITTEN.match(each):
                 letters.append(str(unicodedata.decimal(each, each)))
                 places.append(at)
@@ -127,6 +137,8 @@ def of_name(name: str) -> Iterator[str]:
         yield from (family + each for each in ("某", "姐", "哥", "叔", "阿姨", "大爷", "大妈"))
         yield from (given,) if len(given) > 1 else (f"小{given}", f"阿{given}") * len(given)
         yield from (*han_words(whole), "".join(han_words(whole)))
+        if len(given) > 1:
+            yield " ".join(map(pinyin, given))
 
 
 def of_place(place: str) -> Iterator[str]:
@@ -181,6 +193,9 @@ class Names:
         self._shapes = shapes
         folded = dict.fromkeys(_folded(term.strip()[:200])[0] for term in terms)
         kept = [each for each in folded if len(each) > 1 and not _NO_NAMES.fullmatch(each)]
+        small = [each for each in kept if _PARTICLE.fullmatch(each)]
+        self._particles = re.compile("|".join(map(_pattern, small)) or "(?!)")
+        kept = [each for each in kept if each not in small]
         longest = sorted(kept[:TERMS_MAX], key=len, reverse=True)
         self._known = re.compile("|".join(map(_pattern, longest)) or "(?!)")
         whole = (each for each in longest if shapes and len(each) == 3 and all(map(is_han, each)))
@@ -198,6 +213,9 @@ class Names:
             spans += [
                 (places[e.start()], places[e.end() - 1] + 1) for e in pattern.finditer(folded)
             ]
+        for each in self._particles.finditer(folded):
+            start, end = places[each.start()], places[each.end() - 1] + 1
+            spans += [(start, end)] if text[start:end] != each[0] else []
         spans += self._disguised(folded, places)
         pieces, done = list[str](), 0
         for start, end in sorted(spans):

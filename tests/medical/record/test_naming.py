@@ -88,3 +88,19 @@ def test_numbers_and_addresses_that_nobody_registered_go():
     kept = "BP 120/80, pH 7.35, 7.41, ICD L27.0, rs4149056, 1200000 IU, folic acid 5000, E.coli"
     assert names.without(kept) == kept
     assert doubtful("under AB123456") == ("AB123456",)
+
+
+@pytest.mark.parametrize(
+    ("name", "typed", "left"),
+    [
+        ("Nguyễn Đức", "Duc, NguyenDuc, nguyen_duc.jpg", "[…], […], […]_[…].jpg"),
+        ("Łukasz Yıldız", "Lukasz, YILDIZ, Yildiz", "[…], […], […]"),
+        ("Søren Đoković", "Soren, Soeren, Djokovic", "[…], […], […]"),
+        ("Lê Văn Bin", "Le, lê, Bin came by van, le matin", "[…], […], […] came by van, le matin"),
+        ("王丽华", "Li-hua, Li Hua", "[…], […]"),
+        ("Mei", "wxid_ab12cd, @ducng80, 5 mg @night @q12h", "[…], […], 5 mg @night @q12h"),
+    ],
+)
+def test_a_name_goes_as_a_plain_keyboard_spells_it(name: str, typed: str, left: str) -> None:
+    """Strokes are no accents in Unicode, and some names are small words elsewhere."""
+    assert Names(of_name(name)).without(typed) == left

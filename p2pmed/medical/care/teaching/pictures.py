@@ -39,6 +39,10 @@ EMPTY: Final = (
     *("AccessionNumber", "ReferringPhysicianName", "SeriesNumber", "InstanceNumber"),
 )
 """Attributes that every such file has, though without a value."""
+_VIEW: Final = re.compile(
+    r"AP|PA|[LR]L[DO]?|[LR][AP]O|[LR]?_?LAT(?:ERAL)?|OBL(?:IQUE)?|AXIAL|CC|MLO?"
+)
+"""A view is often typed by hand, so only the usual ones stay."""
 _CODE: Final = re.compile(r"[A-Z_]{1,16}")
 
 
@@ -113,9 +117,10 @@ def _header(found: Any, names: Names, uids: Sequence[int]) -> Any:
         if element is None or not element.VM:
             continue
         values = list(element.value) if element.VM > 1 else [element.value]
+        shape = _VIEW if name == "ViewPosition" else _CODE
         if name in NUMBERS:
             setattr(new, name, [str(each) for each in values if abs(float(each)) < 1e7])
-        elif all(_CODE.fullmatch(each) and names.without(each) == each for each in values):
+        elif all(shape.fullmatch(each) and names.without(each) == each for each in values):
             setattr(new, name, values)
     new.StudyInstanceUID, new.SeriesInstanceUID, new.SOPInstanceUID = (f"2.25.{e}" for e in uids)
     new.SOPClassUID, new.ConversionType = SECONDARY_CAPTURE, "WSD"

@@ -84,3 +84,13 @@ def test_what_an_eraser_hid_stays_hidden(form: str) -> None:
     picture.save(file := io.BytesIO(), format=form, lossless=True, exact=True)
     left = Image.open(io.BytesIO(pictures.cleaned(file.getvalue(), (), NAMES, UIDS).jpeg))
     assert (left.getpixel((8, 8)), left.getpixel((56, 8))) == ((255, 255, 255), (0, 0, 0))
+
+
+@pytest.mark.parametrize(("typed", "left"), [("PA", "PA"), ("RLD", "RLD"), ("BY_HLAING", None)])
+def test_only_a_usual_view_stays(typed: str, left: str | None) -> None:
+    """Somebody else's name is not among the names that are looked for."""
+    old = pydicom.dcmread(SAMPLES / "CT_small.dcm")
+    old.ViewPosition = typed
+    old.save_as(file := io.BytesIO())
+    made = pictures.cleaned(file.getvalue(), [], NAMES, UIDS)
+    assert pydicom.dcmread(io.BytesIO(made.dicom)).get("ViewPosition") == left
