@@ -109,7 +109,7 @@ def add_consulting(site: Site) -> None:
 async def open_questions(site: Site) -> AsyncIterator[Asked]:
     """Open ones that this place asked or is asked, those with a date first."""
     node = site.node
-    waiting = [each for each in node.consultations.all() if not each.row.closed]
+    waiting = [each for each in node.consultations.all() if node.consultations.is_waiting(each)]
     ours = [each for each in waiting if each.mine or is_of_here(node, each.row.author)]
     people = await node.visits.people(each.patient for each in ours[:LISTED_MAX])
     for each in ours[:LISTED_MAX]:

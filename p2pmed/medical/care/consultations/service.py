@@ -76,6 +76,7 @@ from p2pmed.medical.record.access.files import (
     write_attached,
 )
 from p2pmed.medical.record.access.patient_keys import Hand
+from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, wrap_case
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.proofs import said
@@ -214,6 +215,7 @@ class Consultations:
         Only the place that asked can do that. Raises ``ConfigError`` and ``Denied``.
         """
         self._island.must_treat()
+        self._must_stand(consult)
         found = self.one(consult)
         if not is_of_this_place(self._node.desk, found.row.author):
             raise Denied("only the place that asked can ask a further specialist")
@@ -224,6 +226,15 @@ class Consultations:
         self._must_fit(len(asked), [specialist])
         body = self._invitation(found.patient, self._keys(consult), specialist, 0, [consult])
         return await self._about(consult, body, b"")
+
+    def _must_stand(self, consult: bytes) -> None:
+        """Raises ``Denied`` if the question was erased, so that nothing new is written about it."""
+        must_be_whole(self._asked(consult)[0])
+
+    def is_waiting(self, consultation: Consultation) -> bool:
+        """Whether a question is neither closed nor erased."""
+        entry = self._node.find(consultation.id)
+        return not (consultation.row.closed or (entry and entry.is_blank))
 
     def _must_fit(self, asked: int, further: Sequence[bytes]) -> None:
         if asked + len(further) > SPECIALISTS_MAX:
@@ -280,6 +291,7 @@ class Consultations:
         It needs the patient's card; an end time in the past withdraws the permission. Raises
         ``Denied`` if the card is another's.
         """
+        self._must_stand(consult)
         patient = self._asked(consult)[0].envelope.subject
         if by.patient != patient or not by.owner:
             raise Denied("only the patient's own card gives this leave")
@@ -302,7 +314,8 @@ class Consultations:
     ) -> Receipt:
         """Answer a consultation.
 
-        Raises ``Denied`` if this device was not asked, or the case is closed."""
+        Raises ``Denied`` if this device was not asked, or the case is closed or erased."""
+        self._must_stand(consult)
         patient, case = self._asked(consult)[0].envelope.subject, self._keys(consult)
         self._refuse_stranger(patient, consult)
         answer = Reply(words=words, attachments=await attached(self._node, patient, attachments))
@@ -328,6 +341,7 @@ class Consultations:
         if entry is None or not is_ours or not isinstance(body, ConsultReply):
             raise Denied("only the place that answered can withdraw an answer")
         patient, consult = entry.envelope.subject, body.consult
+        self._must_stand(consult)
         if answer in dict(withdrawals(node.state(), consult)):
             raise ConfigError("this answer is withdrawn already")
         if not words.strip():
@@ -459,7 +473,7 @@ class Consultations:
             "mine": each.mine,
             "deadline": moment_text(row.deadline) if row.deadline else None,
             "replies": len(each.replies),
-            "closed": bool(row.closed),
+            "closed": not self.is_waiting(each),
         }
 
     def all(self, *, patient: bytes = b"", mine: bool = False) -> list[Consultation]:
@@ -481,7 +495,7 @@ class Consultations:
                     )
                 )
         return sorted(
-            found, key=lambda each: (bool(each.row.closed), each.row.deadline or 2**53, each.id)
+            found, key=lambda each: (not self.is_waiting(each), each.row.deadline or 2**53, each.id)
         )
 
     async def question(self, consult: bytes) -> Question:

@@ -12,7 +12,9 @@ import pytest
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical import Demographics, Observation, PatientName, Quantity
 from p2pmed.medical.record.case_keys import Attachment
+from p2pmed.medical.record.shredding import ShredReason
 from p2pmed.node.node import Node
+from p2pmed.testing.homes import until
 
 Meet = Callable[..., Awaitable[None]]
 PICTURE = Attachment(name="rash.jpg", type="image/jpeg", content=b"\xff\xd8" + bytes(200_000))
@@ -193,3 +195,26 @@ async def test_several_specialists_read_each_other_until_it_is_closed(
         with pytest.raises(Denied, match="closed"):
             await node.consultations.question(asked.id)
     assert [e.reply.words for e in await late.consultations.answers(asked.id)] == ["wait a week"]
+
+
+async def test_an_erased_question_is_over(
+    village: Node, specialist: Node, other: Node, meet: Meet
+) -> None:
+    """Nothing new is written about the patient, and nobody waits for an answer."""
+    made = await village.cards.enrol(demographics(village))
+    await meet(village, specialist, other)
+    asked = await village.consultations.ask(made.patient, specialist.keys.box_public, "a rash")
+    await meet(village, specialist)
+    async with village.cards.present(made.card.text) as hand:
+        await village.erasure.erase_patient(
+            made.patient, reason=ShredReason.PATIENT_WISH, for_good=True, by=hand
+        )
+    unaware = await specialist.consultations.reply(asked.id, "written while cut off")
+    for _ in range(2):
+        await meet(village, specialist, other)
+    await until(lambda: all(e.find(unaware.id).is_blank for e in (village, specialist)), "erasure")
+    with pytest.raises(Denied, match="erased"):
+        await specialist.consultations.reply(asked.id, "too late")
+    with pytest.raises(Denied, match="erased"):
+        await village.consultations.invite(asked.id, other.keys.box_public)
+    assert [each.closed for each in specialist.consultations.overview().consultations] == [True]
