@@ -70,6 +70,7 @@ from p2pmed.medical.record.access.case_texts import (
 )
 from p2pmed.medical.record.access.lent_records import person_keys, record_keys
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.access.sent_back import standing, with_withdrawals
 from p2pmed.medical.record.case_keys import (
     RECORDS_MAX,
@@ -520,6 +521,7 @@ class Referrals:
         """
         self._island.must_treat()
         entry, body = self._sent(referral)
+        must_be_whole(entry)
         raw = result if isinstance(result, bytes) else result.to_fhir()
         resource = read_resource(raw)
         patient = entry.envelope.subject

@@ -204,6 +204,7 @@ async def test_an_erased_question_is_over(
     made = await village.cards.enrol(demographics(village))
     await meet(village, specialist, other)
     asked = await village.consultations.ask(made.patient, specialist.keys.box_public, "a rash")
+    sent = await village.referrals.send(made.patient, "shan/county", reason="E11")
     await meet(village, specialist)
     async with village.cards.present(made.card.text) as hand:
         await village.erasure.erase_patient(
@@ -217,4 +218,7 @@ async def test_an_erased_question_is_over(
         await specialist.consultations.reply(asked.id, "too late")
     with pytest.raises(Denied, match="erased"):
         await village.consultations.invite(asked.id, other.keys.box_public)
+    found = Observation(patient=made.patient, code="4548-4", value="high", effective="2026-11-18")
+    with pytest.raises(Denied, match="erased"):  # nor by a referral
+        await specialist.referrals.return_result(sent.receipt.id, found)
     assert [each.closed for each in specialist.consultations.overview().consultations] == [True]
