@@ -9,10 +9,12 @@ from pathlib import Path
 
 from epoch_village import GTIN, write
 
+from p2pmed.medical.oversight.cases.proof import check_proof
 from p2pmed.medical.supply.drugs.packs import Dispense
 from p2pmed.node.audit import audit_home
 from p2pmed.node.home.config import Config
 from p2pmed.node.node import Node, open_node
+from p2pmed.node.proving import prove
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, until
@@ -49,6 +51,8 @@ async def test_the_home_of_a_survivor_verifies(tmp_path: Path) -> None:
         place = survivor.receipt(spent).final_place
         assert place is not None
         assert (place.height, place.verdict.code) == (0, "applied")
+        checked = check_proof(await prove(survivor, survivor.find(spent)))
+        assert checked.record.ledger == old
     folder = next(tmp_path.glob("01-*"))
     findings = audit_home(folder)
     assert [(f.where, f.what) for f in findings.found] == []
