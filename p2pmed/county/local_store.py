@@ -95,7 +95,8 @@ class LocalStore:
                 cwd=self.folder,
                 env={"HOME": str(self.folder)},  # none of the user's settings or credentials
                 start_new_session=True,  # Ctrl-C ends its clients first
-                preexec_fn=die_with_parent(),  # noqa: PLW1509 (one system call)
+                # Asked to end, it would keep its ports from the next start for many seconds.
+                preexec_fn=die_with_parent(at_once=True),  # noqa: PLW1509 (one system call)
             )
         store, end = Store(self.access), time.monotonic() + START_S
         while self._process.poll() is None and time.monotonic() < end:

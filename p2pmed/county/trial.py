@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+import shutil
 import socket
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
 HOST: Final = "127.0.0.1"
 MARK: Final = "trial"
 """The file that tells a trial's folder: empty until the county is set up, then with a token."""
+UNFINISHED: Final = "trial-unfinished"
+"""Its name until all homes are enrolled."""
 PASSPHRASE: Final = "practice makes perfect"  # noqa: S105 (told to everybody: nobody here is real)
 READY_S: Final = 300.0
 END_S: Final = 15.0
@@ -198,9 +201,20 @@ def _make(folder: Path, seats: int, gateways: int, villages: int) -> Path:
     folder = folder.absolute()
     if (folder / MARK).exists():
         return folder
-    if folder.exists() and any(folder.iterdir()):
+    if folder.exists() and any(folder.iterdir()) and not (folder / UNFINISHED).exists():
         raise ConfigError(say("{0} is no trial's folder", folder), hint="name a new folder")
     folder.mkdir(parents=True, exist_ok=True)
+    (folder / UNFINISHED).touch()
+    with exclusive(folder / "lock", "trial"):
+        for kind in ("seat", "gateway", "village"):  # left by a start that was interrupted
+            for home in folder.glob(f"{kind}-*"):
+                shutil.rmtree(home)
+        _enrol_all(folder, seats, gateways, villages)
+        (folder / UNFINISHED).rename(folder / MARK)
+    return folder
+
+
+def _enrol_all(folder: Path, seats: int, gateways: int, villages: int) -> None:
     replace_file(folder / "passphrase", PASSPHRASE.encode())
     network, ports = f"trial county {secrets.token_hex(4)}", _free_ports(2 * (seats + gateways))
     at = {
@@ -234,8 +248,6 @@ def _make(folder: Path, seats: int, gateways: int, villages: int) -> Path:
         enrol(
             f"village-{number}", roles, place, at["gateway"], port=0, mesh=MeshPolicy(follow=False)
         )
-    replace_file(folder / MARK, b"")
-    return folder
 
 
 def _free_ports(count: int) -> Iterator[int]:

@@ -12,8 +12,25 @@ import pytest
 from counties import GTIN, Database, all_views, eventually, need_postgres
 
 from p2pmed.county import schema
-from p2pmed.county.trial import trial
-from p2pmed.errors import P2pmedError
+from p2pmed.county.trial import MARK, _make, trial
+from p2pmed.errors import ConfigError, P2pmedError
+
+
+def test_a_folder_is_made_again_after_an_interruption(tmp_path, monkeypatch):
+    """A folder of somebody else's is refused, and keeps what it has."""
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch:
+        patch.setattr("p2pmed.county.trial.enrol_to_practise", interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            _make(tmp_path / "trial", 1, 0, 0)
+    assert (_make(tmp_path / "trial", 1, 0, 0) / MARK).exists()
+    (theirs := tmp_path / "other" / "seat-1").mkdir(parents=True)
+    with pytest.raises(ConfigError, match="no trial's folder"):
+        _make(theirs.parent, 1, 0, 0)
+    assert theirs.exists()
 
 
 @pytest.mark.slow
