@@ -236,7 +236,7 @@ async def _watch(parsed: argparse.Namespace, url: str, status: Mapping[str, Any]
     """Wait until the running seat has written again what it had."""
     import asyncio
 
-    from p2pmed.county.database import Database, DatabaseError, noted_trouble
+    from p2pmed.county.database import NO_KEYS, Database, DatabaseError, noted_trouble
     from p2pmed.county.moving import progress
     from p2pmed.node.home.backup import is_running
 
@@ -253,7 +253,8 @@ async def _watch(parsed: argparse.Namespace, url: str, status: Mapping[str, Any]
                 await asyncio.sleep(LOOK_S)
                 if not is_running(home_of(parsed)):
                     raise ConfigError("the seat has stopped", hint="it goes on when it is started")
-                if trouble := noted_trouble(home_of(parsed)):
+                trouble = noted_trouble(home_of(parsed))
+                if trouble and trouble[0] != NO_KEYS[0]:  # that was before they were made again
                     raise DatabaseError(trouble[0], hint=trouble[1])
 
 

@@ -288,15 +288,17 @@ def _mesh(patient: Patient) -> Iterator[Line]:
 
 def _villages(patient: Patient) -> Iterator[Line]:
     """Whether a county's device has room for further villages."""
-    from p2pmed.node.home.at_rest import status_at_rest
+    from p2pmed.node.home.at_rest import villages_at_rest
 
     if {"county", "hospital"}.isdisjoint(patient.roles) or (patient.running and not patient.status):
         return
-    status = patient.status or status_at_rest(patient.home)
-    count = len(status["ledgers"]) - (status["ledger"] is not None)
     most = patient.config.mesh.villages_max
     if patient.status:  # a running node goes by the number that it was started with
-        most = ask_node(patient.parsed, "mesh.show").get("villages_max", most)
+        shown = ask_node(patient.parsed, "mesh.show")
+        count = shown.get("villages", len(patient.status["ledgers"]))
+        most = shown.get("villages_max", most)
+    else:
+        count = villages_at_rest(patient.home)
     if 10 * count >= 9 * most:
         says = f"{count} of at most {most} villages: a new one beyond that is not anchored"
         do = "raise mesh.villages_max in p2pmed.toml, and restart"

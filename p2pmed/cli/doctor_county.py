@@ -65,6 +65,7 @@ async def _look(patient: Patient, line: list[bytes]) -> list[Line]:
         owns = await database.run(
             lambda sql: schema.examine(sql, patient.network, line), patience_s=PATIENCE_S
         )
+        await database.run(schema.must_have_views, patience_s=PATIENCE_S)
         there = await progress(database)
         is_counted = await database.run(_count_rows, patience_s=PATIENCE_S)
     says = f"it answers; {there['transactions']} transactions, {size_text(size)}"

@@ -56,7 +56,18 @@ _STANDBY: Final = ("the database takes no writes", "promote the standby, or name
 _LOGIN: Final = ("the database refuses this user", "check pg_hba.conf, and the file ~/.pgpass")
 _ABSENT: Final = ("the server has no such database or user", "make them: createuser, createdb")
 _BUSY: Final = ("the database has too many connections", "raise max_connections")
-_EMPTY: Final = ("the database holds no county yet", "start a seat, or run `p2pmed county move`")
+_EMPTY: Final = (
+    "the database holds no county yet",
+    "start a seat, or run `p2pmed county move`; if a view was dropped, `p2pmed county rebuild`",
+)
+NO_KEYS: Final = (
+    "the database's tables lack keys or indexes, as after a restore that did not finish",
+    "let the restore finish, or run `p2pmed county rebuild` at a seat",
+)
+NO_VIEWS: Final = (
+    "views of the schema `county` are missing",
+    "run `p2pmed county rebuild --views` at a seat, and grant the analysts' rights again",
+)
 RIGHTS: Final = (
     "the database's user lacks a right",
     "make it the owner of the database and of all that is in the schemas p2pmed and county;"
@@ -79,6 +90,7 @@ _BY_CODE: Final = {
     "55P03": _SLOW,
     "42P01": _EMPTY,
     "3F000": _EMPTY,
+    "42P10": NO_KEYS,
     "42501": RIGHTS,
     "42723": TAKEN,
 }

@@ -31,7 +31,7 @@ from p2pmed.county.months import month_of, open_months
 from p2pmed.ledger.block import decode_body
 from p2pmed.ledger.transaction import GENESIS_PREV, Entry, LaneKey, open_entry
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX
-from p2pmed.mesh.county import anchored_height
+from p2pmed.mesh.county import anchored_height, closed_into
 from p2pmed.wire import codec
 
 if TYPE_CHECKING:
@@ -272,13 +272,13 @@ class Feeder:
                     height, time_ms = at, decided_ms
                     rows.append((at, time_ms, number, months[month_of(time_ms)], count, raw))
             found[ledger] = height, max(anchored, behind[ledger][1])
-            changes.append((*found[ledger], time_ms, number))
+            merged_into = closed_into(self._replica.chains.epoch(ledger)) or None
+            changes.append((*found[ledger], time_ms, merged_into, number))
         async with sql.cursor().copy("COPY p2pmed.block FROM STDIN") as copy:
             for row in rows:
                 await copy.write_row(row)
-        query = (
-            "UPDATE p2pmed.ledger SET height = %s, anchored = %s, time_ms = %s WHERE number = %s"
-        )
+        query = """UPDATE p2pmed.ledger SET height = %s, anchored = %s, time_ms = %s,
+            merged_into = coalesce(%s, merged_into) WHERE number = %s"""
         await sql.cursor().executemany(query, changes)
         return found
 
@@ -294,13 +294,19 @@ class Feeder:
     async def _found(self, sql: Sql, ledgers: list[bytes]) -> None:
         replica = self._replica
         rows = [
-            (ledger, each.genesis.name, replica.anchoring.is_county(each), codec.encode(each))
+            (
+                ledger,
+                each.genesis.name,
+                replica.anchoring.is_county(each),
+                codec.encode(each),
+                each.genesis.predecessor or None,
+            )
             for ledger in sorted(ledgers)
             if (each := replica.chains.founding(ledger)) is not None
         ]
         await sql.cursor().executemany(
-            "INSERT INTO p2pmed.ledger (id, name, is_county, founding) VALUES (%s, %s, %s, %s)"
-            " ON CONFLICT DO NOTHING",
+            "INSERT INTO p2pmed.ledger (id, name, is_county, founding, predecessor)"
+            " VALUES (%s, %s, %s, %s, %s) ON CONFLICT DO NOTHING",
             rows,
         )
 

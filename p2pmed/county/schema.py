@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
+from functools import cache
 from pathlib import Path
 from typing import Final
 
-from p2pmed.county.database import RIGHTS, TAKEN, DatabaseError, Sql, fetch, must_take_writes
+from p2pmed.county.database import (
+    NO_KEYS,
+    NO_VIEWS,
+    RIGHTS,
+    TAKEN,
+    DatabaseError,
+    Sql,
+    fetch,
+    must_take_writes,
+)
 from p2pmed.county.months import LOCK_ROWS, LOCK_TABLES, drop_partitions, month_of
 
 VERSION: Final = 1
@@ -17,6 +28,16 @@ _RIGHTS: Final = """SELECT bool_and(relispartition OR has_table_privilege(oid, '
     FROM pg_class WHERE relnamespace = 'p2pmed'::regnamespace AND relkind IN ('r', 'p')"""
 _RELATIONS: Final = """SELECT nspname, relname FROM pg_class JOIN pg_namespace ON relnamespace =
     pg_namespace.oid WHERE nspname IN ('p2pmed', 'county') AND NOT relispartition"""
+_PARTS: Final = """SELECT CASE nspname WHEN 'county' THEN 'county.' ELSE '' END || name
+    FROM (SELECT relnamespace, relname FROM pg_class LEFT JOIN pg_index ON indexrelid = oid
+            WHERE indisvalid IS NOT false
+        UNION ALL SELECT pronamespace, proname FROM pg_proc) AS part (space, name)
+    JOIN pg_namespace ON oid = space WHERE nspname IN ('p2pmed', 'county')"""
+_MAKES: Final = re.compile(
+    r"^(?:ALTER TABLE \S+ ADD CONSTRAINT|CREATE (?:UNIQUE )?(?:INDEX|FUNCTION|VIEW))"
+    r" ([\w.]+)[^;]*",
+    re.MULTILINE,
+)
 
 
 async def prepare(sql: Sql, network: bytes, line: Collection[bytes], created_ms: int) -> None:
@@ -43,6 +64,7 @@ async def prepare(sql: Sql, network: bytes, line: Collection[bytes], created_ms:
         )
     if await check(sql, network, line) != ledger:
         await sql.execute("UPDATE p2pmed.county SET ledger = %s", (ledger,))
+    await _must_have_keys(sql)
 
 
 async def check(sql: Sql, network: bytes, line: Collection[bytes] = ()) -> bytes:
@@ -65,14 +87,54 @@ async def examine(sql: Sql, network: bytes, line: Collection[bytes] = ()) -> boo
     """
     await check(sql, network, line)
     await must_take_writes(sql)
+    await _must_have_keys(sql)
     [(may_write, owns)] = await fetch(sql, _RIGHTS)
     if not may_write:
         raise DatabaseError(RIGHTS[0], hint=RIGHTS[1])
     return bool(owns)
 
 
+async def must_have_views(sql: Sql) -> None:
+    """Raises ``DatabaseError`` if one of the analysts' views is missing; writes need none."""
+    if any(name.startswith("county.") for name in await _missing(sql)):
+        raise DatabaseError(NO_VIEWS[0], hint=NO_VIEWS[1])
+
+
+async def _must_have_keys(sql: Sql) -> None:
+    if any(not name.startswith("county.") for name in await _missing(sql)):
+        raise DatabaseError(NO_KEYS[0], hint=NO_KEYS[1])
+
+
+@cache
+def _parts() -> dict[str, str]:
+    """By name, the statement that makes each key, index, function and view, in their order."""
+    script = Path(__file__).with_suffix(".sql").read_text(encoding="utf-8")
+    return {found[1]: found[0] for found in _MAKES.finditer(script)}
+
+
+async def _missing(sql: Sql) -> list[str]:
+    there = {name for (name,) in await fetch(sql, _PARTS)}
+    return [name for name in _parts() if name not in there]
+
+
 async def empty(sql: Sql, created_ms: int, *, views_only: bool) -> None:
-    """Delete what seats write again; the rights that were granted on the views stay."""
+    """Delete what seats write again, and make the keys, indexes and views that are missing.
+
+    The rights that were granted on the other views stay.
+    """
+    await _delete(sql, created_ms, views_only=views_only)
+    if not await _missing(sql):
+        return
+    await sql.execute("SELECT pg_advisory_xact_lock(%s)", (LOCK_TABLES,))
+    if not await fetch(sql, "SELECT 1 FROM pg_namespace WHERE nspname = 'county'"):
+        await sql.execute("CREATE SCHEMA county")
+    for name in await _missing(sql):
+        if name.endswith("_idx"):  # it may be there for some months only
+            await sql.execute(f"DROP INDEX IF EXISTS p2pmed.{name}".encode())
+        await sql.execute(_parts()[name].encode())
+
+
+async def _delete(sql: Sql, created_ms: int, *, views_only: bool) -> None:
     await sql.execute(
         "UPDATE p2pmed.facts SET turn = DEFAULT, seat = NULL, height = NULL, mark = NULL"
     )

@@ -4,7 +4,7 @@
 CREATE SCHEMA IF NOT EXISTS p2pmed;  -- an administrator may have made it, empty
 
 CREATE TABLE p2pmed.county (
-    one boolean PRIMARY KEY DEFAULT true CHECK (one),
+    one boolean NOT NULL DEFAULT true CHECK (one),
     version int NOT NULL,
     network bytea NOT NULL,
     ledger bytea NOT NULL,
@@ -13,7 +13,7 @@ CREATE TABLE p2pmed.county (
 );
 
 CREATE TABLE p2pmed.month (
-    month int PRIMARY KEY,
+    month int NOT NULL,
     dropped boolean NOT NULL DEFAULT false,
     dropped_rows bigint NOT NULL DEFAULT 0,  -- entries and blocks
     archived text[]  -- if a store took it: the object, the store's address, and the seat's folder
@@ -21,8 +21,8 @@ CREATE TABLE p2pmed.month (
 
 -- Whoever appends locks the row of the log or ledger: that keeps each place filled once.
 CREATE TABLE p2pmed.log (
-    number int GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    key bytea NOT NULL UNIQUE,  -- device (32) and incarnation (16)
+    number int GENERATED ALWAYS AS IDENTITY,
+    key bytea NOT NULL,  -- device (32) and incarnation (16)
     next_seq bigint NOT NULL DEFAULT 0,
     head bytea NOT NULL
 ) WITH (fillfactor = 50);
@@ -36,26 +36,26 @@ CREATE TABLE p2pmed.entry (
     kind text NOT NULL,
     raw bytea NOT NULL  -- as it was signed, with zeros for its loose key
 ) PARTITION BY LIST (month);
-CREATE UNIQUE INDEX ON p2pmed.entry (log, seq, month);
-CREATE INDEX ON p2pmed.entry (id);
 
 -- Places of which a seat had only the id, because it began with a snapshot or pruned them.
-CREATE TABLE p2pmed.missing (log int, seq bigint, id bytea NOT NULL, PRIMARY KEY (log, seq));
+CREATE TABLE p2pmed.missing (log int, seq bigint, id bytea NOT NULL);
 
 -- Entries for a place at which their author signed another.
 CREATE TABLE p2pmed.fork (
-    id bytea PRIMARY KEY, log int NOT NULL, seq bigint NOT NULL, raw bytea NOT NULL
+    id bytea NOT NULL, log int NOT NULL, seq bigint NOT NULL, raw bytea NOT NULL
 );
 
 CREATE TABLE p2pmed.ledger (
-    number int GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    id bytea NOT NULL UNIQUE,
+    number int GENERATED ALWAYS AS IDENTITY,
+    id bytea NOT NULL,
     name text NOT NULL,
     is_county boolean NOT NULL,
     founding bytea NOT NULL,
     height bigint NOT NULL DEFAULT 0,
     time_ms bigint,
-    anchored bigint NOT NULL DEFAULT 0
+    anchored bigint NOT NULL DEFAULT 0,
+    predecessor bytea,  -- the lost ledger that it follows
+    merged_into bytea
 ) WITH (fillfactor = 50);
 
 CREATE TABLE p2pmed.block (
@@ -66,16 +66,13 @@ CREATE TABLE p2pmed.block (
     entries int NOT NULL,
     raw bytea NOT NULL
 ) PARTITION BY LIST (month);
-CREATE UNIQUE INDEX ON p2pmed.block (ledger, height, month);
 
 -- Rows of the county ledger's final state, by the public view that they are the source of.
-CREATE TABLE p2pmed.fact (
-    view text, key bytea, fields jsonb NOT NULL, PRIMARY KEY (view, key)
-);
+CREATE TABLE p2pmed.fact (view text, key bytea, fields jsonb NOT NULL);
 
 -- Which seat writes the facts, and how far. It decides nothing else.
 CREATE TABLE p2pmed.facts (
-    one boolean PRIMARY KEY DEFAULT true CHECK (one),
+    one boolean NOT NULL DEFAULT true CHECK (one),
     turn uuid NOT NULL DEFAULT gen_random_uuid(),  -- new with each write
     seat bytea,
     height bigint,  -- null while they are being built
@@ -83,16 +80,32 @@ CREATE TABLE p2pmed.facts (
 );
 INSERT INTO p2pmed.facts DEFAULT VALUES;
 
-CREATE TABLE p2pmed.token (
-    digest text, seat bytea, may text[] NOT NULL, until_ms bigint NOT NULL,
-    PRIMARY KEY (digest, seat)
-);
+CREATE TABLE p2pmed.token (digest text, seat bytea, may text[] NOT NULL, until_ms bigint NOT NULL);
 
 -- Gateways write no log, so no ledger knows them: seats note each that they have served.
 CREATE TABLE p2pmed.gateway (
-    key bytea PRIMARY KEY, chain bytea[] NOT NULL, name text NOT NULL,
+    key bytea NOT NULL, chain bytea[] NOT NULL, name text NOT NULL,
     revoked boolean NOT NULL DEFAULT false
 );
+
+-- From here on each statement makes one named part, which `county rebuild` makes again if it is
+-- missing (schema.py): a restore makes keys and indexes last, and an administrator may drop a view.
+
+ALTER TABLE p2pmed.county ADD CONSTRAINT county_pkey PRIMARY KEY (one);
+ALTER TABLE p2pmed.month ADD CONSTRAINT month_pkey PRIMARY KEY (month);
+ALTER TABLE p2pmed.log ADD CONSTRAINT log_pkey PRIMARY KEY (number);
+ALTER TABLE p2pmed.log ADD CONSTRAINT log_key_key UNIQUE (key);
+ALTER TABLE p2pmed.missing ADD CONSTRAINT missing_pkey PRIMARY KEY (log, seq);
+ALTER TABLE p2pmed.fork ADD CONSTRAINT fork_pkey PRIMARY KEY (id);
+ALTER TABLE p2pmed.ledger ADD CONSTRAINT ledger_pkey PRIMARY KEY (number);
+ALTER TABLE p2pmed.ledger ADD CONSTRAINT ledger_id_key UNIQUE (id);
+ALTER TABLE p2pmed.fact ADD CONSTRAINT fact_pkey PRIMARY KEY (view, key);
+ALTER TABLE p2pmed.facts ADD CONSTRAINT facts_pkey PRIMARY KEY (one);
+ALTER TABLE p2pmed.token ADD CONSTRAINT token_pkey PRIMARY KEY (digest, seat);
+ALTER TABLE p2pmed.gateway ADD CONSTRAINT gateway_pkey PRIMARY KEY (key);
+CREATE UNIQUE INDEX entry_log_seq_month_idx ON p2pmed.entry (log, seq, month);
+CREATE INDEX entry_id_idx ON p2pmed.entry (id);
+CREATE UNIQUE INDEX block_ledger_height_month_idx ON p2pmed.block (ledger, height, month);
 
 -- For analysts. No view shows a patient's pseudonym, a member of staff, or a body.
 
@@ -123,8 +136,12 @@ FROM p2pmed.fact WHERE view = 'devices';
 CREATE VIEW county.gateways AS SELECT key AS device, name, revoked FROM p2pmed.gateway;
 
 CREATE VIEW county.villages AS
-SELECT id AS ledger, name, height, anchored, county.moment(time_ms) AS last_block
-FROM p2pmed.ledger WHERE NOT is_county;
+SELECT id AS ledger, name, height, anchored, county.moment(time_ms) AS last_block,
+    coalesce(merged_into, successor) AS continued_in
+FROM p2pmed.ledger LEFT JOIN (
+    SELECT DISTINCT ON (predecessor) predecessor AS id, id AS successor FROM p2pmed.ledger
+    WHERE predecessor IS NOT NULL ORDER BY 1, 2) later USING (id)
+WHERE NOT is_county;
 
 CREATE VIEW county.transactions AS
 SELECT entry.id, substr(log.key, 1, 32) AS device,

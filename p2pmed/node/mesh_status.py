@@ -46,6 +46,7 @@ def mesh_status(node: Machine) -> dict[str, Any]:
         **describe_seats(node, home),
         **describe_merges(node.inner.replica, home),
         "waiting_types": dict(sorted(node.inner.replica.ledgers.resuming.count().items())),
+        "villages": chains.villages,
         **({"villages_max": chains.villages_max} if chains.is_nearly_full else {}),
         "programs": programs(node),
     }

@@ -38,6 +38,7 @@ from p2pmed.ledger.epochs import Epochs, check_next
 from p2pmed.ledger.genesis import Founding, check_founding, ledger_id
 from p2pmed.ledger.stored import STORED_BYTES_MAX, StoredBlock, check_proof, is_tail, next_epoch
 from p2pmed.limits import BLOCK_CONTENT_BYTES_MAX, FRAME_BYTES_MAX, VILLAGES_MAX
+from p2pmed.mesh.county import closed_into
 from p2pmed.quorum.certificate import Epoch, Verify
 from p2pmed.sentences import say
 from p2pmed.values import Mutable, Value, field
@@ -198,8 +199,7 @@ class Chains:
         villages_max: int = VILLAGES_MAX,
     ) -> None:
         self.villages_max = villages_max
-        self.villages = 0
-        """How many known ledgers were founded without this node: only these take room."""
+        self._taking_room: dict[bytes, None] = {}
         self.ledgers: list[bytes] = []
         """The known ones, in order; to be read."""
         self._moved: dict[bytes, None] = {}
@@ -241,15 +241,27 @@ class Chains:
         founders = [validator.node for validator in founding.genesis.validators]
         for founder in founders:
             insort(self._founded.setdefault(founder, []), ledger)
-        self.villages += self._me not in founders
+        if self._me not in founders and ledger not in self._successors:
+            self._taking_room[ledger] = None
+            self._free_if_merged(ledger)
         if elder := founding.genesis.predecessor:
             insort(self._successors.setdefault(elder, []), ledger)
+            self._taking_room.pop(elder, None)
+
+    def _free_if_merged(self, ledger: bytes) -> None:
+        if closed_into(self._known[ledger].epoch):
+            self._taking_room.pop(ledger, None)
 
     # --- questions ------------------------------------------------------------------------
 
     def heads(self) -> tuple[tuple[bytes, int], ...]:
         """Every known ledger and how far it is verified here."""
         return tuple((ledger, self._known[ledger].height) for ledger in self.ledgers)
+
+    @property
+    def villages(self) -> int:
+        """How many ledgers take room: founded without this node, neither merged nor succeeded."""
+        return len(self._taking_room)
 
     @property
     def is_nearly_full(self) -> bool:
@@ -327,7 +339,8 @@ class Chains:
     def _make_room(self, ledger: bytes, founding: Founding) -> None:
         """Raises ``NoRoom`` if this ledger is one too many to be carried."""
         founded = max(len(self.founded_by(seat.node)) for seat in founding.genesis.validators)
-        if self.villages < self.villages_max and founded < LEDGERS_PER_FOUNDER_MAX:
+        others = self.villages - (founding.genesis.predecessor in self._taking_room)
+        if others < self.villages_max and founded < LEDGERS_PER_FOUNDER_MAX:
             return
         self.refused[ledger] = None
         if len(self.refused) > UNKNOWN_MAX:
@@ -347,6 +360,7 @@ class Chains:
         if header.height > known.height:  # else it was carried before it was executed here
             known.height, known.digest = header.height, header_digest(header)
             known.epoch = following or known.epoch
+            self._free_if_merged(header.ledger)
             known.loose = []
             self._moved.pop(header.ledger, None)
             self._moved[header.ledger] = None

@@ -81,6 +81,28 @@ async def test_a_county_moves_over_and_is_looked_after(server, run, tmp_path):
             assert len(await database.rows("TABLE county.recalls")) == 1
 
 
+async def test_rebuild_makes_dropped_views_and_keys_again(county, run):
+    """``doctor`` names each: a restore that ended before the keys, and a dropped schema."""
+    seat = await county.seat()
+    await county.caught_up(seat)
+    home = county.homes[seat]
+    parts = """SELECT relname FROM pg_class WHERE relnamespace::regnamespace::text IN
+        ('p2pmed', 'county') ORDER BY 1"""
+    whole = await county.database.rows(parts)
+    keys = """ALTER TABLE p2pmed.fact DROP CONSTRAINT fact_pkey; DROP INDEX p2pmed.entry_id_idx;
+        CREATE INDEX entry_id_idx ON ONLY p2pmed.entry (id)"""
+    for damage, says, flags in (
+        ("DROP SCHEMA county CASCADE", "views of the schema `county` are missing", ["--views"]),
+        (keys, "lack keys or indexes", []),
+    ):
+        with psycopg.connect(county.url) as sql:
+            sql.execute(damage)
+        assert says in str((await run("doctor", "--home", home))["checks"])
+        rebuilt = await run("county", "rebuild", "--home", home, "--yes", *flags)
+        assert rebuilt["transactions"] == seat.status()["entries"]
+        assert await county.database.rows(parts) == whole
+
+
 async def test_an_analyst_reads_the_views_and_nothing_else(server, county):
     """The grants of the manual give every view, and no table with entries."""
     from p2pmed.county.queries import VIEWS

@@ -15,6 +15,7 @@ from p2pmed.county.export import export
 from p2pmed.errors import ConfigError
 from p2pmed.ledger.transaction import sign_entry
 from p2pmed.mesh.discrepancies import Ruling
+from p2pmed.node.home.at_rest import villages_at_rest
 from p2pmed.testing import until
 
 
@@ -200,3 +201,34 @@ async def test_the_view_of_packs_follows_a_ruling(county):
             return rows == [(lot, state, device, ruling.value), ("L1", "held", mu.key, None)]
 
         await eventually(follows, ruling.value)
+
+
+async def test_a_ledger_that_ended_names_the_next_and_takes_no_room(county):
+    """One village merges into another, and a third founds a successor while the county is full."""
+    seat = await county.seat()
+    chains = seat.inner.replica.chains
+    mu, li, lo = [await county.village(name=name) for name in ("Mu", "Li", "Lo")]
+    merged, lost = mu.ledger, lo.ledger
+    for village in (mu, li, lo):
+        village.dial(f"127.0.0.1:{seat.port}")
+    await until(lambda: chains.villages == 3, "the villages")
+    chains.villages_max = 3
+    successor = await lo.found_mesh([], successor=True)
+    await until(lambda: chains.founding(successor), "the successor")
+    assert chains.villages == 3
+
+    mu.dial(f"127.0.0.1:{li.port}")
+    await until(lambda: li.mesh.status()["could_merge"], "the other mesh")
+    admitted, theirs = (await li.mesh.admit("Mu")).receipt.entry, mu.inner.replica
+    await until(lambda: theirs.villages.height_of(li.ledger, admitted), "the admission")
+    await until(lambda: theirs.logs.next_seq(admitted.lane) > admitted.seq, "its entry")
+    await mu.mesh.merge("Li")
+    query = "SELECT ledger, continued_in FROM county.villages WHERE continued_in IS NOT NULL"
+
+    async def is_told() -> bool:
+        return dict(await county.database.rows(query)) == {merged: li.ledger, lost: successor}
+
+    await eventually(is_told, "both ends")
+    assert seat.mesh.status()["villages"] == 2
+    await county.close(seat)
+    assert villages_at_rest(county.homes[seat]) == 2

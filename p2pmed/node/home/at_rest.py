@@ -33,9 +33,18 @@ from p2pmed.node.home.earlier_logs import former_logs
 from p2pmed.node.home.setup import read_chain
 from p2pmed.node.recovery import were_told
 from p2pmed.storage.home import HomeFile, look_into, read_home
+from p2pmed.sync.chains import Chains
 from p2pmed.sync.placing import is_placing
 from p2pmed.wire import codec
 from p2pmed.world import Disk, Space, rows_under
+
+
+def villages_at_rest(folder: Path) -> int:
+    """How many ledgers count against ``mesh.villages_max``. Blocks and raises as the next."""
+    _, network = open_manifest(read_home(folder, HomeFile.MANIFEST))
+    device = open_credential(read_chain(folder)[-1], network_id=network).subject
+    with look_into(folder) as (disk, _, _):
+        return Chains(disk=disk, network=network, open_chain=lambda _: b"", me=device).villages
 
 
 def status_at_rest(folder: Path) -> dict[str, Any]:
