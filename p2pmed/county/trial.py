@@ -70,7 +70,7 @@ class Process:
                 *("--passphrase-file", self.home.parent / "passphrase"),
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
-                preexec_fn=die_with_parent(),
+                preexec_fn=die_with_parent(at_once=True),  # the next start needs its home
             )
         assert self._process.stdout is not None
         with suppress(TimeoutError, ValueError):
