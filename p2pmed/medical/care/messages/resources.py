@@ -139,7 +139,7 @@ def _rows(record: OpenedRecord) -> Iterator[tuple[Any, ...]]:
 
 TEXTED: Final = View(
     name="texted",
-    version=4,
+    version=5,
     tables={
         "text_phone": "tail TEXT, number TEXT, died INT, since INT, lacked INT",
         "text_consent": "number TEXT, language TEXT, written INT",

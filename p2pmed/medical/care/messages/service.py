@@ -410,7 +410,7 @@ class Messages:
         if len(chosen) > 1:
             raise ConfigError("the patient has several numbers", hint="name one with --number")
         if not chosen:
-            hint = "add it to the registration first"
+            hint = "add it to the registration first: each number by itself, without words"
             raise ConfigError("the patient has no such telephone number", hint=hint)
         written = Together(self._node, patient)
         written.add(fhir.consent(self._now(patient), chosen[0], language))

@@ -215,14 +215,23 @@ def _lacks_a_part(reading: re.Match[str]) -> bool:
     return has_two and reading["value"][-1].isdecimal()
 
 
+_TRUNK_ZERO: Final = re.compile(
+    r"^(2[07]|3[1-3]|4[1349]|5[1458]|6[0-46]|8[1246]|9[0-58]|21[1238]|23[34]|24[39]|25[012456]"
+    r"|26[0135]|85[56]|880|96[1-467]|97[17])0"
+)
+"""Countries whose leading 0 is dialled only at home. In others, such as Italy, it stays."""
+
+
 def dialled(number: str) -> str:
     """A telephone number as a modem dials it; empty if it is none."""
     plain = "".join(each for each in normalize("NFKC", number) if category(each) != "Cf").strip()
     plain = plain.replace("(0)", "") if plain.startswith("+") else plain
     digits = "".join(str(decimal(each)) for each in plain if each.isdecimal())
+    is_international = plain.lstrip("(").startswith("+")
+    digits = _TRUNK_ZERO.sub(r"\1", digits) if is_international else digits
     is_one = not any(each.isalpha() or each in "/,;、#*" for each in plain)
     is_number = is_one and DIGITS_MIN <= len(digits) <= 15
-    return ("+" if plain.lstrip("(").startswith("+") else "") + digits if is_number else ""
+    return ("+" if is_international else "") + digits if is_number else ""
 
 
 def distinct(numbers: Iterable[str]) -> list[str]:

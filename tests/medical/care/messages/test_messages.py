@@ -159,6 +159,8 @@ def test_numbers_are_the_same_with_and_without_the_countrys_code():
     assert not is_same_number("+869555011922", "+959555011922")
     assert not is_same_number("5550119", "0945550119")
     assert distinct(["09 555-0119 22", "+959555011922", "MPT"]) == ["+959555011922"]
+    assert dialled("+95 09 555011922") == "+959555011922"
+    assert dialled("+39 06 5550119") == "+39065550119"
     assert dialled("MPT") == dialled("106") == dialled("5550119/5550120") == ""
     assert dialled("(+95) 9555011922") == dialled("＋95 (0)9 555011922") == "+959555011922"
 
