@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import timedelta
+from datetime import date, timedelta
 from decimal import Decimal
+from functools import cached_property
 from statistics import median, median_high, median_low
 from typing import Any, Final
 
@@ -45,6 +46,7 @@ from p2pmed.medical.care.visits.usual import Level, usual
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import TOLD_IN, Age, age_of
 from p2pmed.medical.patient.chart.pregnancy import pregnancy_by
+from p2pmed.medical.patient.chart.pregnancy_clues import LATELY_DAYS
 from p2pmed.medical.patient.chart.problems import problems_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, replace
@@ -267,10 +269,22 @@ class History:
         age = self.age(day)
         return self._holds("pregnant", day) or (age.is_known and age.may_be(0, BABY_MONTHS))
 
+    @cached_property
+    def _before_it_was_told(self) -> list[tuple[date, date]]:
+        """For each record of a pregnancy: since when it must have lasted, and the record's day."""
+        found = []
+        for told in map(date.fromordinal, sorted({e.day for e in self._clues if e.day > 0})):
+            then = pregnancy_by(self._clues, self._gender, age_of(self._birth_date, told), told)
+            if then.alarms:
+                lately = date.fromordinal(max(1, told.toordinal() - LATELY_DAYS))
+                found.append((then.begun or lately, told))
+        return found
+
     def _holds(self, who: str, day: int) -> bool:
         on, age = EPOCH + timedelta(days=day), self.age(day)
         if who == "pregnant":
-            return pregnancy_by(self._clues, self._gender, age, on).alarms
+            is_known_later = any(first <= on < told for first, told in self._before_it_was_told)
+            return is_known_later or pregnancy_by(self._clues, self._gender, age, on).alarms
         if who == "heart failure":
             return bool(problems_of(self._ill, on, closed=False).items)
         if who == "infant":
@@ -435,7 +449,7 @@ def _summary(rows: Mapping[str, Sequence[Any]]) -> Iterator[tuple[Any, ...]]:
 
 HOME: Final = View(
     name="home",
-    version=6,
+    version=7,
     tables={"home_fact": "fact BLOB", "home_listed": "day INT"},
     record=_facts,
     summary=_summary,

@@ -15,6 +15,7 @@ from p2pmed.medical import Correction, Demographics, PatientName
 from p2pmed.medical.care.monitoring.advice import advice_for, needs_asking, unchecked
 from p2pmed.medical.care.monitoring.device_files import read_device_file
 from p2pmed.medical.care.monitoring.facts import (
+    Bearing,
     Born,
     Dealt,
     Diagnosed,
@@ -35,6 +36,7 @@ from p2pmed.medical.care.monitoring.resources import (
 from p2pmed.medical.care.visits.resources import About
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import Age, chart_of
+from p2pmed.medical.patient.chart.pregnancy_clues import Clue, Says
 from p2pmed.medical.record.category_keys import Category
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.values import replace
@@ -771,3 +773,21 @@ def test_advice_names_the_medicines_that_it_does_not_know():
     """No list has every brand."""
     assert not any("vegetables" in each.text for each in advice_for(taking("Coumadin 5 mg")))
     assert unchecked(taking("Zorbex 5 mg")) == ("Zorbex 5 mg",)
+
+
+@pytest.mark.parametrize(
+    ("later", "period", "expected"),
+    [
+        (1, 0, ["now"]),
+        (14, 0, ["now"]),
+        (15, 0, ["today"]),
+        (60, 200, ["now"]),
+        (60, 50, ["today"]),
+    ],
+)
+def test_a_pregnancy_counts_for_readings_before_its_first_record(later, period, expected):
+    """She sends her pressure, and comes to the clinic afterwards."""
+    told = date.fromisoformat(day_text(DAY + later)).toordinal()
+    clue = Clue(told, Says.PREGNANT, 0, period and told - period, b"p")
+    facts = [replace(ADULT, birth_date="1998"), Bearing(clue=clue), *taken("upper", "165/112")]
+    assert [each.urgency for each in History(facts).alarms()] == expected
