@@ -16,6 +16,7 @@ from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, Illness
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import names_any
 from p2pmed.medical.patient.chart import Chart, Source
+from p2pmed.medical.patient.chart.allergies import ALLERGY
 from p2pmed.medical.supply.medicines.known import known_of
 from p2pmed.sentences import say
 from p2pmed.values import Value
@@ -26,6 +27,11 @@ ACTIVE: Final = "WHO, Guidelines on physical activity and sedentary behaviour, 2
 SMALL: Final = "WHO, Guidelines on physical activity and sleep for children under 5, 2019"
 RESTED: Final = "US Centers for Disease Control and Prevention, About sleep"
 OWN_RULE: Final = say("The patient’s chart")
+ASK_INSTEAD: Final = {
+    FOOD: say("Ask your clinician before you change what you eat or drink."),
+    MOVEMENT: say("Ask your clinician how much effort is safe for you."),
+}
+TOO_LOW: Final = say("Your medicine can make your sugar too low: skip no meal, and carry sugar.")
 ADULT: Final = 18 * 12
 OPERATED_DAYS: Final = 42
 FILTRATION: Final = 60
@@ -199,6 +205,20 @@ def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
         yield from (AdviceLine(topic=topic, text=text, source=source) for text, source in fitting)
 
 
+def advice_within(chart: Chart, shown: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:
+    """Advice that fits all of ``chart``, and tells nothing that ``shown``, a part of it, does not.
+
+    Where a line would, as "your midwife" does, its topic says to ask instead.
+    """
+    lines, told = (list(advice_for(each, alarmed=alarmed)) for each in (chart, shown))
+    for topic in (FOOD, MOVEMENT, SLEEP):
+        some = [each for each in lines if each.topic == topic]
+        if topic in ASK_INSTEAD and any(each not in told for each in some):
+            yield AdviceLine(topic=topic, text=ASK_INSTEAD[topic], source=OWN_RULE)
+            some = [each for each in some if each.text == TOO_LOW and each in told]
+        yield from some
+
+
 def unchecked(chart: Chart) -> tuple[str, ...]:
     """The illnesses and medicines of which the advice knows nothing: it may not fit them."""
     if chart.died:
@@ -220,11 +240,9 @@ def _takes(chart: Chart, medicines: str) -> bool:
 
 
 def _food(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[tuple[str, str]]:
-    low = say("Your medicine can make your sugar too low: skip no meal, and carry sugar.")
-    warned = [(low, OWN_RULE)] if _takes(chart, LOWER_SUGAR) else []
+    warned = [(TOO_LOW, OWN_RULE)] if _takes(chart, LOWER_SUGAR) else []
     if alarmed or _takes(chart, DIET_MEDICINES) or _has(chart, OWN_DIET, GUT, EATING):
-        ask = say("Ask your clinician before you change what you eat or drink.")
-        return [(ask, OWN_RULE), *warned]
+        return [(ASK_INSTEAD[FOOD], OWN_RULE), *warned]
     found = list(general)
     is_grown = not (chart.age.may_be(0, ADULT) or chart.pregnancy.is_likely)
     if is_grown and _has(chart, HYPERTENSION, HEART_FAILURE):
@@ -232,7 +250,7 @@ def _food(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[t
     if not chart.age.may_be(0, 24) and _has(chart, DIABETES):
         found.append((say("Honey, syrup and fruit juice count as sugar."), DIET))
     found += warned
-    if chart.must_not_have.items:
+    if any(each.resource.get("resourceType") == ALLERGY for each in chart.must_not_have.items):
         found.append((say("Leave out whatever you are allergic to."), OWN_RULE))
     return found
 
@@ -240,7 +258,7 @@ def _food(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[t
 def _movement(chart: Chart, general: list[tuple[str, str]], alarmed: bool) -> list[tuple[str, str]]:
     at_risk = chart.pregnancy.after or (chart.pregnancy.is_likely and _has(chart, HYPERTENSION))
     if alarmed or at_risk or _has(chart, HEART, HEART_FAILURE, FRAIL, EATING):
-        return [(say("Ask your clinician how much effort is safe for you."), OWN_RULE)]
+        return [(ASK_INSTEAD[MOVEMENT], OWN_RULE)]
     if chart.pregnancy.is_likely:
         text = say("Move gently for 150 minutes a week, unless your midwife advises against it.")
         return [(text, ACTIVE)]

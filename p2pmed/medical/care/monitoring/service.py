@@ -21,7 +21,7 @@ from p2pmed.functions.typed_dates import read_stamp, zone_s
 from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.monitoring import resources as fhir
 from p2pmed.medical.care.monitoring import words
-from p2pmed.medical.care.monitoring.advice import advice_for, needs_asking, unchecked
+from p2pmed.medical.care.monitoring.advice import advice_within, needs_asking, unchecked
 from p2pmed.medical.care.monitoring.answers import (
     Advice,
     DueReading,
@@ -438,12 +438,13 @@ class Monitoring:
         opened = await self._node.charts.open(patient)
         return self.advice_of(opened, await self.history_of(opened))
 
-    def advice_of(self, opened: Opened, history: History) -> Advice:
-        """The advice for a record that is open already."""
+    def advice_of(self, opened: Opened, history: History, *, shown: Opened | None = None) -> Advice:
+        """The advice for a record that is open already; it tells only what is in ``shown``."""
         alarmed = any(e.topic and e.urgency is not Urgency.SOON for e in history.alarms())
         chart = self._node.charts.of(opened)
         alarmed = alarmed or needs_asking(chart, opened.records, clinic_day(self._node))
-        lines = tuple(advice_for(chart, alarmed=alarmed))
+        told = chart if shown is None else self._node.charts.of(shown)
+        lines = tuple(advice_within(chart, told, alarmed=alarmed))
         return Advice(lines=lines, closed=opened.closed, unchecked=unchecked(chart))
 
     async def history_of(self, opened: Opened) -> History:

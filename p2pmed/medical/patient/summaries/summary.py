@@ -28,6 +28,7 @@ from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_skeleton, shown_day
 from p2pmed.medical.patient.chart import MEDICINES, State, chart_of
+from p2pmed.medical.patient.chart.allergies import ALLERGY
 from p2pmed.medical.patient.chart.medicines import Bars, bars_by_name
 from p2pmed.medical.patient.summaries.summary_document import Writer, is_earlier, references_in
 from p2pmed.medical.patient.summaries.summary_parts import BRIEF_CHARS_MAX, Heading, Kept, Maker
@@ -53,6 +54,8 @@ OVER: Final = "this course is over"
 """Marks a formula and its ingredients after its last day."""
 USED_UP: Final = "the days for which it was given are over"
 """Marks any other medicine: one for a lasting illness may need a refill, and is not over."""
+ALLERGIC: Final = "but an allergy is recorded"
+"""Marks a "no known allergy" that stands beside an allergy."""
 FORMULA_CHARS_MAX: Final = 8_000
 """A formula's directions and last day follow up to 40 ingredients, and must not be cut off."""
 FORMULAS: Final = "urn:p2pmed:traditional"
@@ -176,6 +179,9 @@ class _Document(Mutable):
         over |= {e.record for e in chart.medicines.past if e.resource.get("context") in visits}
         supplies = (e for e in chart.medicines.past if "daysSupply" in e.resource)
         used_up = {each.record for each in supplies if "" < each.until < str(day)}
+        barring = chart.must_not_have
+        is_allergic = any(e.resource.get("resourceType") == ALLERGY for e in barring.items)
+        denials = {each.record for each in barring.denials if is_allergic}
         placed: dict[str, list[Kept]] = {}
         for each in self.kept:
             section = section_of(each.members)
@@ -194,6 +200,8 @@ class _Document(Mutable):
                 each = replace(each, marks=(*each.marks, OVER))
             elif each.record in used_up:
                 each = replace(each, marks=(*each.marks, USED_UP))
+            elif each.record in denials:
+                each = replace(each, marks=(*each.marks, ALLERGIC))
             placed.setdefault(section, []).append(each)
         return placed
 

@@ -13,6 +13,8 @@ from homes import PASSPHRASE
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
+from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.typed_fields import fhir_json, reference
 from tests.medical.care.monitoring.test_monitoring import person
 from tests.medical.record.test_markers import signed_in
 
@@ -140,3 +142,35 @@ async def test_the_maker_is_told_of_a_medicine_that_the_copy_lacks(clinic):
     assert not (await clinic.node.takehome.seal(mei, with_closed=True)).left_out
     _, _, page = await clinic.post(f"{await clinic.find('Quetzal')}/takehome", tongue="en")
     assert re.search("not in the copy.*Sertraline", page)
+
+
+async def test_the_advice_tells_no_closed_entry(opened_at, tmp_path):
+    """It still fits: it says to ask, where it would name the midwife or the blood pressure."""
+    node, file = await opened_at("clinic"), tmp_path / "copy.pdf"
+    mei = await person(node, born="1998-01-01")
+    await node.visits.record(mei, closed=("Pregnancy test: positive",))
+    for with_closed in (False, True):
+        made = await node.takehome.seal(mei, with_closed=with_closed)
+        file.write_bytes(made.document)
+        text = read(file, made.code)
+        assert ("midwife" in text) == with_closed != ("how much effort" in text)
+        assert "briskly" not in text
+
+
+async def lines_of(node, patient):
+    return [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
+
+
+async def test_no_known_allergy_is_marked_beside_an_allergy(opened_at):
+    """Whoever reads only that line would give the penicillin."""
+    node = await opened_at("clinic")
+    mei = await person(node)
+    for name, expected in (("NKDA", "NKDA"), ("Penicillin", "NKDA [but an allergy is recorded]")):
+        written = Together(node, mei)
+        written.add(
+            fhir_json(
+                resourceType="AllergyIntolerance", patient=reference(mei), code={"text": name}
+            )
+        )
+        await written.write()
+        assert expected in await lines_of(node, mei)
