@@ -9,6 +9,7 @@ not there are not found.
 from __future__ import annotations
 
 import base64
+import html
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping
@@ -38,6 +39,10 @@ _LOINC: Final = re.compile(r"(?<![\d-])\d{4,6}-\d(?![\d-])")
 _TWO_DIGITS: Final = re.compile(r"\d\d")
 _UUID: Final = re.compile(r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 """Narratives hold them, and their digits can spell CD4."""
+_REFERENCE: Final = re.compile(r"&#?[0-9A-Za-z]{1,32};")
+_INLINE_TAG: Final = re.compile(r"</?(?:b|i|u|em|strong|span|sub|sup|font)(?:\s[^<>]*)?>")
+_CODE_PAGES: Final = ("cp1252", "gb18030", "cp1256")
+"""In which programs write the pages' languages, where they do not write Unicode."""
 _HEAD: Final = re.compile(r"[^:,;(]*")
 _BETWEEN: Final = " 0 ("
 """Joins texts so that no phrase spans two, and a code at the beginning of each is found."""
@@ -154,13 +159,33 @@ def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:
                 if not isinstance(value, str):
                     waiting.append(value)
                 elif _TEXTS.fullmatch(name):
-                    texts += () if _is_opened(value) else (_UUID.sub(" ", value),)
+                    shown = _unmarked(value) if name == "div" else [value]
+                    texts += () if _is_opened(value) else (_UUID.sub(" ", e) for e in shown)
                 elif name == "code" and _CODE_SYSTEMS.search(str(part.get("system", ""))):
                     codes.append(value)
                 elif name == "data" and str(part.get("contentType")).startswith("text/"):
                     with suppress(ValueError):
-                        texts.append(base64.b64decode(value).decode("utf-8", "replace"))
+                        for each in _decoded(base64.b64decode(value)):
+                            texts += _unmarked(each)
     return list(dict.fromkeys(texts)), codes
+
+
+def _unmarked(markup: str) -> list[str]:
+    """HTML with its character references resolved, and again without tags that may split a word."""
+    text = _REFERENCE.sub(lambda found: html.unescape(found[0]), markup)
+    return [text, _INLINE_TAG.sub("", text)]
+
+
+def _decoded(raw: bytes) -> list[str]:
+    """Each text that a file may hold: its declared charset is often missing or wrong."""
+    if raw[:2] in (b"\xff\xfe", b"\xfe\xff"):
+        return [raw.decode("utf-16", "replace")]
+    others = ("utf-16-le", "utf-16-be") if b"\0" in raw else ()
+    try:
+        raw.decode()
+    except UnicodeDecodeError:
+        return [raw.decode(each, "replace") for each in ("utf-8", *(others or _CODE_PAGES))]
+    return [raw.decode(each, "replace") for each in ("utf-8", *others)]
 
 
 def _is_opened(text: Any) -> bool:

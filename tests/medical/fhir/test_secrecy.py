@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+
 import pytest
 
-from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, secret_of
+from p2pmed.medical.fhir.secrecy import hints_at, is_of_pregnancy, secret_in, secret_of
 from p2pmed.medical.record.category_keys import Category
 
 SECRETS = {
@@ -59,3 +61,24 @@ def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
     assert secret_of("Dolutegravir 50 mg") is None
     assert hints_at("Dolutegravir 50 mg") is Category.HIV_STI
     assert is_of_pregnancy("怀孕")
+
+
+@pytest.mark.parametrize(
+    "markup", ["&#33406;&#28363;&#x75C5;", "S&iacute;filis", "<b>H</b>IV", "<i>HIV</i><i>test</i>"]
+)
+def test_markup_hides_no_secret(markup: str) -> None:
+    """Many XML writers escape whatever is not ASCII."""
+    report = {"resourceType": "DiagnosticReport", "text": {"div": f"<div>{markup}</div>"}}
+    assert secret_in(report) is Category.HIV_STI
+
+
+@pytest.mark.parametrize(
+    ("text", "charset"),
+    [("HIV", "utf-16"), ("HIV", "utf-16-be"), ("艾滋病", "gbk"), ("sífilis", "cp1252")],
+)
+def test_a_text_file_is_judged_in_any_usual_charset(text: str, charset: str) -> None:
+    """A harmless one stays open."""
+    for words, category in ((text, Category.HIV_STI), ("toux sèche", None)):
+        data = base64.b64encode(words.encode(charset)).decode()
+        form = [{"contentType": "text/plain", "data": data}]
+        assert secret_in({"resourceType": "DiagnosticReport", "presentedForm": form}) is category
