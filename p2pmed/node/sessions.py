@@ -66,6 +66,8 @@ class SignedIn:
         self.mark = secrets.token_bytes(8)
         """Tells this sign-in from every other, also of the same person."""
         self.on_pages = False
+        self.changes = 0
+        """How often passphrase or PIN was replaced since: each time ends the browsers' sign-ins."""
 
 
 class Sessions:
@@ -552,24 +554,29 @@ class Sessions:
             self.sign_out(who, "that person was removed")
 
     async def new_words(self, words: str) -> None:
-        """Change the passphrase of the person who is signed in.
+        """Change the passphrase of the person who is signed in, and lock that person's browsers.
 
         Raises ``Locked``, ``ConfigError``.
         """
-        home, vault = self.folder, self.own_vault
-        raw = await asyncio.to_thread(
-            vault.new_words, words, pepper=files.pepper_of(home), cost=self._cost
-        )
-        files.keep_staff(home, raw)
+        home, who = self.folder, self._own()
+        async with self._changing:
+            raw = await asyncio.to_thread(
+                who.vault.new_words, words, pepper=files.pepper_of(home), cost=self._cost
+            )
+            files.keep_staff(home, raw)
+            who.changes += 1
 
     async def new_pin(self, pin: str) -> None:
         """Set the PIN of the person who is signed in; empty removes it.
 
-        Raises ``Locked``, ``ConfigError``.
+        If there was one before, that person's browsers lock. Raises ``Locked``, ``ConfigError``.
         """
-        home, vault = self.folder, self.own_vault
-        raw = await asyncio.to_thread(vault.new_pin, pin, cost=self._cost)
-        file = files.keep_staff(home, raw)
+        home, who = self.folder, self._own()
+        async with self._changing:
+            had_one = any(e.pin is not None for e in self.staff() if e.person == who.begun.person)
+            raw = await asyncio.to_thread(who.vault.new_pin, pin, cost=self._cost)
+            file = files.keep_staff(home, raw)
+            who.changes += had_one
         files.forget_tries(home, file.person)
 
     @property

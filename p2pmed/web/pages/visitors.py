@@ -33,6 +33,7 @@ class _Browser:
 
     def __init__(self, who: SignedIn, *, for_patients: bool) -> None:
         self.who = who
+        self.changes = who.changes
         self.for_patients = for_patients
         self.touched = time.monotonic()
 
@@ -75,7 +76,8 @@ class Visitors:
         is_idle = (
             sessions.idle_s is not None and time.monotonic() - browser.touched > sessions.idle_s
         )
-        return sessions.is_here(browser.who) and not is_idle
+        is_current = browser.changes == browser.who.changes
+        return sessions.is_here(browser.who) and is_current and not is_idle
 
     def _key(self, request: web.Request) -> bytes:
         return _digest(request.cookies.get(self._cookie, ""))
