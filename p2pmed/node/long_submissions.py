@@ -17,6 +17,9 @@ from p2pmed.node.inner import Inner
 
 LONG: Final = 64
 """Entries that are signed in one step: about 10 ms."""
+HEAVY: Final = 8
+"""The same for the parts of a long record, of 64 KiB each."""
+HEAVY_BYTES: Final = 16 * 1024
 TRIES: Final = 3
 """The node itself seldom writes in between; after so many times all is signed in one step."""
 
@@ -33,16 +36,17 @@ class Submissions:
     async def submit(self, drafts: tuple[Draft, ...], local: LocalRows | None) -> events.Reply:
         """Write ``drafts``, all or none; others wait while a long one is signed."""
         signed: tuple[Entry, ...] = ()
-        if self._in_line or len(drafts) > LONG:
+        step = HEAVY if any(map(_is_heavy, drafts)) else LONG
+        if self._in_line or len(drafts) > step:
             self._in_line += 1
             try:
                 async with self._turn:
-                    signed = await self._signed(drafts) if len(drafts) > LONG else ()
+                    signed = await self._signed(drafts, step) if len(drafts) > step else ()
             finally:
                 self._in_line -= 1
         return await self._inner.ask(lambda request: events.Submit(request, drafts, local, signed))
 
-    async def _signed(self, drafts: Sequence[Draft]) -> tuple[Entry, ...]:
+    async def _signed(self, drafts: Sequence[Draft], step: int) -> tuple[Entry, ...]:
         for _ in range(TRIES):
             entries: list[Entry] = []
             while True:
@@ -53,5 +57,10 @@ class Submissions:
                     break
                 if len(entries) == len(drafts):
                     return tuple(entries)
-                entries += admission.sign(drafts, entries, LONG)
+                entries += admission.sign(drafts, entries, step)
         return ()
+
+
+def _is_heavy(draft: Draft) -> bool:
+    data = getattr(draft.body, "data", None)
+    return isinstance(data, bytes) and len(data) > HEAVY_BYTES

@@ -263,7 +263,8 @@ class Batch:
         await self._pause()
         entries, opened = [entry for _, entry in plan.readable], dict[bytes, tuple[str, bytes]]()
         for at in range(0, len(entries), OPENED_AT_ONCE):
-            some = open_all(self._node.opener, plan.patient, entries[at : at + OPENED_AT_ONCE])
+            async with self._node.opener.ahead(next_ones := entries[at : at + OPENED_AT_ONCE]):
+                some = open_all(self._node.opener, plan.patient, next_ones)
             opened |= {name: found[:2] for name, found in some.items()}
             await self._pause()
         earlier: list[tuple[int, bytes]] = []

@@ -137,14 +137,16 @@ class Store:
                     known = self.index.known.get((row.type, row.id))
                     raw = known.raw if known else None
                 else:
-                    raw = results.get(row.record) or self._opened(row.record)
+                    raw = results.get(row.record) or await self._opened(row.record)
                 if raw is not None:
                     opened.append(self._given(row, raw))
         return opened
 
-    def _opened(self, record: bytes) -> bytes | None:
-        entry = self._node.find(record)
-        opened = self._node.patients.open(entry) if entry else None
+    async def _opened(self, record: bytes) -> bytes | None:
+        if (entry := self._node.find(record)) is None:
+            return None
+        async with self._node.opener.ahead([entry]):
+            opened = self._node.patients.open(entry)
         return opened[1] if opened else None
 
     def _given(self, row: Row, raw: bytes) -> Given:

@@ -443,7 +443,8 @@ class Registration:
             results = await self._node.referrals.results(entry.envelope.subject)
             found = (each for each in results if each.id == entry.id)
             return next(((each.kind, each.resource, each.occurred_ms) for each in found), None)
-        async with self._node.reads.announced([entry], purpose=purpose):
+        reads, opener = self._node.reads, self._node.opener
+        async with reads.announced([entry], purpose=purpose), opener.ahead([entry]):
             return self.open(entry)
 
     def open(self, entry: Entry) -> tuple[str, bytes, int | None] | None:

@@ -181,12 +181,13 @@ class Timelines:
             if start:
                 await asyncio.sleep(0)  # a long life must not hold the loop
             some = entries[start : start + ENTRIES_A_SLICE]
-            for reader in readers.values():
-                reader.renew(some)
-            for entry in some:
-                forked = entry.id in story.lost
-                owner = story.packs.get(entry.id, entry.envelope.subject)
-                items.append(readers[owner].item(entry, forked=forked))
+            async with self._node.opener.ahead(some):
+                for reader in readers.values():
+                    reader.renew(some)
+                for entry in some:
+                    forked = entry.id in story.lost
+                    owner = story.packs.get(entry.id, entry.envelope.subject)
+                    items.append(readers[owner].item(entry, forked=forked))
         return items
 
     def _gather(self, patient: bytes, story: _Story) -> None:

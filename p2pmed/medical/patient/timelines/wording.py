@@ -100,7 +100,8 @@ async def read_together(node: Records, items: Sequence[TimelineItem]) -> Referen
     """All of ``items`` that is open here, each with what it refers to."""
     documents = came_with(items)
     paced = node.desk.paced(filter(_is_read, items), 200)
-    read = {item.id: members_of(item.resource or b"") async for item in paced}
+    raws = ((item.id, item.resource or b"") async for item in paced)
+    read = {name: await node.desk.by_size(len(raw), members_of, raw) async for name, raw in raws}
     read = await with_shared_drugs(node, read)
     standing: list[Filed] = []
     others: list[Filed] = []

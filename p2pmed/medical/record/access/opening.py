@@ -13,12 +13,14 @@ what it could read before; what is written afterwards it cannot.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections import OrderedDict, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Final, Literal
 
+from p2pmed.aio.threads import LONG_BYTES, in_thread
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError, Locked
 from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.ledger.state import Readable
@@ -60,10 +62,17 @@ if TYPE_CHECKING:
 __all__ = ["Opener", "Opening"]
 
 UNLOCKED_MAX: Final = 64
+PARTS_AT_ONCE: Final = 16
+"""Parts of a long record that are fetched before other tasks get their turn."""
 REFILED: Final = "refiled"
 """The reason of an amendment that closes or opens a record."""
 Stamp = tuple[object, ...]
 _cards: ContextVar[tuple[PatientSecrets, ...]] = ContextVar("cards")
+
+
+def _is_long(sealed: Sealed) -> bool:
+    """Whether it may take long to open: some kilobytes can inflate to megabytes."""
+    return bool(sealed.parts) or len(sealed.data) >= LONG_BYTES
 
 
 class _Held(Discreet, kw_only=True):
@@ -92,6 +101,8 @@ class Opener:
         self._facility: tuple[Stamp, dict[bytes, KeptBox], int] = ((), {}, -1)
         self._unshared: set[bytes] = set()
         """Patients whose keys were opened within ``lasting``, and asked for by nobody else."""
+        self._ahead: dict[tuple[object, bytes], tuple[bytes, OpenedBody]] = {}
+        """Key and content of long bodies within ``ahead``, by task and transaction."""
         self.bodies = Bodies(node.body)
         self.gate = Gate()
         self.watchers: list[Callable[[Opening], None]] = []
@@ -365,6 +376,7 @@ class Opener:
                 del self._unlocked[name]
             return
         self._held.clear()
+        self._ahead.clear()
         self._unlocked.clear()
         self._unshared.clear()
         self._lent.clear()
@@ -430,6 +442,49 @@ class Opener:
                 raise denied from None
             return again
 
+    @contextlib.asynccontextmanager
+    async def ahead(self, entries: Iterable[Entry]) -> AsyncIterator[None]:
+        """Decrypt the long ones of ``entries`` in a thread, for this task's ``read`` in the block.
+
+        ``read`` checks the permission again, and raises for what did not open here.
+        """
+        task, names = asyncio.current_task(), []
+        try:
+            for entry in entries:
+                body = self.bodies.of(entry)
+                if isinstance(body, RECORDS) and _is_long(body.sealed):
+                    with contextlib.suppress(Denied, DecodeError, LocalProtocolError):
+                        self._ahead[task, entry.id] = await self._open_long(body.sealed, entry)
+                        names.append(entry.id)
+            yield
+        finally:
+            for name in names:
+                self._ahead.pop((task, name), None)
+
+    async def _open_long(self, sealed: Sealed, entry: Entry) -> tuple[bytes, OpenedBody]:
+        patient, parts = entry.envelope.subject, list[Part]()
+        for at in range(0, len(sealed.parts), PARTS_AT_ONCE):
+            parts += self.parts(sealed.parts[at : at + PARTS_AT_ONCE])
+            await asyncio.sleep(0)
+        ring = self.admit(entry, patient, None)
+        if self._was_closed(entry, ring):
+            raise Denied("no key of this patient for that category")
+        must_be_whole(entry)
+        above = ring.find(sealed.key_id)
+        self._tell("body", patient, entry.id, above.category)
+        key, place = body_key(sealed, above), self.place(patient, entry.author)
+        return key, await in_thread(
+            lambda: open_body_with(sealed, key=key, place=place, parts=parts)
+        )
+
+    def _opened_ahead(self, sealed: Sealed, entry: Entry, key: bytes) -> OpenedBody | None:
+        """What ``ahead`` decrypted with this key, unless it was erased since."""
+        for (task, name), (used, opened) in self._ahead.items():
+            if name == entry.id and used == key and task is asyncio.current_task():
+                parts = map(self._node.find, sealed.parts)
+                return opened if all(each and not each.is_blank for each in parts) else None
+        return None
+
     def _referred(self, entry: Entry, sealed: Sealed) -> OpenedBody | None:
         """The record by the key that came with a referral to this place, if one did."""
         key = self.lent_records.key(entry)
@@ -487,6 +542,10 @@ class Opener:
     ) -> OpenedBody:
         must_be_whole(entry)
         above = ring.find(sealed.key_id)
+        if self._ahead and _is_long(sealed):
+            key = key or body_key(sealed, above)
+            if opened := self._opened_ahead(sealed, entry, key):
+                return opened
         self._tell("body", entry.envelope.subject, record, above.category)
         return self._body(sealed, entry, key or body_key(sealed, above))
 

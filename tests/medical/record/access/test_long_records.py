@@ -1,0 +1,49 @@
+"""A long record is decrypted off the event loop, by the same permission as any other."""
+
+from __future__ import annotations
+
+import base64
+import json
+import random
+import threading
+from typing import Any
+
+import pytest
+
+from p2pmed.errors import Denied
+from p2pmed.medical.record.access import opening
+
+
+async def test_a_scan_is_opened_in_a_thread(opened: Any, ask: Any, monkeypatch: Any) -> None:
+    """Watchers hear of it once, and one that refuses keeps it closed."""
+    node = await opened("Mu clinic", "clinic")
+    patient = bytes.fromhex((await ask(node, "patient.register", family="Wang"))["patient"])
+    data = base64.b64encode(random.Random(1).randbytes(700_000)).decode()
+    scan = {"resourceType": "DocumentReference", "status": "current"}
+    scan |= {"subject": {"reference": "Patient/x"}, "content": [{"attachment": {"data": data}}]}
+    await node.patients.add(json.dumps(scan).encode(), patient=patient)
+    real, threads, heard = opening.open_body_with, [], []
+
+    def noting(sealed: Any, **more: Any) -> Any:
+        threads.extend([threading.current_thread()] if sealed.parts else [])
+        return real(sealed, **more)
+
+    monkeypatch.setattr(opening, "open_body_with", noting)
+    node.opener.watchers.append(heard.append)
+    [item] = [e for e in await node.timelines.of(patient) if e.kind == "DocumentReference"]
+    assert data.encode() in item.resource
+    assert [each.entry for each in heard].count(item.id) == 1
+    assert (await node.patients.opened(node.find(item.id)))[1] == item.resource
+    assert threads
+    assert threading.current_thread() not in threads
+
+    def refuse(_: Any) -> None:
+        raise Denied("no")
+
+    node.opener.watchers.append(refuse)
+    assert await node.patients.opened(node.find(item.id)) is None
+    node.opener.watchers.clear()
+    async with node.opener.ahead([node.find(item.id)]):
+        node.sessions.lock()
+        with pytest.raises(Exception, match="locked"):
+            node.opener.read(node.find(item.id))
