@@ -405,6 +405,7 @@ class Node(MedicalServices):
         if self.sessions.is_attended:  # background work is no program's reading
             local = naming_program(signed, local)
         reply = await self._submissions.submit(signed, local)
+        self.tokens.note_written(entry.id for entry in reply.entries)
         return [Receipt(self, entry) for entry in reply.entries]
 
     def _signed(self, draft: Draft) -> Draft:

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from p2pmed.ledger.drafts import Draft, LocalRows
     from p2pmed.medical.ports import Records
 
+WROTE_KEPT: Final = 65_536
 FILE: Final = "tokens.json"
 EVENTS: Final = "events"
 """What a token must allow to hear what arrives."""
@@ -131,6 +132,8 @@ class Tokens:
         self._node = node
         self._lent: dict[str, Token] = {}
         """Tokens that end with the session, by the digest of their secret."""
+        self._wrote: dict[bytes, str] = {}
+        """For the newest transactions that programs wrote, the ``id`` of the token."""
 
     @act(name="create", example="'lab program' --may 'claim.*' --staff 'Ma Aye' --pin", does="Make")
     async def make(
@@ -228,6 +231,17 @@ class Tokens:
     def asking(self) -> str:
         """The ``id`` of the token for which this task works; empty if there is none."""
         return token.id if (token := _asking.get()) else ""
+
+    def note_written(self, entries: Iterable[bytes]) -> None:
+        """Remember that this task's program, if there is one, wrote these transactions."""
+        if token := self.asking:
+            if len(self._wrote) > WROTE_KEPT:
+                self._wrote.clear()
+            self._wrote.update(dict.fromkeys(entries, token))
+
+    def is_news(self, entry: bytes) -> bool:
+        """Whether this task works for a program that is not known to have written ``entry``."""
+        return bool(token := self.asking) and self._wrote.get(entry) != token
 
     def of(self, secret: str) -> Token | None:
         """The token with this secret, if it is valid now."""

@@ -125,7 +125,9 @@ class Cashier:
     @act(example="c4c4", words=words.bill)
     def bill(self, claim: ClaimId) -> Bill:
         """Show what a patient still pays for a claim, or gets back."""
-        return _bill(self._share(self._judged(claim), None, Method.CASH, ""), claim)
+        found = _bill(self._share(self._judged(claim), None, Method.CASH, ""), claim)
+        self._audit([found])
+        return found
 
     @act(example="c4c4", words=words.issued)
     async def pay(
@@ -225,6 +227,7 @@ class Cashier:
         start, key = bytes.fromhex(found[1]), bytes.fromhex(found[2])
         for rest, row in RECEIPTS.scan(self._desk.state(), start):
             if shown := self._shown(start + rest, row, key):
+                self._audit([shown])
                 return Verified(issued=shown, valid=not shown.cancelled)
         raise ConfigError(
             "no signed receipt with this code is known here",
@@ -242,6 +245,7 @@ class Cashier:
         for each in found:
             if not each.cancelled:
                 sums[each.currency, each.method] += each.total
+        self._audit(found)
         return CashDay(
             day=day_text(day),
             receipts=found,
@@ -261,18 +265,22 @@ class Cashier:
                 bill = _bill(self._share(each, None, Method.CASH, ""), each.claim)
                 if bill.total and each.provider == place:
                     found.append((day_text(each.first_day), bill))
+        self._audit(bill for _, bill in found)
         return found
 
     def receipts(self, claim: bytes | None = None, since: int = 0) -> list[PatientReceipt]:
         """The receipts that open here, oldest first: of one claim, or of all from a day on."""
         if claim:
-            return list(self._opened(issued(self._desk, "claim = ?", claim)))
-        begins = self._desk.days.begins_ms(since) if since else 0
-        return list(self._opened(issued(self._desk, "time >= ?", begins)))
+            rows = issued(self._desk, "claim = ?", claim)
+        else:
+            rows = issued(self._desk, "time >= ?", self._desk.days.begins_ms(since) if since else 0)
+        self._audit(found := list(self._opened(rows)))
+        return found
 
     def receipt(self, receipt: bytes) -> PatientReceipt:
         """One receipt. Raises ``Denied`` if it does not open here."""
         for each in self._opened(issued(self._desk, "key = ?", receipt)):
+            self._audit([each])
             return each
         raise Denied("this receipt is closed to this device")
 
@@ -377,6 +385,10 @@ class Cashier:
         return Issued(receipt=receipt, issued=self.receipt(receipt.id))
 
     # --- reading ---------------------------------------------------------------------------
+
+    def _audit(self, shown: Iterable[Bill]) -> None:
+        """A sale without a claim belongs to no record."""
+        self._scheme.audit(each.claim for each in shown if each.claim)
 
     def _is_cancelled(self, receipt: bytes) -> bool:
         return any(True for _ in CANCELLED.scan(self._desk.state(), receipt))

@@ -6,8 +6,8 @@ Money is in the currency's minor unit throughout, as in the ledger.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from typing import Annotated, Any, Final, TypeAlias
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written
@@ -73,10 +73,14 @@ from p2pmed.medical.insurance.claims.nameless import (
     visits_of,
 )
 from p2pmed.medical.insurance.claims.table_file import SHEET
-from p2pmed.medical.record.records import RECORDS
+from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.records import RECORDS, record_row
 from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.audit.service import Audit
 
 NAME: Final = re.compile(r"[0-9a-f]{32}")
 PRODUCT_FIELDS: Final = (
@@ -204,8 +208,8 @@ Member: TypeAlias = Annotated[
 class Claims:
     """``node.claims``: insurance products, policies and claims."""
 
-    def __init__(self, desk: Desk) -> None:
-        self._desk = desk
+    def __init__(self, desk: Desk, *, audit: Audit) -> None:
+        self._desk, self._audit = desk, audit
 
     @act(example="basic.json", words=words.written)
     async def product(self, terms: Terms) -> Published:
@@ -332,17 +336,22 @@ class Claims:
         """Show one claim, or all of them."""
         state = self._desk.state()
         if claim is None:
-            return AllClaims(
+            found = AllClaims(
                 products=tuple(self._product(key, row) for key, row in PRODUCTS.scan(state)),
                 policies=tuple(self._policy(key, row) for key, row in POLICIES.scan(state)),
                 claims=tuple(self._overview(key, row) for key, row in CLAIMS.scan(state)),
             )
+            members = (each for policy in found.policies for each in policy.members)
+            lines = [(each, Category.INSURANCE) for each in (*members, *self._whose(found.claims))]
+            self._audit.soon(lambda: self._audit.listed(lines))
+            return found
         row = claim_row(state, claim)
         if row is None:
             raise ConfigError("no such claim is known here", hint="see `p2pmed claim show`")
         calculated = adjudicate(state, claim)
         results = row.results if row.adjudicated else calculated.lines if calculated else ()
         overview = self._overview(claim, row)
+        self._audit.listed_soon((each, Category.INSURANCE) for each in self._whose([overview]))
         fields = {name: getattr(overview, name) for name in ClaimOverview.__struct_fields__}
         return Claim(**fields, lines=_results(row, results))
 
@@ -350,6 +359,7 @@ class Claims:
     def cover(self, patient: Patient) -> AllClaims:
         """A patient's policies, what is left of each, and the claims."""
         policies, claims = cover_of(self._desk, patient)
+        self._audit.listed_soon([(patient, Category.INSURANCE)] if policies else [])
         products = {row.product for _, row in policies}
         rows = ((key, product_row(self._desk.state(), key)) for key in sorted(products))
         return AllClaims(
@@ -357,6 +367,12 @@ class Claims:
             policies=tuple(self._policy(key, row) for key, row in policies),
             claims=tuple(self._overview(key, row) for key, row in claims),
         )
+
+    def _whose(self, claims: Iterable[ClaimOverview]) -> list[bytes]:
+        """The patients of claims; under an insurer's name, only where the visits are told."""
+        state = self._desk.state()
+        visits = (record_row(state, visit) for each in claims for visit in each.encounters)
+        return [visit.subject for visit in visits if visit]
 
     def _product(self, key: bytes, row: ProductRow) -> InsuranceProduct:
         terms = row.terms

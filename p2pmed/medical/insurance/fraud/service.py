@@ -222,7 +222,8 @@ class Fraud:
 
     def _charged(self, claim: bytes) -> int | None:
         """What the patient paid for a claim's visit; ``None`` without a receipt."""
-        receipts = [each for each in self._node.cashier.receipts(claim) if not each.cancelled]
+        with self._node.reads.unseen():
+            receipts = [each for each in self._node.cashier.receipts(claim) if not each.cancelled]
         return receipts[-1].before + receipts[-1].total if receipts else None
 
     def _facts(self, told: Sequence[tuple[Entry, Note]]) -> Iterator[Fact]:

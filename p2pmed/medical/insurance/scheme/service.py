@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -623,9 +623,28 @@ class Scheme:
         found = self.book.claim(claim)
         if found is None:
             raise ConfigError("this claim is closed to this device")
-        if found.insurer != self._desk.key and (patient := self.book.patient_of(claim)):
-            self._node.reads.listed_soon([(patient, Category.INSURANCE)])
+        if found.insurer != self._desk.key:
+            self.audit([claim])
         return self.veiled(found)
+
+    def audit(self, claims: Iterable[bytes]) -> None:
+        """Audit that these claims, or their bills, are shown; the entry names no patient.
+
+        Only the facility that made a claim knows whose it is. The entry is durable after
+        ``node.reads.settled()``.
+        """
+        reads, shown = self._node.reads, list(dict.fromkeys(claims))
+        if reads.reader() is None or not self._node.sessions.unlocked:
+            return
+
+        async def several() -> None:
+            found = [self.book.patient_of(each) async for each in self._desk.paced(shown, 16)]
+            await reads.listed((each, Category.INSURANCE) for each in found if each)
+
+        if len(shown) > 1:
+            reads.soon(several)
+        elif shown and (patient := self.book.patient_of(shown[0])):
+            reads.listed_soon([(patient, Category.INSURANCE)])
 
     @act(example="c4c4", words=words.shown)
     def show(self, claim: ClaimId | None = None) -> Judged | Listed:
@@ -634,6 +653,7 @@ class Scheme:
             return self._shown(claim)
         undone = self.undone()
         found = (*undone, *self.book.waiting(LISTED_MAX), *self.book.newest(LISTED_MAX))
+        self.audit(each.claim for each in found if each.insurer != self._desk.key)
         return Listed(
             claims=tuple({each.claim: self.veiled(each) for each in found}.values()),
             undone=tuple(each.claim for each in undone),

@@ -7,7 +7,8 @@ A call that reads 500 records of a patient writes one entry.
 
 Two things are not told again. One is what the person who reads wrote here since the node was
 opened: the entry that carries it names that person, who holds the text anyway; a colleague at the
-same device is told of. The other is a record that one piece of work opens several times (``once``).
+same device is told of, and so is a program that did not write it. The other is a record that one
+piece of work opens several times (``once``).
 Implements ``spec/reads.md``. ``node.reads``.
 """
 
@@ -133,9 +134,12 @@ class Audit:
     def is_own(self, entry: Entry) -> bool:
         """Whether ``entry`` was written by the current user since the node started.
 
-        Reading such a record needs no audit entry.
+        Reading such a record needs no audit entry. A program in that user's name holds only what
+        it wrote itself.
         """
         sessions = self._node.sessions
+        if sessions.is_attended and self._node.tokens.is_news(entry.id):
+            return False
         theirs = entry.envelope.actor == sessions.actor or not sessions.is_attended
         return theirs and self._is_recent(entry)
 
@@ -281,7 +285,7 @@ class Audit:
 
         Commands, routes, ``all_of`` and the closing of the node wait for it (``settled``).
         """
-        if self.reader() is None:
+        if self.reader() is None or not self._node.sessions.unlocked:
             return
 
         async def run() -> None:

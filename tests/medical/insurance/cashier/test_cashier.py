@@ -108,3 +108,29 @@ async def test_a_sale_stands_beside_the_list_price(opened: Any, meet: Any) -> No
         await cashier.sell(lines=("Honey:1:3",))
     await village.meet()
     assert [len(node.cashier.day().receipts) for node in village.nodes] == [0, 1, 0]
+
+
+async def test_bills_and_receipts_are_audited_without_the_pseudonym(opened: Any, meet: Any) -> None:
+    """Each is asked by another program; another patient is not said to have been read."""
+    village = await Village.of(opened, meet)
+    clinic = village.nodes[1]
+    [patient], [other] = await village.family(), await village.family()
+    claim, cashier = await village.claim(clinic, patient, "xray=2"), clinic.cashier
+    paid = (await cashier.pay(claim, amount="1.00")).issued
+    calls = (
+        lambda: cashier.bill(claim),
+        lambda: cashier.verify(paid.code),
+        lambda: cashier.receipt(paid.id),
+        cashier.receipts,
+        cashier.open_bills,
+        cashier.day,
+        clinic.scheme.show,
+    )
+    for at, call in enumerate(calls):
+        before = [len(await clinic.reads.all_of(each)) for each in (patient, other)]
+        with clinic.tokens.using(clinic.tokens.create(f"p{at}", staff="keeper").token):
+            call()
+        [new] = (await clinic.reads.all_of(patient))[before[0] :]
+        assert [category.value for category, _ in new.records] == ["insurance"]
+        assert clinic.find(new.entry).envelope.subject != patient
+        assert len(clinic.reads.of(other)) == before[1]

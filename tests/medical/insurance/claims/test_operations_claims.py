@@ -229,3 +229,35 @@ async def test_an_insurer_looks_at_what_the_ledger_cannot_see(
     for wrong, why in ((visit, "was retracted"), (theirs, "is another patient's")):
         with pytest.raises(ConfigError, match=why):
             await ask(hospital, "claim.submit", **values, encounters=[wrong])
+
+
+@pytest.mark.parametrize("nameless", [False, True])
+async def test_claims_and_cover_are_audited_without_the_pseudonym(
+    opened: Any, ask: Any, carry: Any, nameless: bool
+) -> None:
+    """Each is asked by another program."""
+    both = insurer, node = (
+        await opened("Good Insurance", "insurer"),
+        await opened("County hospital", "hospital"),
+    )
+    await carry(*both)
+    product = (await ask(insurer, "claim.product", terms=TERMS))["product"]
+    await carry(*both)
+    who = (await ask(node, "patient.register", family="Wang"))["patient"]
+    patient, visit = bytes.fromhex(who), await ask(node, "patient.add", patient=who, fhir=VISIT)
+    await ask(node, "claim.approve", product=product)
+    await carry(*both)
+    name = node.claims.name(patient, insurer.key).name.hex() if nameless else who
+    term = {"start": "2020-01-01", "end": "2099-12-31"}
+    policy = await ask(insurer, "claim.policy", product=product, members=[name], **term)
+    await carry(*both)
+    values = {"patient": who, "policy": policy["policy"], "encounters": [visit["id"]]}
+    claim = (await ask(node, "claim.submit", **values, lines=["consult:1:1000"]))["claim"]
+    asked = (("show", {"claim": claim}), ("show", {}), ("cover", {"patient": who}))
+    for at, (act, given) in enumerate(asked):
+        before = len(await node.reads.all_of(patient))
+        with node.tokens.using(node.tokens.create(f"p{at}", staff="keeper").token):
+            await ask(node, f"claim.{act}", **given)
+        [new] = (await node.reads.all_of(patient))[before:]
+        assert [category.value for category, _ in new.records] == ["insurance"]
+        assert node.find(new.entry).envelope.subject != patient

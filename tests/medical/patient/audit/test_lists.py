@@ -187,3 +187,40 @@ async def test_an_erasure_ends_a_list_that_no_phone_has(opened_at: Any, ask: Any
         node, "erase.patient", patient=made["patient"], card=made["printed"]["text"], **reason
     )
     assert node.phones.rows.lent(lent.list).sealed == b""
+
+
+async def test_each_act_about_one_patient_audits_what_it_shows(clinic: Any) -> None:
+    """Also for a program in the name of the person who wrote all of it."""
+    (node, people), unaudited, count = clinic, [], 0
+    people, patient = {"Prescribed": people["Prescribed"]}, people["Prescribed"]
+    await node.visits.record(patient, diagnoses=("Zqitis",), takes=("Zqillin",), because="Needed")
+    request = {"resourceType": "ServiceRequest", "status": "active", "intent": "order"}
+    request |= {"subject": {"reference": "Patient/x"}, "code": {"text": "Zqectomy"}}
+    every = {act.operation: (function, act) for function, act in acts(writing=True)}
+    plan = Arguments({"patient": patient.hex(), "fhir": json.dumps(request)})
+    with node.tokens.using(node.tokens.create("theatre", staff="keeper").token):
+        planned = await carry_out(*every["surgery.plan"], node, plan, print)
+    known = {
+        "patient": patient.hex(),
+        "patients": [patient.hex()],
+        "surgery": planned["id"],
+        "prescription": (await node.prescriptions.listed()).prescriptions[0].number,
+        "medicine": "Zqillin",
+    }
+    for function, act in acts(writing=False):
+        needed = [each.name for each in act.parameters if each.needed]
+        if not needed or not known.keys() >= set(needed):
+            continue
+        before = {each.id for each in node.desk.logs.entries(node.desk.own_log, 0, 2**20)}
+        given = Arguments({name: known[name] for name in needed})
+        with node.tokens.using(node.tokens.create("one", staff="keeper").token):
+            try:
+                told = json.dumps(await carry_out(function, act, node, given, print))
+            except P2pmedError:
+                told = ""
+        node.tokens.revoke("one")
+        count += "Zq" in told
+        if "Zq" in told and not seen(node, people, node.sessions.person, before):
+            unaudited.append(act.operation)
+    assert unaudited == []
+    assert count >= 8
