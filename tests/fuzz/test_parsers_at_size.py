@@ -23,7 +23,10 @@ import pytest
 from msgspec.structs import replace
 from parsers import MIB, PARSERS, Parser
 
+from p2pmed import Config, open_node
 from p2pmed.aio.threads import in_thread
+from p2pmed.bench import worker
+from p2pmed.bench.village import village
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.finding import day_text
@@ -193,7 +196,10 @@ def doors(patient: str) -> dict[str, tuple[str, Any]]:
             for door, name in FILES.items()
             if name in PARSERS
         },
-        "import": ("import.fhir", counted(lambda n: parsers.bundle(n, "collection"), ENTRIES_MAX)),
+        "import": (
+            "import.fhir",
+            counted(lambda n: parsers.bundle(n, "collection"), ENTRIES_MAX // 10),
+        ),
         "import of patients": ("import.fhir", counted(parsers.patients, ENTRIES_MAX // 20)),
     }
 
@@ -304,6 +310,43 @@ async def not_held(what: str) -> AsyncIterator[None]:
         gc.unfreeze()
     print(f"{what}: held {watch.longest:.3f} s")
     assert watch.longest < HELD_S, what
+
+
+async def test_the_largest_import_does_not_hold_the_loop(tmp_path: Path) -> None:
+    """The neighbour has its own process, as in a clinic: two heaps of this size in one process
+    double each pause of the garbage collector.
+    """
+    files = {count: tmp_path / f"{count}.json" for count in (10, ENTRIES_MAX)}
+    for count, file in files.items():
+        file.write_bytes(parsers.bundle(count, "collection"))
+    config = Config(host="127.0.0.1", port=0, discovery=False)
+    async with (
+        village(tmp_path / "village", 1) as mesh,
+        open_node(mesh.home(), passphrase=worker.PASSPHRASE, config=config) as node,
+    ):
+        neighbour = mesh.nodes[0]
+        await neighbour.ask("dial", address=f"127.0.0.1:{node.port}")
+        formation = node.inner.replica.formation
+        await until(lambda: len(formation.in_sight) == 2, "the neighbour")
+        await node.found_mesh(formation.in_sight, engine="raft")
+        who = Demographics(patient=node.patients.new_pseudonym(), names=(PatientName(text="W"),))
+        patient, _ = await node.patients.register(who)
+
+        def take(file: Path) -> Coroutine[Any, Any, object]:
+            asked = Arguments({"paths": [str(file)], "patient": patient.hex()})
+            return operation_of(node, "import.fhir")(node, asked, lambda told: None)
+
+        await take(files[10])  # loads the code
+        async with not_held("the largest import"):
+            work, final = asyncio.create_task(take(files[ENTRIES_MAX])), 0
+            while not work.done():
+                await neighbour.ask("lone")
+                final += 1
+                await asyncio.wait([work], timeout=0.5)
+            await work
+            await neighbour.ask("lone")
+        assert final > 10
+        assert (await neighbour.ask("status"))["entries"] > ENTRIES_MAX * 0.9
 
 
 async def test_letters_to_a_province_do_not_hold_its_loop() -> None:
