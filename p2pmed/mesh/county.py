@@ -255,17 +255,21 @@ class CountyMachine:
                 view.put(key, value)
         return verdict
 
-    def plan(self, state: Layer, network: bytes, ledger: bytes, height: int) -> Anchor | None:
+    def plan(
+        self, state: Layer, network: bytes, ledger: bytes, height: int, *, needed: int = 0
+    ) -> Anchor | None:
         """The next anchor of ``ledger`` on ``state``, up to ``height``; ``None`` if nothing.
 
         Blocks that order nothing but anchors wait for one that does, or until they fill an
         anchor: a village orders the county's anchors, too, and each would call for the next.
+        Those up to ``needed``, which a successor begins with, do not wait.
         The anchor is executed on ``state``, so that the next one can be planned on top of it.
         """
         start = anchored_height(state, ledger)
         end = min(height, start + BLOCKS_PER_ANCHOR_MAX)
         news = (e for block in self._villages.blocks(ledger, start, end) for e in block.entries)
-        if end - start < BLOCKS_PER_ANCHOR_MAX and all(entry.kind == ANCHOR for entry in news):
+        may_wait = needed <= start and end - start < BLOCKS_PER_ANCHOR_MAX
+        if may_wait and all(entry.kind == ANCHOR for entry in news):
             return None
         return self.execute(state, network, ledger, start, end)
 

@@ -52,6 +52,8 @@ _LOG_ENDS: Final = Table("log_end", _LogEnd, b"le")
 """Key: device (32) + incarnation (16)."""
 _CUT_OFF: Final = Table("cut_off", _CutOff, b"cu")
 """Key: transaction id (32)."""
+_TOO_EARLY: Final = (Rejection.AUTHOR_REVOKED, "unit_not_dispensed")
+"""Refusals that the entry's own ledger may prove wrong."""
 _WITHOUT_POWER: Final = roles(Role.CLINIC, Role.PHARMACY, Role.PRACTITIONER, Role.DEVICE)
 """Roles with which a thief decides nothing about others."""
 
@@ -99,9 +101,13 @@ def is_before_end(state: Readable, lane: LaneKey, seq: int) -> bool:
 
 
 def note_cut_off(view: View, entry: Entry, verdict: Verdict) -> None:
-    """Remember an entry that was refused for its author's revocation, or follows such a one."""
+    """Remember an entry that was refused for its author's revocation, or follows such a one.
+
+    Also the return of a pack whose dispensing counts here only with its own ledger's block.
+    """
     refs = entry.envelope.refs
-    if verdict.code == Rejection.AUTHOR_REVOKED or any(waits_for_witness(view, r) for r in refs):
+    waits = verdict.code in _TOO_EARLY
+    if waits or any(waits_for_witness(view, r) for r in refs):
         _CUT_OFF.put(view, _CutOff(by=b""), entry.id)
 
 

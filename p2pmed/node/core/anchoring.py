@@ -178,6 +178,10 @@ class Anchoring:
         if home is None or home.halted:
             return
         state = home.chain.state
+        for ledger in list(self._due):  # a successor waits for the last blocks of its elders
+            while (founding := self._chains.founding(ledger)) and self._awaits_elder(ledger, home):
+                ledger = founding.genesis.predecessor
+                self._due[ledger] = None
         self._due = {
             ledger: None
             for ledger in self._due
@@ -215,7 +219,9 @@ class Anchoring:
             if self._awaits_elder(ledger, home) or not self._is_next_ordered(ledger, layer):
                 continue
             height = self._chains.height(ledger)
-            anchor = machine.plan(layer, self._network, ledger, height)
+            later = self._chains.successors(ledger).values()
+            needed = max((each.genesis.predecessor_height for each in later), default=0)
+            anchor = machine.plan(layer, self._network, ledger, height, needed=needed)
             del self._due[ledger]
             if anchor is not None or machine.is_due(layer, ledger, height):
                 self._due[ledger] = None  # behind all others
