@@ -306,12 +306,25 @@ class Occasions:
             if not _has_come(self.facts(patient), written):
                 yield self._due(patient, Occasion.ANSWER, question)
         sql = "SELECT DISTINCT patient FROM text_consent WHERE number != '' AND written > ?"
-        ends = "SELECT record FROM text_consent WHERE patient = ? AND number = ''"
         for (patient,) in query(TEXTED, sql, [since]):
             if (agreed := self.agreed(patient)) and agreed.number:
-                stops = len(query(TEXTED, ends, [agreed.patient]))
-                which = agreed.number, agreed.language.value, stops
-                yield self._due(agreed.patient, Occasion.WELCOME, which)
+                yield self._welcome(agreed)
+
+    def _welcome(self, agreed: Agreed) -> Due:
+        ends = "SELECT record FROM text_consent WHERE patient = ? AND number = ''"
+        stops = len(self._node.views.query(TEXTED, ends, [agreed.patient]))
+        which = agreed.number, agreed.language.value, stops
+        return self._due(agreed.patient, Occasion.WELCOME, which)
+
+    def shared_welcomes(self, agreed: Agreed) -> set[Fate | None]:
+        """What became of the greetings of others who get this language on this telephone."""
+        others = filter(None, map(self.allowed, self.holders(agreed.number)))
+        return {
+            self._welcome(each).fate
+            for each in others
+            if each.patient != agreed.patient and each.language is agreed.language
+            if is_same_number(each.number, agreed.number)
+        }
 
 
 def _name(patient: bytes, occasion: Occasion, which: object) -> str:

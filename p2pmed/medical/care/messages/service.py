@@ -229,7 +229,11 @@ class Messages:
         for due, agreed in going:
             if due.fate is None:
                 text = self._text(due, agreed.language)
-                if (agreed.patient, text) in staged:
+                is_welcome = due.occasion is Occasion.WELCOME
+                shared = self._occasions.shared_welcomes(agreed) if is_welcome else set()
+                if Fate.QUEUED in shared:
+                    continue  # it may yet fail, or be withdrawn
+                if Fate.SENT in shared or (agreed.patient, text) in staged:
                     with contextlib.suppress(Denied, InvalidTransaction):
                         await self._note(due, Fate.SENT, text)
                 elif await self._send(spool, due, agreed.number, text):

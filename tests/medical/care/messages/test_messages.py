@@ -258,7 +258,7 @@ async def test_whatever_comes_reaches_a_record_or_a_person(opened_at, tmp_path):
     assert {each.name for each in shared.patients} == {"Mei", "Son"}
     await texts.sort(shared.message.hex(), patient=son)
     assert (await node.monitoring.alarms()).alarms[0].name == "Son"
-    assert (await texts.exchange()).handed_over == 2
+    assert (await texts.exchange()).handed_over == 1  # the reminder: Mei got the greeting
     comes(spool, "Stop!")
     await texts.receive()
     assert (leave(spool), (await texts.show(mei)).number) == ([], "")
@@ -666,3 +666,15 @@ async def test_a_visit_planned_in_the_evening_for_tomorrow_is_not_forgotten(
     await node.visits.arrive(li)
     await texts.exchange()
     assert sum(day_text(day + 1) in each for each in leave(spool)) == 1
+
+
+async def test_a_shared_telephone_is_greeted_once(opened_at, tmp_path):
+    """Also if the others agree later; another language is greeted by itself."""
+    node = await opened_at("clinic")
+    spool, sent = await with_modem(node, tmp_path / "spool"), []
+    for names, language in (("AB", "en"), ("C", "en"), ("D", "zh")):
+        for name in names:
+            await node.messages.agree(await person(node, name, phone=NUMBER), Tongue(language))
+        await node.messages.exchange()
+        sent.append(len(leave(spool)))
+    assert sent == [1, 0, 1]
