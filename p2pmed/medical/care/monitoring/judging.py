@@ -19,6 +19,7 @@ import msgspec
 from p2pmed.functions.calendars import EPOCH
 from p2pmed.functions.views import OpenedRecord, View
 from p2pmed.medical.care.monitoring import thresholds as table
+from p2pmed.medical.care.monitoring.answers import HomeAlarm
 from p2pmed.medical.care.monitoring.facts import (
     METER,
     Bearing,
@@ -53,6 +54,9 @@ from p2pmed.values import Discreet, replace
 
 FACT: Final[msgspec.msgpack.Decoder[Fact]] = msgspec.msgpack.Decoder(Fact)
 ASK: Final = say("This reading may be wrong: ask, and correct it")
+OLD: Final = say("This reading is old: check its date, and ask how the patient is now")
+OLD_DAYS: Final = 30
+"""The alarm of an older reading is one step less urgent. It stays: the date may be wrong."""
 INFANT_MONTHS: Final = 12
 NOTES_MAX: Final = 10
 """Readings in doubt with so many different notes make one alarm."""
@@ -83,9 +87,16 @@ class Raised(Discreet, kw_only=True):
     """Of a trend."""
 
 
-def rank(urgency: Urgency) -> int:
-    """For sorting: the most urgent first."""
-    return list(Urgency).index(urgency)
+def order(alarm: Raised | HomeAlarm) -> tuple[int, bool]:
+    """For sorting: the most urgent first; of equal ones, those of old readings last."""
+    return list(Urgency).index(alarm.urgency), alarm.action == OLD
+
+
+def _aged(alarm: Raised, days: int) -> Raised:
+    if days <= OLD_DAYS or alarm.urgency is Urgency.SOON:
+        return alarm
+    urgency = Urgency.TODAY if alarm.urgency is Urgency.NOW else Urgency.SOON
+    return replace(alarm, urgency=urgency, action=OLD)
 
 
 class History:
@@ -214,14 +225,18 @@ class History:
         days = (each.day for each in self.valid(plan.measure)[-1:])
         return max(plan.since, measured, *days) + plan.every
 
-    def alarms(self) -> list[Raised]:
-        """One for each topic, and those of other readings in doubt; the most urgent first."""
+    def alarms(self, today: int = 0) -> list[Raised]:
+        """One for each topic, and those of other readings in doubt; the most urgent first.
+
+        Without ``today`` no reading counts as old.
+        """
         if self.died:
             return []
         new = [each for each in self.readings if not self.is_dealt_with(each)]
         hits = [hit for each in new for hit in self._single(each)]
         hits += [*self._gains(), *self._losses(), *self._trends()]
-        hits.sort(key=lambda hit: (rank(hit.urgency), -hit.reading.day, -hit.reading.at))
+        hits = [_aged(hit, today - hit.reading.day) for hit in hits]
+        hits.sort(key=lambda hit: (*order(hit), -hit.reading.day, -hit.reading.at))
         topics: dict[str, list[Raised]] = {}
         for hit in hits:
             topics.setdefault(hit.topic, []).append(hit)
@@ -231,14 +246,14 @@ class History:
         ]
         shown = {(each.reading.record, each.reading.measure) for each in found}
         covered = {(record, each.reading.measure) for each in found for record in each.covers}
-        found += self._doubts(
+        doubted = (
             e
             for e in new
             if e.doubted and (e.record, e.measure) not in (covered if e.is_whole else shown)
         )
-        return sorted(found, key=lambda each: rank(each.urgency))
+        return sorted((*found, *self._doubts(doubted, today)), key=order)
 
-    def _doubts(self, readings: Iterable[Taken]) -> Iterator[Raised]:
+    def _doubts(self, readings: Iterable[Taken], today: int) -> Iterator[Raised]:
         """Readings with the same doubt make one alarm, so that a file cannot flood the list."""
         groups: dict[object, list[Taken]] = {}
         notes: dict[str, int] = {}
@@ -254,8 +269,9 @@ class History:
         for some in groups.values():
             first = max(reversed(some), key=self._is_unusual)
             urgency = Urgency.NOW if _may_be_grave(first) else Urgency.TODAY
+            raised = _raised(Threshold(topic="", urgency=urgency, action=ASK, source=""), first)
             yield replace(
-                _raised(Threshold(topic="", urgency=urgency, action=ASK, source=""), first),
+                _aged(raised, today - max(each.day for each in some)),
                 covers=tuple(dict.fromkeys(each.record for each in some)),
             )
 

@@ -34,7 +34,7 @@ from p2pmed.medical.care.monitoring.answers import (
 )
 from p2pmed.medical.care.monitoring.device_files import CHARS_MAX, read_device_file
 from p2pmed.medical.care.monitoring.facts import AHEAD_MS, OLDEST_DAYS, Taken, day_of, facts_of
-from p2pmed.medical.care.monitoring.judging import FACT, HOME, History, Raised, median_text, rank
+from p2pmed.medical.care.monitoring.judging import FACT, HOME, History, Raised, median_text, order
 from p2pmed.medical.care.monitoring.resources import (
     NAMES,
     Done,
@@ -311,7 +311,7 @@ class Monitoring:
         for raw, _ in self._observations(patient, others, history, old.origin):
             written.add(raw, about=reading)
         receipt = (await written.write())[-1]
-        alarms = _alarms(await self._person(patient), await self._history(patient))
+        alarms = await self._judged(await self._person(patient), await self._history(patient))
         return ReadingsSaved(receipt=receipt, saved=1, doubted=0, known=0, alarms=alarms)
 
     # --- alarms and tasks -------------------------------------------------------------------
@@ -336,7 +336,7 @@ class Monitoring:
         await node.visits.people([each.patient for each in alarms] + [e.patient for e in late])
         await node.visits.announce(each.reading.record for each in alarms)
         await node.reads.listed((each.patient, Category.GENERAL) for each in late)
-        alarms.sort(key=lambda each: (rank(each.urgency), each.reading.day))
+        alarms.sort(key=lambda each: (*order(each), each.reading.day))
         late.sort(key=lambda each: -each.late)
         return Watchlist(alarms=tuple(alarms), late=tuple(late), unread=unread)
 
@@ -350,7 +350,8 @@ class Monitoring:
     ) -> Receipt:
         """Record what was done about an alarm, which ends it."""
         patient, history = await self._of_reading(reading)
-        covers = [r for e in history.alarms() if e.reading.record == reading for r in e.covers]
+        alarms = history.alarms(self._node.desk.days.this_day())
+        covers = [r for e in alarms if e.reading.record == reading for r in e.covers]
         if not covers:
             hint = "a newer reading may have come: look at the list again"
             raise ConfigError("no open alarm has this reading", hint=hint)
@@ -474,8 +475,8 @@ class Monitoring:
         return await self._node.desk.by_size(len(rows) * READING_BYTES, History, facts)
 
     async def _judged(self, person: Person, history: History) -> tuple[HomeAlarm, ...]:
-        size = len(history.readings) * READING_BYTES
-        return await self._node.desk.by_size(size, _alarms, person, history)
+        desk, size = self._node.desk, len(history.readings) * READING_BYTES
+        return await desk.by_size(size, _alarms, person, history, desk.days.this_day())
 
     def _names(self, patient: bytes) -> list[bytes]:
         return list(dict.fromkeys((patient, *self._node.linking.person(patient))))
@@ -560,7 +561,7 @@ def _question(reading: Taken, history: History) -> str:
     return say("{0}? That cannot be right", reading.text) if is_pair else asked.text
 
 
-def _alarms(person: Person, history: History) -> tuple[HomeAlarm, ...]:
+def _alarms(person: Person, history: History, today: int) -> tuple[HomeAlarm, ...]:
     def told(each: Raised) -> HomeAlarm:
         return HomeAlarm(
             patient=person.patient,
@@ -576,7 +577,7 @@ def _alarms(person: Person, history: History) -> tuple[HomeAlarm, ...]:
             notes=tuple(map(_listed, history.noted(each))),
         )
 
-    return tuple(map(told, history.alarms()))
+    return tuple(map(told, history.alarms(today)))
 
 
 def _trends(history: History) -> Iterator[HomeTrend]:

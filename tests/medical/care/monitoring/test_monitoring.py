@@ -24,7 +24,7 @@ from p2pmed.medical.care.monitoring.facts import (
     Weighed,
     facts_of,
 )
-from p2pmed.medical.care.monitoring.judging import History, median_text
+from p2pmed.medical.care.monitoring.judging import OLD, History, median_text
 from p2pmed.medical.care.monitoring.resources import (
     NAMES,
     Done,
@@ -791,3 +791,24 @@ def test_a_pregnancy_counts_for_readings_before_its_first_record(later, period, 
     clue = Clue(told, Says.PREGNANT, 0, period and told - period, b"p")
     facts = [replace(ADULT, birth_date="1998"), Bearing(clue=clue), *taken("upper", "165/112")]
     assert [each.urgency for each in History(facts).alarms()] == expected
+
+
+def test_an_old_reading_is_less_urgent_and_hides_no_new_one():
+    """A meter's file brings the lows of last year."""
+    low = History([ADULT, *taken("sugar", "2.5")])
+    assert [e.urgency for e in low.alarms(DAY + 30)] == ["now"]
+    assert [(e.urgency, e.action) for e in low.alarms(DAY + 31)] == [("today", OLD)]
+    [alarm] = History([ADULT, *taken("upper", "205/100", "185/100", step=90)]).alarms(DAY + 90)
+    assert (alarm.reading.day, alarm.urgency, len(alarm.covers)) == (DAY + 90, "today", 2)
+
+
+async def test_an_old_low_sugar_stands_last_and_can_be_closed(opened_at):
+    """It stood above today's alarms, and said to give sugar at once."""
+    node = await opened_at("clinic")
+    old, new = await person(node, "Old"), await person(node, "New")
+    await node.monitoring.record(old, sugar="2.5", at=ago(node, 400))
+    await node.monitoring.record(new, pressure="185/100")
+    first, last = (await node.monitoring.alarms()).alarms
+    assert (first.name, last.name, last.action) == ("New", "Old", OLD)
+    await node.monitoring.close(last.reading.record, Done.CALLED)
+    assert len((await node.monitoring.alarms()).alarms) == 1
