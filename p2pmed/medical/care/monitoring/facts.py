@@ -22,13 +22,14 @@ from p2pmed.medical.care.monitoring.resources import (
     rounded,
 )
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE
-from p2pmed.medical.care.visits.facts import SAME, is_from_home
+from p2pmed.medical.care.visits.facts import SAME
 from p2pmed.medical.care.visits.numbers import METER_WORDS, PRESSURES, shown
 from p2pmed.medical.care.visits.units import OURS, in_our_unit
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import choice_text, quantity_text

@@ -21,6 +21,7 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display import describe
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import quantity_text
@@ -155,14 +156,6 @@ def is_ours(members: Members) -> bool:
     """
     named = [each.reference for each in subjects_of(members) if each.reference]
     return not named or any(_PSEUDONYM.fullmatch(each) for each in named)
-
-
-def is_from_home(members: Members) -> bool:
-    """Whether the patient or a relative made an Observation, or a personal health device."""
-    by = (plain(each.get("reference")) for each in objects(members.get("performer")))
-    kinds = {code for each in objects(members.get("category")) for code in codes_in(each)}
-    is_own = any(each.startswith(("Patient/", "RelatedPerson/")) for each in by)
-    return is_own or not kinds.isdisjoint(("phd", "phd-observation"))
 
 
 def when(fact: Fact) -> tuple[int, int, int]:

@@ -8,9 +8,11 @@ never was, or was given up, is in none (``wording/standing.py``). Implements
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final, TypeVar
 
+from p2pmed.medical.fhir.display.codes import codes_in
+from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import has_ended, stands_in_summary
 from p2pmed.values import Value
 
@@ -111,6 +113,14 @@ def is_certificate(members: dict[str, Any]) -> bool:
         isinstance(each, dict) and each.get("system") == CERTIFICATES
         for each in _list(members.get("identifier"))
     )
+
+
+def is_from_home(members: Mapping[str, Any]) -> bool:
+    """Whether the patient or a relative made an Observation, or a personal health device."""
+    by = (plain(each.get("reference")) for each in objects(members.get("performer")))
+    kinds = {code for each in objects(members.get("category")) for code in codes_in(each)}
+    is_own = any(each.startswith(("Patient/", "RelatedPerson/")) for each in by)
+    return is_own or not kinds.isdisjoint(("phd", "phd-observation"))
 
 
 def _of_observation(members: dict[str, Any]) -> str:

@@ -11,9 +11,10 @@ import msgspec
 
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.medical.care.vaccines.doses import dose_of
-from p2pmed.medical.care.visits.facts import LABORATORY, What, facts_of, is_from_home, is_ours
+from p2pmed.medical.care.visits.facts import LABORATORY, What, facts_of, is_ours
 from p2pmed.medical.fhir.display.codes import codes_in, codings_of, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
+from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.fhir.display.values import quantity_text

@@ -23,7 +23,7 @@ from p2pmed.medical.fhir.bundles import urls_of
 from p2pmed.medical.fhir.display import Described
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.references import References
-from p2pmed.medical.fhir.display.sections import SECTIONS, newest_of_each, section_of
+from p2pmed.medical.fhir.display.sections import SECTIONS, is_from_home, newest_of_each, section_of
 from p2pmed.medical.fhir.display.standing import is_over
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import read_skeleton, shown_day
@@ -56,9 +56,12 @@ USED_UP: Final = "the days for which it was given are over"
 """Marks any other medicine: one for a lasting illness may need a refill, and is not over."""
 ALLERGIC: Final = "but an allergy is recorded"
 """Marks a "no known allergy" that stands beside an allergy."""
+FROM_HOME: Final = "from home"
+"""Marks what the patient, a relative or their meter measured: it is no laboratory's result."""
 FORMULA_CHARS_MAX: Final = 8_000
 """A formula's directions and last day follow up to 40 ingredients, and must not be cut off."""
 FORMULAS: Final = "urn:p2pmed:traditional"
+_OF_ONE_VISIT: Final = ("id", "meta", "subject", "encounter", "recordedDate", "recorder")
 LAST_ZONE_MS: Final = 14 * 3_600_000
 """No clock is further ahead of UTC: the summary's day has begun wherever a record was written."""
 
@@ -132,9 +135,24 @@ def assemble(
     )
 
 
-def _is_formula(each: Kept) -> bool:
-    kinds = objects(each.members.get("category")) if each.type == "CarePlan" else ()
+def _is_traditional(each: Kept) -> bool:
+    kinds = objects(each.members.get("category"))
     return any(e.get("system") == FORMULAS for kind in kinds for e in objects(kind.get("coding")))
+
+
+def _is_formula(each: Kept) -> bool:
+    return each.type == "CarePlan" and _is_traditional(each)
+
+
+def _without_repeats(problems: Sequence[Kept]) -> list[Kept]:
+    """Each treatment records its traditional diagnosis; of those that say the same, the first."""
+    first: dict[object, bytes] = {}
+    for each in sorted(problems, key=lambda each: each.moment_ms):
+        said = [e for e in sorted(each.members.items()) if e[0] not in _OF_ONE_VISIT]
+        key = (repr(said).casefold(), each.marks) if _is_traditional(each) else each.record
+        first.setdefault(key, each.record)
+    earliest = set(first.values())
+    return [each for each in problems if each.record in earliest]
 
 
 def _has_ended(formula: Kept, day: date) -> bool:
@@ -202,8 +220,14 @@ class _Document(Mutable):
                 each = replace(each, marks=(*each.marks, USED_UP))
             elif each.record in denials:
                 each = replace(each, marks=(*each.marks, ALLERGIC))
+            elif each.type == "Observation" and is_from_home(each.members):
+                each = replace(each, marks=(*each.marks, FROM_HOME))
             placed.setdefault(section, []).append(each)
-        return placed
+        return placed | {"problems": _without_repeats(placed.get("problems", []))}
+
+    def _about(self, each: Kept) -> str:
+        """Readings from home are a kind of their own, so that they displace no clinic's result."""
+        return f"{FROM_HOME in each.marks} {self.told[each.record].what}"
 
     def headings(self, day: date) -> Iterator[Heading]:
         """Every section that has something on ``day``, or must stand."""
@@ -212,9 +236,7 @@ class _Document(Mutable):
             listed = placed.get(section.name, [])
             for each in listed:
                 self.told[each.record] = self._described(each)
-            found, left_out = newest_of_each(
-                listed, lambda each: self.told[each.record].what, lambda each: each.moment_ms
-            )
+            found, left_out = newest_of_each(listed, self._about, lambda each: each.moment_ms)
             # What does not hold today comes last; stable: then causal.
             found.sort(key=lambda each: (is_over(each.members), -each.moment_ms))
             if found or section.required:

@@ -15,7 +15,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.typed_fields import fhir_json, reference
-from tests.medical.care.monitoring.test_monitoring import person
+from tests.medical.care.monitoring.test_monitoring import ago, person
 from tests.medical.record.test_markers import signed_in
 
 pytestmark = pytest.mark.skipif(
@@ -174,3 +174,22 @@ async def test_no_known_allergy_is_marked_beside_an_allergy(opened_at):
         )
         await written.write()
         assert expected in await lines_of(node, mei)
+
+
+async def test_home_readings_are_marked_and_a_diagnosis_stands_once(opened_at, monkeypatch):
+    """Many readings from home do not displace the clinic's."""
+    monkeypatch.setattr("p2pmed.medical.fhir.display.sections.RESULTS_MAX", 3)
+    node = await opened_at("clinic")
+    mei = await person(node)
+    await node.visits.record(mei, sugar="9.1", at=ago(node, 9))
+    for days in range(1, 5):
+        await node.monitoring.record(mei, sugar="6.2", at=ago(node, days))
+    for days, name in ((5, "Cold pattern"), (3, "Damp pattern"), (1, "cold pattern")):
+        await node.traditional.record(mei, diagnoses=(name,), how="needles", at=ago(node, days))
+    lines = await lines_of(node, mei)
+    sugars = [("9.1" in each, "[from home]" in each) for each in lines if "mmol" in each]
+    assert sugars == [(False, True)] * 3 + [(True, False)]
+    assert [each[11:] for each in lines if "(TM)" in each] == [
+        "Damp pattern (TM)",
+        "Cold pattern (TM)",
+    ]
