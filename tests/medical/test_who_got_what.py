@@ -150,6 +150,7 @@ async def keep(clinic: Any, county: Any, meet: Any) -> None:
     await meet(clinic, county)
     for event in county.vaccines.events().events:
         await county.vaccines.investigate(event.event, "vial-good", usable=True)
+        await clinic.vaccines.retract(event.event)
 
 
 async def book(clinic: Any, patient: bytes) -> None:
