@@ -107,6 +107,8 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
     for first, versions in chains(node, items).items():
         standing = [item for item in versions if not item.retracted and not item.superseded]
         item = max(standing or versions, key=lambda each: (each.recorded_ms, each.id))
+        if not standing and not item.retracted:
+            continue  # the version that replaced it is closed here, so it no longer holds
         raw = item.resource or b""
         how, version, updated = How.HOLDS, item.id, item.recorded_ms
         if not standing:
