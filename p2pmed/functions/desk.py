@@ -266,6 +266,9 @@ class Desk(Protocol):
     async def reading(self, table: object, read: Callable[[Desk], T]) -> T:
         """Run ``read``, which only looks at the desk it gets: in a thread if ``table`` is long."""
 
+    def require(self, operation: str) -> None:
+        """Raise ``Denied`` unless the current user's staff role may do this act."""
+
     def handles_medicines(self) -> bool:
         """Whether the current user's staff role may see who got a medicine."""
 

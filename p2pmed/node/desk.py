@@ -41,7 +41,7 @@ from p2pmed.node.lookup import (
     open_person,
 )
 from p2pmed.node.restored import RESTORED, accounts_logs, is_in_step
-from p2pmed.node.staff_roles import CARE, STORE, has_role
+from p2pmed.node.staff_roles import CARE, STORE, has_role, require
 from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -463,6 +463,10 @@ class NodeDesk:
     def reads_records(self) -> bool:
         """Whether the current user's staff role may see diagnoses and results."""
         return has_role(self._node.sessions, CARE)
+
+    def require(self, operation: str) -> None:
+        """Raise ``Denied`` unless the current user's staff role may do this act."""
+        require(self._node.sessions, operation)
 
     def handles_medicines(self) -> bool:
         """Whether the current user's staff role may see who got a medicine."""

@@ -85,6 +85,24 @@ async def test_reception_registers_and_does_not_prescribe(clinic: Any) -> None:
         await node.tokens.make("of nobody")
 
 
+async def test_a_nurse_does_not_withdraw_an_order_of_somebody_else(clinic: Any) -> None:
+    """As with a FHIR DELETE; she still withdraws other entries."""
+    node = clinic.node
+    patient, _ = await node.patients.register(b'{"resourceType":"Patient","name":[{"text":"A"}]}')
+    order = (
+        b'{"resourceType":"MedicationRequest","status":"active","intent":"order",'
+        b'"medicationCodeableConcept":{"text":"Amlodipine"},"subject":{"reference":"Patient/a"}}'
+    )
+    weight = b'{"resourceType":"Observation","status":"final","code":{"text":"weight"}}'
+    records = [(await node.patients.add(raw, patient=patient)).id for raw in (order, weight)]
+    await _as(clinic, StaffRole.NURSE)
+    own = {"Authorization": f"Bearer {node.tokens.create('ward', staff='Ma Aye').secret}"}
+    for record, status in zip(records, (403, 200), strict=True):
+        sent = {"patient": patient.hex(), "record": record.hex(), "reason": "wrong-patient"}
+        async with clinic.client.post("/v1/patient.retract", json=sent, headers=own) as answer:
+            assert answer.status == status
+
+
 async def test_roles_outlast_new_keys_and_an_administrator_stays(clinic: Any) -> None:
     """Without roles a person may do everything, as in homes that never had any."""
     staff = clinic.node.service("staff")

@@ -703,7 +703,23 @@ class Registration:
         It stays, marked, and so do its versions, except amendments that others made independently.
         A correction of the patient's own data is taken back alone.
         """
+        await self._must_have_role(patient, [record])
         return await self.take_back_all(patient, [record], reason=reason, dispute=dispute)
+
+    async def _must_have_role(self, patient: bytes, records: Iterable[bytes]) -> None:
+        """Raise ``Denied`` if a record is another person's order of a medicine, and the current
+        user's staff role may not cancel a prescription.
+        """
+        node = self._node
+        try:
+            node.desk.require("prescription.cancel")
+        except Denied:
+            entries = filter(None, map(node.find, records))
+            others = {e.id for e in entries if e.envelope.actor != node.sessions.actor}
+            with node.reads.unseen():
+                items = await node.timelines.of(patient, person=True, only=others)
+            if any(item.kind == "MedicationRequest" for item in items):
+                raise
 
     async def take_back_all(
         self,
