@@ -81,6 +81,8 @@ class _Earlier:
 
     def __init__(self) -> None:
         self.marks: set[str] = set()
+        self.told: list[bytes] = []
+        """The patients of whom the answer tells something."""
         self._blocks: dict[str, list[_Known]] = {}
 
     def add(self, known: _Known) -> None:
@@ -161,6 +163,7 @@ class Roster:
             if report:
                 report(len(found), len(sheets.lines), "lines")
             await asyncio.sleep(0)
+        await self._audit([*dict.fromkeys(earlier.told)])
         return RosterRead(
             columns=sheets.columns,
             unread=sheets.unread,
@@ -169,18 +172,29 @@ class Roster:
             counts=dict(Counter(each.state for each in found)),
         )
 
+    async def _audit(self, patients: list[bytes]) -> None:
+        for at in range(0, len(patients), AT_ONCE):
+            lives = self._node.people.lives(patients[at : at + AT_ONCE])
+            async with self._node.reads.searched(entries_in(lives)):
+                await asyncio.sleep(0)
+
     async def _judged(
         self, known: _Known, raw: bytes, earlier: _Earlier, *, is_different: bool
     ) -> RosterLine:
-        line, mark, sql = known.line, known.mark, "SELECT 1 FROM roster_mark WHERE mark = ?"
+        line, mark, sql = known.line, known.mark, "SELECT patient FROM roster_mark WHERE mark = ?"
         if mark in earlier.marks:
             return replace(line, state="known", why=say("the same as an earlier line"))
-        if self._node.views.query(lines.MARKS, sql, (mark,)):
+        if same := self._node.views.query(lines.MARKS, sql, (mark,)):
+            earlier.told += [row[0] for row in same]
             return replace(line, state="known")
         if is_different:
             return line
         others = [(each.name, each.birth_date) for each in await earlier.alike(known)]
-        others = others or [(e.name, e.birth_date) for e in await self._node.search.alike(raw)]
+        if not others:
+            with self._node.reads.unseen():
+                alike = (await self._node.search.alike(raw))[:SHOWN]
+            earlier.told += [each.patient for each in alike]
+            others = [(each.name, each.birth_date) for each in alike]
         why = "; ".join(" ".join(each) for each in others[:SHOWN])
         return replace(line, state="alike", why=say("may be {0}", why)) if others else line
 

@@ -12,6 +12,7 @@ from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.search.names import NAMES, sharing_most
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.matching import (
     CANDIDATE_SCORE_MIN,
     likeness_of,
@@ -46,18 +47,28 @@ async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
     unread = await node.views.refresh(NAMES, patience_s=PATIENCE_S)
     person = person_of_resource(raw)
     nearest = [*sharing_most(node.views, person)[:OPENED_MAX], *node.opener.beyond_views()]
-    nearest += await _by_tokens(node, raw) if unread else []
+    with node.reads.unseen():
+        nearest += await _by_tokens(node, raw) if unread else []
     lives = node.people.lives(nearest)
     found = []
-    async with node.reads.searched(entries_in(lives)):
-        for patient, life in lives.items():
-            known = node.people.read(life)
-            score, why = likeness_of(person, person_of_resource(known)) if known else (0, ())
-            if known and score >= CANDIDATE_SCORE_MIN:
-                found.append(
-                    FoundPatient(patient=patient, score=score, demographics=known, reasons=why)
-                )
-    return sorted(found, key=lambda one: (-one.score, one.patient))
+    with node.reads.unseen():
+        async with node.reads.searched(entries_in(lives)):
+            for patient, life in lives.items():
+                known = node.people.read(life)
+                score, why = likeness_of(person, person_of_resource(known)) if known else (0, ())
+                if known and score >= CANDIDATE_SCORE_MIN:
+                    found.append(
+                        FoundPatient(patient=patient, score=score, demographics=known, reasons=why)
+                    )
+    return await shown(node, sorted(found, key=lambda one: (-one.score, one.patient)))
+
+
+async def shown(node: Records, found: list[FoundPatient]) -> list[FoundPatient]:
+    """Audit ``found`` as seen; those who were only compared are audited as upkeep."""
+    if node.reads.purpose_now(Purpose.TREATMENT) is Purpose.UPKEEP:  # the caller shows nobody
+        return found
+    async with node.reads.searched(entries_in(node.people.lives([e.patient for e in found]))):
+        return found
 
 
 async def _by_tokens(node: Records, raw: bytes) -> list[bytes]:

@@ -33,7 +33,7 @@ from p2pmed.medical.patient.search.index_keys import IndexKeys
 from p2pmed.medical.patient.search.index_table import IndexTable
 from p2pmed.medical.patient.search.indexing import INDEX_BY_THE_WAY, Indexing
 from p2pmed.medical.patient.search.names import NAMES, beginning_so, born_since, called
-from p2pmed.medical.patient.search.namesakes import FoundPatient, namesakes
+from p2pmed.medical.patient.search.namesakes import FoundPatient, namesakes, shown
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.asking import PersonQuery
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
@@ -159,10 +159,11 @@ class Search:
                 room = min(room, strong + limit)
         opened = ranked[:room]
         begun = [patient for patient in begun if patient not in opened]
-        found, closed = await self._fitting(asked, opened + begun[:limit])
+        with self._node.reads.unseen():
+            found, closed = await self._fitting(asked, opened + begun[:limit])
         more = len(ranked) > room or len(begun) > limit or len(found) > limit
         return FoundPatients(
-            patients=tuple(found[:limit]),
+            patients=tuple(await shown(self._node, found[:limit])),
             closed=len(closed.intersection(opened)),
             more=more,
             unread=unread,

@@ -165,3 +165,50 @@ async def test_what_two_corrected_apart_says_so_until_one_is_taken_back() -> Non
             if not record_row(one.state(), each.id).superseded_by:
                 await one.patients.retract(each.id, reason="settled")
         assert conflict not in (await store.read("Observation", name)).raw
+
+
+async def test_a_result_whose_newest_version_is_closed_is_not_found(county: Any) -> None:
+    """The earlier version is not given as current, and other records are still found."""
+    clinic, node, ask = county
+    patient, (pending, other) = await _shared(clinic, node, WEIGHT, WEIGHT)
+    await ask("GET", f"Observation/{pending}")
+    said = json.dumps({**HIV, "subject": {"reference": f"Patient/{patient.hex()}"}}).encode()
+    new = await clinic.patients.amend(bytes.fromhex(pending), said, reason="typing-error")
+    await until(lambda: node.find(new.id) is not None, "the amendment")
+    told = await ask("GET", "Observation")
+    assert [e["resource"]["id"] for e in told["entry"] if e["search"]["mode"] == "match"] == [other]
+    await ask("GET", f"Observation/{pending}", 404)
+
+
+async def test_only_those_whom_a_search_shows_have_a_reading(fhir: Any) -> None:
+    """A woman with the same given name and birthday is compared, and nobody sees her."""
+    node, same = fhir.node, {"birthDate": "1990-03-12", "gender": "female"}
+    await node.search.begin()
+    people = [
+        {"resourceType": "Patient", "name": [{"family": family, "given": ["Grace"]}], **same}
+        for family in ("Htun", "Okonkwo")
+    ]
+    seen, compared = [(await node.patients.register(json.dumps(e).encode()))[0] for e in people]
+    asked = {"family": "Htun", "given": ["Grace"], "birth_date": "1990-03-12"}
+    match = {
+        "resourceType": "Parameters",
+        "parameter": [{"name": "resource", "resource": people[0]}],
+    }
+    sheet = "family;given;sex;birth_date\nHtun;Grace;f;1990-03-12\n"
+    for path, sent in (
+        ("fhir/Patient/$match", match),
+        ("v1/patient.alike", asked),
+        ("v1/find.patient", {"name": "Grace", "limit": 1}),
+        ("v1/roster.preview", {"table": sheet}),
+    ):
+        name = path.rpartition("/")[2].strip("$")
+        own = {"Authorization": f"Bearer {node.tokens.create(name, staff='keeper').secret}"}
+        root = fhir.url.removesuffix("fhir/")
+        async with fhir.client.post(root + path, json=sent, headers=own) as answer:
+            text = await answer.text()
+            assert answer.status == 200, text
+        for patient, family in ((seen, "Htun"), (compared, "Okonkwo")):
+            async with fhir.client.post(
+                root + "v1/patient.reads", json={"patient": patient.hex()}
+            ) as answer:
+                assert (f'"{name}"' in await answer.text()) == (family in text), (path, family)
