@@ -39,6 +39,8 @@ class ReactionCounts(Discreet, kw_only=True):
     """Records that did not open where they were counted."""
     silent: tuple[str, ...]
     """At a county: facilities from which no counts have come."""
+    stale: tuple[str, ...] = ()
+    """At a county: facilities whose last counts are more than two months old."""
 
 
 class ReactionsSent(Discreet, kw_only=True):

@@ -18,6 +18,7 @@ from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.functions.asked import Day, Patient
 from p2pmed.functions.finding import day_at, day_of, day_text, own_place
 from p2pmed.functions.function import Says, act
+from p2pmed.kinds.fields import DAY_MS
 from p2pmed.medical.care.vaccines.answers import AdverseEvent
 from p2pmed.medical.care.vaccines.doses import Dose
 from p2pmed.medical.care.vaccines.events import SYMPTOMS_MAX, SeriousReaction
@@ -49,6 +50,9 @@ AFTER_DOSE_DAYS: Final = 42
 LOT_DAYS: Final = 90
 """A lot that was last handed out longer ago is not blamed unless somebody names it."""
 SAME_DAYS: Final = 30
+REPEAT_DAYS: Final = 28
+"""Counts are sent again after so long, so that the county can tell "none" from silence."""
+STALE_DAYS: Final = 61
 LOOK_S: Final = 3_600.0
 _PERIOD: Final = "reactions"
 _NOBODY: Final = Names(())
@@ -192,7 +196,7 @@ class Reactions:
         """Count the side effects of the last twelve months by medicine and lot, vaccines too."""
         node, own, since = self._node, own_place(self._node.desk), self._since()
         by_place: dict[str, Counter[_Key]] = defaultdict(Counter)
-        closed, silent = 0, []
+        closed, silent, stale = 0, [], []
         if node.reports.treats:
             ours, closed = await self._own(secrets=node.desk.reads_records())
             for (key, _), number in ours.items():
@@ -204,14 +208,23 @@ class Reactions:
             for (key, _), number in _read(sums):
                 by_place[place][key] += number
             closed += sums.not_counted[0]
+            stale += [place] if self._age(sums) > STALE_DAYS else []
         for told in self._of_doses().values():
             last, is_serious = told[-1], any(each.serious for each in told)
             by_place[told[0].place][last.day[:7], last.vaccine, last.lot.upper(), is_serious] += 1
         added = _added(by_place, since, cache(self._substance))
         counts = sorted(added, key=lambda e: (-e.serious, -e.reports, e.medicine))
         return ReactionCounts(
-            since=since, counts=tuple(counts), closed=closed, silent=tuple(silent)
+            since=since,
+            counts=tuple(counts),
+            closed=closed,
+            silent=tuple(silent),
+            stale=tuple(stale),
         )
+
+    def _age(self, sums: Sums) -> int:
+        """Days since these counts were sent."""
+        return self._node.desk.days.this_day() - sums.at // DAY_MS
 
     @act(does="Send")
     async def send(self) -> ReactionsSent:
@@ -221,7 +234,8 @@ class Reactions:
             counts |= self._of_colleagues(held)
         named = ((json.dumps([*key, by], ensure_ascii=False), n) for (key, by), n in counts.items())
         cells = tuple(Cell(name, number, True) for name, number in sorted(named))
-        if held is not None and (held.cells, held.not_counted[0]) == (cells, closed):
+        is_same = held is not None and (held.cells, held.not_counted[0]) == (cells, closed)
+        if held is not None and is_same and abs(self._age(held)) < REPEAT_DAYS:
             return ReactionsSent(is_sent=False)
         sums = Sums(
             definition=node.reports.period("")[1],

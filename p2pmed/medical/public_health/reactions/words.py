@@ -29,6 +29,10 @@ def kept(answer: Mapping[str, Any]) -> list[str]:
 def remarks(answer: Mapping[str, Any]) -> list[str]:
     """What the counts lack, and what they are not."""
     lines = [say("No counts have come from {0}", each) for each in answer["silent"]]
+    lines += [
+        say("No counts have come from {0} for two months: later side effects are not known.", each)
+        for each in answer["stale"]
+    ]
     if answer["closed"]:
         lines.append(say("Records that do not open here: {0}", answer["closed"]))
     return [*lines, say("These are suspicions, and no rates: a count proves no cause.")]

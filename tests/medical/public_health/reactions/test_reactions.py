@@ -12,7 +12,7 @@ from p2pmed.functions.finding import day_text
 from p2pmed.medical import SeriousReaction
 from p2pmed.medical.public_health.reactions import words
 from p2pmed.medical.public_health.reactions.records import Seriousness, may_name_somebody
-from tests.medical.public_health.trials.test_trials import person
+from tests.medical.public_health.trials.test_trials import later, person  # noqa: F401
 
 OUTCOME = "http://terminology.hl7.org/CodeSystem/adverse-event-outcome"
 GTIN = "09506000134352"
@@ -326,3 +326,19 @@ async def test_a_second_laptop_keeps_the_counts_of_the_first(opened_at, meet):
     assert await counted() == {"A1": 1, "B1": 2}
     await mu.patients.retract(last.receipt.id, reason="wrong-patient")
     assert await counted() == {"A1": 1, "B1": 1}
+
+
+async def test_a_facility_that_falls_silent_is_named(opened_at, meet, later):  # noqa: F811
+    """Its old counts must not read as "none since", so unchanged ones are sent again."""
+    county, mu = await opened_at("Office", "county", "shan"), await opened_at("Mu")
+    await meet(county, mu)
+    await mu.reactions.send()
+    await meet(county, mu)
+    later(20)
+    assert ((await county.reactions.show()).stale, (await mu.reactions.send()).is_sent) == (
+        (),
+        False,
+    )
+    later(50)
+    assert "shan/mu for two months" in words.remarks(plain(await county.reactions.show()))[0]
+    assert (await mu.reactions.send()).is_sent
