@@ -64,6 +64,8 @@ _DOSED: Final = r" ?(?:units\b|iu\b|ui\b|mg\b|单位)"
 """After 10-10-12, this makes it a day's doses and no date."""
 _ROUND: Final = rf"[1-9]\d{{0,3}}0{{5,9}}(?:{_DOSED}| ?(?:cfu|copies)\b)"
 """A large count with its unit, which is no telephone."""
+_YEAR: Final = rf"(?:19[2-9]\d|20(?!00|48)\d\d)(?!\d|{_DOSED})"
+"""Beside a month in digits; 1/2000 is a dilution and 1/2048 a titre."""
 _SHAPES: Final = re.compile(
     "|".join(
         (
@@ -82,6 +84,10 @@ _SHAPES: Final = re.compile(
             rf"\b\d\d?(?:st|nd|rd|th|er)? ?(?:of |de )?{_MONTH}\b(?:,? (?:de )?\d{{4}})?",
             rf"\b{_MONTH}\.? \d\d?(?:st|nd|rd|th)?\b(?:,? \d{{4}})?",
             rf"(?<![\d.])(?!{_ROUND})\+?\d(?:[ -]?\d){{7,24}}x?(?![\d/])",
+            rf"\b{_MONTH}[.,]?[ /-]?(?:of |de )?(?:19|20)\d\d(?!\d|{_DOSED})",
+            rf"\d{{4}} ?年 ?\d\d? ?月|{_HAN_DIGIT}{{4}}年{_HAN_DIGIT}{{1,2}}月",
+            rf"(?<![\d./])(?:[1-9]/|(?:0[1-9]|1[0-2])[/.-]){_YEAR}",
+            rf"(?<![\d./]){_YEAR}[/-](?:0[1-9]|1[0-2])(?!\d)",
             r"(?<![\d.])(?:9\d|1[01]\d)(?=[ -]?(?:years?\b|y[/.]?o\b|ans\b|anos\b|岁|سنه))",
             r"(?<![\d.])(?:9\d|1[01]\d)(?=[ -]?(?:yrs?\b|лет|год|周岁|عام))",
             r"(?:(?<=\bage )|(?<=\baged )|(?<=\bage: ))(?:9\d|1[01]\d)(?!\d)",

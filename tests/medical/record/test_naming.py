@@ -104,3 +104,15 @@ def test_numbers_and_addresses_that_nobody_registered_go():
 def test_a_name_goes_as_a_plain_keyboard_spells_it(name: str, typed: str, left: str) -> None:
     """Strokes are no accents in Unicode, and some names are small words elsewhere."""
     assert Names(of_name(name)).without(typed) == left
+
+
+def test_a_month_with_its_year_is_a_date():
+    """It narrows down who was ill; a year alone, a dilution and a titre stay."""
+    names = Names(())
+    for each in (
+        *("March 2026", "Mar. 2026", "Mar-2026", "marzo de 2026", "مارس 2026", "2026年3月"),
+        *("二〇二六年三月", "03/2026", "3/2026", "03.2026", "2026-03"),
+    ):
+        assert names.without(f"in {each} here") == "in […] here"
+    kept = "since 2019, 1/2000, 1/2048, may 2000 mg, 10-2000 units, 2019-21, 3.2026"
+    assert names.without(kept) == kept
