@@ -107,6 +107,8 @@ class Course(Discreet, kw_only=True):
         first, last = self.windows().get(time, (0, -1))
         if self.day is None:
             return ""
+        if time == BEFORE and self.ends is not None and self.died is None:
+            last = self.day  # a rehabilitation's patient can be asked on its first day
         if today < first:  # an early death must not wait for the time of asking
             earlier = [e for e, (begins, _) in self.windows().items() if begins < first]
             is_shown = any(self.state(each, today) == "died" for each in earlier)

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
 SHOWN_DAYS: Final = 730
+AHEAD_DAYS: Final = 730
+"""A later planned end is taken for a mistyped year: its patient would never be asked."""
 _CANCELLED: Final = ("cancel", "not-done", "postponed")
 
 
@@ -57,7 +59,12 @@ class Outcomes:
         """Show the outcomes of this facility's patients, each with its response rate."""
         today = self._node.desk.days.this_day()
         first = today - SHOWN_DAYS if since is None else since
-        begun = [e for e in await self._courses() if e.day is not None and e.day >= first]
+        begun = [
+            each
+            for each in await self._courses()
+            if each.day is not None
+            if each.day >= first or (since is None and (each.ends or 0) >= first)
+        ]
         unread = self._node.views.closed(OUTCOMES, ours=True)
         return OutcomeTable(rows=tuple(counting.rows(begun, today)), unread=unread)
 
@@ -84,6 +91,11 @@ class Outcomes:
     ) -> Receipt:
         """Begin a rehabilitation, with the day on which it should end; again, to move that."""
         desk, first = self._node.desk, await self._node.charts.lived_day(patient, day)
+        if until > desk.days.this_day() + AHEAD_DAYS:
+            raise ConfigError(
+                "until: that is more than two years from now",
+                hint="check the year; a planned end can be moved later",
+            )
         courses = await self._courses(patient)
         if day is None and until <= first:  # it has ended early
             first = min(
@@ -135,7 +147,8 @@ class Outcomes:
             is_asked = course.answer(BEFORE) or course.died is not None or not course.is_readable
             return "" if is_asked else BEFORE
         today = self._node.desk.days.this_day()
-        return next((e for e in course.windows() if course.state(e, today) == "due"), "")
+        times = BEFORE, *course.windows()
+        return next((e for e in times if course.state(e, today) == "due"), "")
 
     async def _listed(self, courses: list[Course]) -> list[OutcomeCourse]:
         node = self._node

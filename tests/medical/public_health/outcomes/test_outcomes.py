@@ -195,3 +195,18 @@ async def test_an_answer_after_the_last_time_is_kept(opened_at):
     mei, today = await person(mu), mu.desk.days.this_day()
     await mu.outcomes.begin(mei, today - 31, day=today - 90)
     assert (await mu.outcomes.answer(mei, pain=3)).counts == ""
+
+
+async def test_no_rehabilitation_escapes_the_questions(opened_at):
+    """Not by a mistyped year, not on its first day, and not by lasting for years."""
+    mu = await opened_at("Mu")
+    mei, li, today = await person(mu), await person(mu, "Li Na"), mu.desk.days.this_day()
+    with pytest.raises(ConfigError, match="two years"):
+        await mu.outcomes.begin(mei, today + 46 * 365)
+    await mu.outcomes.begin(mei, today + 60)
+    assert [each.due for each in (await mu.outcomes.due()).courses] == ["before"]
+    await mu.outcomes.answer(mei, pain=6)
+    assert (await mu.outcomes.due()).courses == ()
+    await mu.outcomes.begin(li, today, day=today - 800)
+    end = (await mu.outcomes.show()).rows[-1]
+    assert (end.time, end.expected, end.due) == ("at the end", 1, 1)
