@@ -534,9 +534,13 @@ def unreported(events: Iterable[tuple[str, int]], sent: list[tuple[str, str, int
     owed = dict(sorted(events))  # the gravest of each day
     for began, written, grave in sorted(sent, key=lambda e: (not e[0], e[1], e[2])):
         fitting = [d for d, was in owed.items() if began[: len(d)] <= d <= written and was <= grave]
-        if began:  # a death can come long after the event began, and comes once
+        deaths = [d for d, was in owed.items() if was == grave == _DEATH and d <= written]
+        if deaths:  # a person dies once, however many days the record has for it
+            owed = {d: was for d, was in owed.items() if d not in (*deaths, began)}
+            continue
+        if began:
             last = day_text((day_of(began) or 0) + ONSET_DAYS)
-            fitting = [d for d in fitting if d <= last or owed[d] == _DEATH]
+            fitting = [d for d in fitting if d <= last]
         if fitting:
             del owed[fitting[0] if began else max(fitting, key=lambda day: (owed[day], day))]
     return list(owed)

@@ -591,6 +591,16 @@ def test_one_report_does_not_hide_another_event():
     assert unreported([("2027-03-01", 3)], [("2027-01-01", "2027-03-06", 3)]) == []
 
 
+def test_one_report_of_a_death_settles_that_death():
+    """Also if its day is corrected, or a fatal side effect has another; no other event hides."""
+    report = [("2027-03-03", "2027-03-06", 3)]
+    assert unreported([("2027-03-02", 3)], report) == []
+    assert unreported([("2027-03-03", 3), ("2027-03-05", 3)], report) == []
+    events = [("2027-03-03", 1), ("2027-03-04", 1), ("2027-03-05", 3)]
+    assert unreported(events, report) == ["2027-03-04"]
+    assert unreported([("2027-03-07", 3)], report) == ["2027-03-07"]
+
+
 async def test_one_person_at_two_sites(net, meet):
     """Without the first record the second site would enrol her again, and hide her withdrawal."""
     trial, mu, north = await net.begin(), net.mu, net.north
