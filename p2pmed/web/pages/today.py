@@ -137,7 +137,7 @@ def add_today(site: Site, saved: Saved) -> None:
             recalled=[each for each in recalled_here(site.node) if each.reached < each.given],
             signals=await _signals(site),
             wrong_answers=await _wrong_answers(site),
-            unreported=await _unreported(site),
+            **await _of_trials(site),
             handle=site.handles.handle,
             **from_home,
             answer_from=ANSWER,
@@ -321,15 +321,18 @@ async def _wrong_answers(site: Site) -> list[tuple[str, str]]:
     return [(people[who].name, site.handles.handle(each)) for who, each in found if who in people]
 
 
-async def _unreported(site: Site) -> object:
-    """Participants of trials whose safety report is owed, for those who treat."""
+async def _of_trials(site: Site) -> dict[str, Any]:
+    """Participants whose safety report is owed or whose events may be unseen; for who treats."""
     is_offered = any(each.name == "trials" for each in site.node.offered())
     if not (is_offered and has_role(site.node.sessions, CARE)):
-        return ()
+        return {"unreported": (), "closed_links": ()}
     with site.node.reads.unseen():
-        owed = await site.node.trials.owed()
-    await site.node.visits.people(each.patient for each in owed if each.patient)
-    return owed
+        found = await site.node.trials.flagged()
+    await site.node.visits.people(each.patient for each in found if each.patient)
+    return {
+        "unreported": [each for each in found if each.must_report],
+        "closed_links": list({e.patient: e for e in found if e.has_closed_link}.values()),
+    }
 
 
 async def _signals(site: Site) -> object:

@@ -142,7 +142,8 @@ async def _of_patient(site: Site, request: web.Request) -> dict[str, Any]:
             texts = node.trials.protocol(board.id, version=board.number_of(version.id))
             found.append((site.handles.handle(board.id), board.terms.title, texts, one))
     grades = [each.value for each in SafetyGrade]
-    return {"person": person, "trials": found, "grades": grades, "twice": words.twice}
+    notes = {"twice": words.twice, "closed_link": words.CLOSED_LINK}
+    return {"person": person, "trials": found, "grades": grades, **notes}
 
 
 def _whose(site: Site, typed: Form) -> tuple[bytes, bytes]:

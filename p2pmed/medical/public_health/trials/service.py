@@ -286,10 +286,15 @@ class Trials:
 
     async def owed(self) -> list[TrialParticipant]:
         """This site's participants who need a safety report, the oldest event first."""
+        return [each for each in await self.flagged() if each.must_report]
+
+    async def flagged(self) -> list[TrialParticipant]:
+        """Those who need a safety report, or have a linked registration that may hide an event."""
         ids = [e.id for e in self._rows() if own_place(self._desk) in self._outline(e.id).sites]
         ours = [await self.board(each) for each in ids]
         every = [one for each in ours for one in await TrialSite(self._node, each).participants()]
-        return sorted((e for e in every if e.must_report), key=lambda each: each.report_since)
+        found = (each for each in every if each.must_report or each.has_closed_link)
+        return sorted(found, key=lambda each: each.report_since)
 
     @act(example="9c1e 3f2a 1 patient")
     async def consent(

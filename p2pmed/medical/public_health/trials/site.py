@@ -331,7 +331,8 @@ class TrialSite:
             for entry in self.shown(one, patient).entries
         ]
         shown = self.shown(first, patient)
-        return replace(shown, entries=(*shown.entries, *more))
+        is_closed = bool(shown.version) and self._has_closed_link(patient)
+        return replace(shown, entries=(*shown.entries, *more), has_closed_link=is_closed)
 
     async def _owes(
         self,

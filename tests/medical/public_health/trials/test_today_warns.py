@@ -67,3 +67,23 @@ async def test_an_owed_report_and_a_withdrawn_answer(net, meet, later):  # noqa:
         shown = await clinic(link)
         assert "<s><bdi>500 mg" in shown
         assert "50 mg" in shown
+
+
+async def test_a_linked_registration_that_does_not_open(net, meet):  # noqa: F811
+    """A serious event may stand there, so *Today* asks for a grant until there is one."""
+    trial, mu, north = await net.begin(), net.mu, net.north
+    here, there = await person(mu), await person(north)
+    await mu.trials.consent(here, trial, 1, "patient")
+    await meet(mu, north)
+    await north.linking.link(there, here, reason="moved")
+    await north.reactions.report(there, "bleeding", serious="hospital")
+    await meet(mu, north)
+    async with pages(mu) as clinic:
+        page = await clinic("/today")
+        hers = re.search(r'href="([^"]+/trial)"><bdi>Wang Mei.*ask for a grant', page)[1]
+        assert not re.search("Zinc|unreported", page)
+        assert "ask for a grant" in await clinic(hers)
+        await north.consent.grant(there, mu.keys.box_public)
+        await meet(mu, north)
+        page = await clinic("/today")
+        assert ("ask for a grant" in page, "unreported" in page) == (False, True)
