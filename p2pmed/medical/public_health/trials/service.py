@@ -43,6 +43,7 @@ from p2pmed.wire.hashing import hash_bytes
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
 
+PROMISED_YEARS_MAX: Final = 20
 OPENED_AT_ONCE: Final = 500
 STEP_BYTES: Final = 20
 """Sorting one step into its board is about as much work as reading so many bytes."""
@@ -155,6 +156,11 @@ class Trials:
         desk, today, own = self._desk, self._desk.days.this_day(), own_place(self._desk)
         if not days or promised <= today + max(days):
             raise ConfigError("the promised day must lie after the last visit")
+        if promised > today + max(days) + PROMISED_YEARS_MAX * 365:
+            raise ConfigError(
+                say("the promised day is over {0} years after the last visit", PROMISED_YEARS_MAX),
+                hint="check the year: it can never be changed, and the escrow waits for it",
+            )
         if len({self._member(each).place for each in holders} - {own}) != HOLDERS:
             raise ConfigError("five holders are needed, each at another place than all others")
         if OVERSEERS.isdisjoint(self._member(board).roles) or self._member(board).place == own:

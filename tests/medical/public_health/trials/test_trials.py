@@ -675,3 +675,12 @@ async def test_two_laptops_of_a_site_out_of_touch(net, opened_at, meet, later):
     await mu.trials.retract(li, trial, double.entry.hex(), "enrolled twice")
     listed = (await mu.trials.participants(trial)).participants
     assert [(each.typed_twice, each.same_as) for each in listed] == [((), "")] * 2
+
+
+async def test_a_promised_day_in_a_mistyped_year_is_refused(opened_at):
+    """It never changes, so 2072 for 2027 would keep the escrow shut."""
+    sponsor = await opened_at("Mu")
+    terms = {"days": (0, 30), "sites": ("shan/mu",), "board": sponsor.key, "holders": ()}
+    promised = sponsor.desk.days.this_day() + 45 * 365
+    with pytest.raises(ConfigError, match="over 20 years"):
+        await sponsor.trials.register("Zinc", PROTOCOL, FORM, "I agree.", promised, **terms)
