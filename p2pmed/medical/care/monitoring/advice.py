@@ -13,6 +13,7 @@ from typing import Final
 
 from p2pmed.medical.care.monitoring.answers import AdviceLine
 from p2pmed.medical.care.monitoring.thresholds import HEART_FAILURE, Illness
+from p2pmed.medical.care.monitoring.unwell import is_unwell
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.fhir.secrecy import names_any
 from p2pmed.medical.patient.chart import Chart, Source
@@ -63,7 +64,7 @@ HEART: Final = Illness(
     ("53741008", "22298006", "414545008", "49436004", "230690007"),
     "angina,heart attack,infarct*,coronary,heart disease,stroke,chest pain,fracture,broken,"
     "pulmonary hypertension,aneurysm,aortic stenosis,cardiomyopath*,placenta pr*,"
-    "preeclampsia,pre eclampsia,eclampsia,冠心病,心梗,中风,骨折,ذبحة,جلطة",
+    "preeclampsia,pre eclampsia,eclampsia,冠心病,胸痛,心梗,中风,骨折,ذبحة,جلطة",
 )
 """Effort is agreed with a clinician first."""
 FRAIL: Final = Illness(
@@ -180,7 +181,8 @@ def needs_asking(chart: Chart, records: Sequence[Source], today: date) -> bool:
     since = str(today - timedelta(days=OPERATED_DAYS))
     done = (e for _, e in records if e.get("resourceType") == "Procedure")
     is_operated = any(e.get("status") == "completed" and occurred_day(e) >= since for e in done)
-    return is_operated or (kidneys is not None and kidneys.value < FILTRATION)
+    has_weak_kidneys = kidneys is not None and kidneys.value < FILTRATION
+    return is_operated or has_weak_kidneys or is_unwell(records, chart.age, today, HEART)
 
 
 def advice_for(chart: Chart, *, alarmed: bool = False) -> Iterator[AdviceLine]:

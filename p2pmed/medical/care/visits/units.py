@@ -21,7 +21,7 @@ OURS: Final[Mapping[str, tuple[str, ...]]] = {
     "weight": ("kg", "kgs", "kilo", "kilos", "公斤", "千克"),
     "height": ("cm", "厘米"),
     "arm": ("cm", "厘米"),
-    "sugar": ("mmol/l", "mmol"),
+    "sugar": ("mmol/l", "mmol", "mm"),
     "hba1c": ("%",),
 }
 """By measurement, the spellings of its unit in ``usual.toml``, in small letters."""

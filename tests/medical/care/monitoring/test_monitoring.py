@@ -812,3 +812,50 @@ async def test_an_old_low_sugar_stands_last_and_can_be_closed(opened_at):
     assert (first.name, last.name, last.action) == ("New", "Old", OLD)
     await node.monitoring.close(last.reading.record, Done.CALLED)
     assert len((await node.monitoring.alarms()).alarms) == 1
+
+
+async def test_what_the_clinic_found_withholds_the_advice(clinic):
+    """Nobody with 210/120 or chest pain is sent home to move briskly."""
+    node = clinic.node
+    for found, asks in (
+        ({"upper": "185", "lower": "112", "sure": True}, True),
+        ({"signs": ("Cannot breathe",)}, True),
+        ({"reasons": ("Chest pain on walking",)}, True),
+        ({"sugar": "Lo"}, True),
+        ({"upper": "130", "lower": "80", "reasons": ("Cough",)}, False),
+    ):
+        patient = await person(node)
+        await node.visits.record(patient, **found)
+        lines = (await node.monitoring.advice(patient)).lines
+        assert any("briskly" in each.text for each in lines) is not asks, found
+
+
+@pytest.mark.parametrize(
+    ("name", "results", "asks"),
+    [
+        ("Potassium", {"12-01": "6,2 mmol/L"}, True),
+        ("血钾", {"12-01": "6.2"}, True),
+        ("Potassium", {"12-01": "6.2", "12-10": "4.4"}, False),
+        ("Potassium", {"01-01": "6.2"}, False),
+        ("Haemoglobin", {"12-01": "5 g/dL"}, True),
+        ("Hb", {"12-01": "65"}, True),
+        ("Hb", {"12-01": "7.9 mmol/L"}, False),
+        ("Haemoglobin A1c", {"12-01": "6 %"}, False),
+    ],
+)
+def test_the_newest_potassium_or_haemoglobin_decides_the_advice(name, results, asks):
+    """In the units that laboratories use."""
+    today = date(2026, 12, 20)
+    test = {"resourceType": "Observation", "status": "final", "code": {"text": name}}
+    records = [
+        (day.encode(), test | {"effectiveDateTime": f"2026-{day}", "valueString": value})
+        for day, value in results.items()
+    ]
+    assert needs_asking(chart_of({"birthDate": "1960"}, [], today), records, today) is asks
+
+
+async def test_a_sugar_in_millimolar_is_a_value(clinic):
+    """Else a low sugar is a question for today."""
+    patient = await person(clinic.node)
+    await clinic.node.monitoring.record(patient, sugar="2.5 mM")
+    assert (await clinic.node.monitoring.show(patient)).alarms[0].urgency == "now"
