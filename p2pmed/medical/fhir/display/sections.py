@@ -51,6 +51,7 @@ SECTIONS: Final = (
     Section(name="plan", title="Plan of Care", loinc="18776-5"),
     Section(name="directives", title="Advance Directives", loinc="42348-3"),
     Section(name="alerts", title="Alerts", loinc="104605-1"),
+    Section(name="notes", title="Visit Notes", loinc=""),
 )
 
 BY_TYPE: Final = {
@@ -72,6 +73,10 @@ BY_TYPE: Final = {
 }
 MESSAGES: Final = "urn:p2pmed:messages"
 """The policy of a Consent to text messages, which is no advance directive."""
+_OF_A_NOTE: Final = frozenset(
+    {"resourceType", "id", "meta", "status", "subject", "encounter", "effectiveDateTime", "summary"}
+)
+"""All that a visit's note has. An assessment from elsewhere says more, or belongs to no visit."""
 PAST: Final = frozenset({"inactive", "remission", "resolved"})
 PREGNANCY: Final = frozenset(
     {
@@ -100,6 +105,8 @@ def section_of(members: dict[str, Any]) -> str:
         return "past_problems" if over else "problems"
     if kind == "MedicationRequest" and members.get("doNotPerform") is True:
         return "not_to_be_given"  # "other sections may be used" (MedicationRequest-uv-ips)
+    if kind == "ClinicalImpression" and "encounter" in members and members.keys() <= _OF_A_NOTE:
+        return "notes"
     if kind == "Flag" and members.get("status") != "active":
         return ""  # IPS takes no other (Flag-alert-uv-ips)
     if kind == "Consent" and members.get("policy") == [{"uri": MESSAGES}]:

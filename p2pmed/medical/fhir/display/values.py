@@ -125,6 +125,7 @@ def dosage_text(dosage: Any) -> str:
         return ""
     text = plain(dosage.get("text"))
     parts = [text, *([] if _COUNTED.search(text) else _dosage(dosage))]  # "as directed" is no dose
+    parts += _dates(dosage, ", ".join(parts))
     said = text.casefold()
     needed = dosage.get("asNeededBoolean") is True or "asNeededCodeableConcept" in dosage
     if needed and not any(words in said for words in AS_NEEDED):
@@ -134,6 +135,14 @@ def dosage_text(dosage: Any) -> str:
     more = (dosage.get("additionalInstruction"), dosage.get("patientInstruction"))
     parts += [each for each in map(concept_text, more) if each.casefold() not in said]
     return ", ".join(filter(None, parts))
+
+
+def _dates(dosage: Mapping[str, Any], told: str) -> Iterator[str]:
+    """From when and until when it is taken, unless ``told`` says so: a text seldom does."""
+    for timing in objects([dosage.get("timing")]):
+        for repeat in objects([timing.get("repeat")]):
+            if "boundsPeriod" in repeat and (dates := _bounds(repeat)) not in told:
+                yield dates
 
 
 def _dosage(dosage: Mapping[str, Any]) -> Iterator[str]:

@@ -49,6 +49,8 @@ PAST: Final = "past"
 STOPPED: Final = "a medicine of this visit was stopped: ask before taking more"
 """Marks a traditional formula, whose ingredients are medicines of the same visit."""
 CONFLICTS: Final = "a medicine of this visit conflicts with an allergy: ask before taking more"
+BARRED: Final = "conflicts with an allergy: ask before taking more"
+"""Marks a medicine that is taken in spite of an allergy, or beside one without a date."""
 FOLLOWED: Final = "another formula was given since: ask which to take"
 OVER: Final = "this course is over"
 """Marks a formula and its ingredients after its last day."""
@@ -190,6 +192,7 @@ class _Document(Mutable):
         past = {each.record for each in chart.problems.past}
         stopped = [e.resource.get("context") for e in chart.medicines.past if e.ended]
         barred = [e.resource.get("context") for e in medicines if e.state is State.CONFLICT]
+        conflicting = {each.record for each in medicines if each.state is State.CONFLICT}
         formulas = [each for each in self.kept if _is_formula(each)]
         ended = [each for each in formulas if _has_ended(each, day)]
         visits = [each.members["encounter"] for each in ended if "encounter" in each.members]
@@ -214,6 +217,8 @@ class _Document(Mutable):
                 each = replace(each, marks=(*each.marks, CONFLICTS))
             elif _is_formula(each) and each.record not in over and _is_followed(each, formulas):
                 each = replace(each, marks=(*each.marks, FOLLOWED))
+            if each.record in conflicting:
+                each = replace(each, marks=(*each.marks, BARRED))
             if each.record in over:
                 each = replace(each, marks=(*each.marks, OVER))
             elif each.record in used_up:

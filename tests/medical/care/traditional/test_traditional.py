@@ -14,6 +14,7 @@ from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
 from p2pmed.medical.care.traditional.typed import changed, line_of, read_diagnosis, read_ingredients
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
+from p2pmed.medical.record.typed_fields import fhir_json, reference
 from p2pmed.medical.supply.medicines.gate import Against
 from p2pmed.medical.supply.medicines.quantities import Unit
 
@@ -123,7 +124,8 @@ async def test_a_summary_marks_a_formula_that_an_allergy_speaks_against(opened_a
     written.add(json.dumps(allergy).encode())
     await written.write()
     lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
-    [marked] = [each for each in lines if "ask before taking more" in each]
+    herb, marked = [each for each in lines if "ask before taking more" in each]
+    assert "Dang Gui: 9 g" in herb
     assert "Old tea" in marked
     assert "allergy" in marked
 
@@ -305,3 +307,23 @@ async def test_a_secret_in_a_formulas_name_leaves_its_ingredients_open(opened_at
     await node.episodes.stop(patient, "Bai Shao")
     lines = [e for each in (await node.summaries.assemble(patient)).headings for e in each.lines]
     assert any("HIV" in each and "ask before taking more" in each for each in lines)
+
+
+async def test_a_summary_marks_a_barred_medicine_and_has_a_heading_for_notes(
+    opened_at: Any,
+) -> None:
+    """An allergy without a date ends no medicine, and a tongue is no functional status."""
+    node = await opened_at("clinic")
+    patient = await patient_of(node)
+    await node.visits.record(patient, takes=("Ibuprofen 400 mg", "Zinc 20 mg"), note="tongue pale")
+    allergy = fhir_json(
+        resourceType="AllergyIntolerance", code={"text": "Ibuprofen"}, patient=reference(patient)
+    )
+    written = Together(node, patient)
+    written.add(allergy)
+    await written.write()
+    lines = {e.section.title: e.lines for e in (await node.summaries.assemble(patient)).headings}
+    [marked] = [each for each in lines["Medication Summary"] if "with an allergy" in each]
+    assert "Ibuprofen" in marked
+    assert "tongue pale" in lines["Visit Notes"][0]
+    assert "Functional Status" not in lines
