@@ -10,6 +10,7 @@ import base64
 import binascii
 import json
 import re
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from hashlib import sha256
 from importlib.resources import files
 from pathlib import Path
@@ -49,9 +50,11 @@ def read_evidence(path: Path, limit: int, what: str, hint: str = "") -> bytes:
     """
     if path.suffix.lower() not in ENDINGS:
         return read_given(path, limit, what, hint)
-    found = HELD.findall(read_given(path, limit * 3 // 2 + PAGE_BYTES, what, hint))
+    page = read_given(path, limit * 3 // 2 + PAGE_BYTES, what, hint)
     try:
-        [text] = found
+        if page.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):  # "Unicode" of a Windows editor
+            page = page.decode("utf-16").encode()
+        [text] = HELD.findall(page)
         return base64.b64decode(text.translate(None, b" \t\n\r\v\f"), validate=True)
     except (ValueError, binascii.Error):
         raise DecodeError("this page holds no evidence, or it was changed") from None
