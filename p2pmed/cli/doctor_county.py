@@ -72,6 +72,11 @@ async def _look(patient: Patient, line: list[bytes]) -> list[Line]:
     if not is_counted:
         says += "; too many to count them now"
     lines = [Line("database", OK, says)]
+    if database.passed_over and database.connected_in_s > SLOW_S:
+        took_s -= database.connected_in_s
+        says = f"a later server answered only after a wait for {', '.join(database.passed_over)}"
+        do = "start that server, or name it last in the setting `database`"
+        lines.append(Line("database", WARN, says, do))
     if took_s > SLOW_S:
         do = "look at the server's load, and the way to it"
         lines.append(Line("database", WARN, f"it is slow: a question took {took_s:.1f} s", do))

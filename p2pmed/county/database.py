@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import os
 import socket
+import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final, TypeAlias, TypeVar
@@ -144,6 +145,10 @@ class Database:
         self._turns = asyncio.Semaphore(CONNECTIONS_MAX)
         self._troubles: dict[str, P2pmedError] = {}
         self._noted: str | None = None
+        self.connected_in_s = 0.0
+        """How long it took to make the newest connection."""
+        self.passed_over: list[str] = []
+        """The servers that were tried in vain before the one that is used."""
 
     async def __aenter__(self) -> Database:
         return self
@@ -224,7 +229,10 @@ class Database:
         return any(str(each) in (_FULL[0], _STOPPED_FULL[0]) for each in self._troubles.values())
 
     async def _connect(self) -> Sql:
+        began = time.monotonic()
         sql = await psycopg.AsyncConnection.connect(autocommit=True, **self._options)
+        self.connected_in_s = time.monotonic() - began
+        self._prefer(sql.info.host, str(sql.info.port))
         try:
             # Whoever has waited for a lock must see what its holder wrote.
             await sql.set_isolation_level(psycopg.IsolationLevel.READ_COMMITTED)
@@ -237,6 +245,19 @@ class Database:
             await sql.close()
             raise
         return sql
+
+    def _prefer(self, host: str, port: str) -> None:
+        """Try the server that answered first from now on, and note those that stood before it."""
+        hosts = str(self._options.get("host", "")).split(",")
+        ports = str(self._options.get("port", "")).split(",")
+        if len(hosts) < 2 or "hostaddr" in self._options:
+            return
+        servers = list(zip(hosts, ports * len(hosts), strict=False))
+        fits = (n for n, each in enumerate(servers) if each in ((host, port), (host, "")))
+        if at := next(fits, 0):
+            self.passed_over = [f"{h}:{p}" if p else h for h, p in servers[:at]]
+            hosts_now, ports_now = zip(*servers[at:], *servers[:at], strict=True)
+            self._options |= {"host": ",".join(hosts_now), "port": ",".join(ports_now)}
 
     async def _close_idle(self) -> None:
         while self._idle:

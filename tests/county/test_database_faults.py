@@ -6,6 +6,7 @@ import asyncio
 import os
 import shutil
 import signal
+import socket
 from datetime import UTC, datetime
 
 import pytest
@@ -275,3 +276,19 @@ def test_the_setting_takes_no_password(url):
         Config(database=url)
     assert "secret" not in raised.value.with_hint
     assert Config(database="postgresql://me@db1:5432,db2:5432/x?sslmode=verify-full")
+
+
+async def test_a_first_server_that_hangs_is_named_and_tried_last(server):
+    """It takes the connection and never answers."""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        first = f"127.0.0.1:{silent.getsockname()[1]}"
+        url = server.url("postgres").replace("@", f"@{first},") + "?connect_timeout=2"
+        async with Database(url) as database:
+            with pytest.raises(DatabaseError):  # which closes the connection
+                await database.rows("SELECT 1 / 0")
+            assert database.passed_over == [first]
+            silent.accept()[0].close()
+            assert await database.rows("SELECT 1") == [(1,)]
+            silent.setblocking(False)
+            with pytest.raises(BlockingIOError):
+                silent.accept()
