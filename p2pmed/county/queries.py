@@ -24,6 +24,7 @@ VIEWS: Final = {
     "packs": "gtin, serial",
     "stock": "place, item, lot",
     "stock_moves": "day, id, item, lot, from_place, from_kind, to_place, to_kind, quantity",
+    "stock_recalls": "item, lot, only_at",
     "transactions": "id",
     "blocks": "ledger, height",
     "forks": "device, seq, id",

@@ -172,6 +172,15 @@ SELECT convert_from(substr(key, 1, 14), 'UTF8') AS gtin,
 FROM p2pmed.fact WHERE view = 'recalled lots' AND fields->>'recall' <> ''
     AND ((fields->>'official')::boolean OR fields->>'maker' IN ('', fields->>'recalled_by'));
 
+-- The key is place 00 item 00 lot, all in UTF-8; an overseer's has no place.
+CREATE VIEW county.stock_recalls AS
+SELECT convert_from(substr(rest, 1, position('\x00'::bytea IN rest) - 1), 'UTF8') AS item,
+    convert_from(substr(rest, position('\x00'::bytea IN rest) + 1), 'UTF8') AS lot,
+    nullif(convert_from(substr(key, 1, position('\x00'::bytea IN key) - 1), 'UTF8'), '') AS only_at,
+    decode(fields->>'id', 'hex') AS id
+FROM p2pmed.fact, LATERAL (SELECT substr(key, position('\x00'::bytea IN key) + 1)) AS tail (rest)
+WHERE view = 'recalled loose lots' AND fields->>'lifted' = 'false';
+
 -- A pack whose last step was overruled shows the side that stands (rulings.py).
 CREATE VIEW county.packs AS
 WITH ruled AS (

@@ -14,6 +14,7 @@ from p2pmed.county.database import DatabaseError, noted_trouble
 from p2pmed.errors import ConfigError
 from p2pmed.identity.staff import open_staff
 from p2pmed.ledger.transaction import open_entry
+from p2pmed.medical.supply.medicines.rules import MedicineRecall
 from p2pmed.node.holdings import revoked_lines
 from p2pmed.node.home.staff_files import every_staff, pepper_of
 from p2pmed.sync.founding import MeshPolicy
@@ -33,11 +34,17 @@ async def test_a_county_through_its_gateway(county):
     village = await county.village(gateway)
     await ask(village, "stock.item", code="GLOVE", name="gloves", unit="pair")
     await ask(village, "stock.receive", item="GLOVE", quantity="40", lot="G1", expiry="2040-06")
+    stopped = await village.medicines.recall("GLOVE", "G1", "torn")
+    await village.medicines.recall("GLOVE", "G2", "torn")
+    await (await village.medicines.recall("GLOVE", "G2", "torn", lifted=True)).final()
     await (await packs(village, "A", 3)).anchored(timeout=60)
     assert list(village.inner.replica.links) == [gateway.key]
     assert [each["name"] for each in (await ask(seat, "general.peers"))["peers"]] == ["Mu"]
+    loose = await seat.submit(MedicineRecall("GLOVE", "G3", "torn", False))
     recall = await ask(seat, "drugs.recall", gtin=GTIN, lot="L1", reason="contamination")
     await eventually(lambda: village.find(bytes.fromhex(recall["id"])), "the recall at the village")
+    progress = seat.inner.replica.anchoring.village_progress
+    await eventually(lambda: any(row["executed"] for row in progress()), "the village's anchor")
     await county.close(village)
     await county.caught_up(seat)
 
@@ -47,6 +54,10 @@ async def test_a_county_through_its_gateway(county):
         (f"A000{n}", "held", "county/mu") for n in (1, 2, 3)
     ]
     assert views["recalls"] == [(GTIN, "L1", bytes.fromhex(recall["id"]), seat.key)]
+    assert views["stock_recalls"] == [
+        ("GLOVE", "G1", "county/mu", stopped.id),
+        ("GLOVE", "G3", None, loose.id),
+    ]
     assert views["stock"] == [("county/mu", "GLOVE", "G1", 40)]
     assert [(row[1], row[3] > 0) for row in views["villages"]] == [("Mu", True)]
 

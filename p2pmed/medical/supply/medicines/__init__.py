@@ -25,6 +25,7 @@ FUNCTION: Final = Function(
     context="records",
     needs=("charts", "drugs", "vaccines"),
     kinds=("p2pmed.medical.supply.medicines.rules",),
+    views=("p2pmed.medical.supply.medicines.views:RECALLED",),
     tasks=("keep",),
     pages=("p2pmed.medical.supply.medicines.pages:add_medicine_pages",),
     menu=(Link("/formulary", "List of medicines", "storeroom", "medicines.add"),),

@@ -111,7 +111,7 @@ class _AdoptedRow(Newest):
 
 _LIST: Final = Table("medicine", _ListRow, b"ml")
 """Key: place 00 code; the place is empty for an overseer's."""
-_RECALLS: Final = Table("medicine_recall", _RecallRow, b"mq")
+RECALLS: Final = Table("medicine_recall", _RecallRow, b"mq")
 """Key: place 00 code 00 lot; the place as above."""
 _ADOPTED: Final = Table("starter_part", _AdoptedRow, b"mz")
 """Key: place 00 part."""
@@ -124,13 +124,13 @@ def rows_of(state: Readable, place: str) -> Iterator[Medicine]:
 
 def is_recalled(state: Readable, code: str, lot: str, place: str) -> bool:
     """Whether an overseer, or ``place`` itself, has recalled a lot."""
-    rows = (_RECALLS.get(state, f"{by}\0{code}\0{lot}".encode()) for by in ("", place))
+    rows = (RECALLS.get(state, f"{by}\0{code}\0{lot}".encode()) for by in ("", place))
     return any(row is not None and not row.lifted for row in rows)
 
 
 def recalled_as(state: Readable, lot: str) -> Iterator[str]:
     """The codes of which an overseer has recalled a lot of this number."""
-    for key, row in _RECALLS.scan(state, b"\0"):
+    for key, row in RECALLS.scan(state, b"\0"):
         code, _, number = key.decode().partition("\0")
         if number == lot and not row.lifted:
             yield code
@@ -163,7 +163,7 @@ def _apply_list(act: Act[MedicineList], view: View) -> None:
 def _apply_recall(act: Act[MedicineRecall], view: View) -> None:
     body = act.body
     row = _RecallRow(hlc=act.entry.envelope.hlc, id=act.entry.id, lifted=body.lifted)
-    put_newest(_RECALLS, view, row, f"{_scope(act)}\0{body.medicine}\0{body.lot}".encode())
+    put_newest(RECALLS, view, row, f"{_scope(act)}\0{body.medicine}\0{body.lot}".encode())
 
 
 def _apply_adopt(act: Act[StarterAdopt], view: View) -> None:
