@@ -141,6 +141,9 @@ class Kind(Value, Generic[BodyT], kw_only=True):
     """The first edition without it, or with another meaning; 0: it stands."""
     rules: str = ""
     """One sentence for the reference: what is refused, and when."""
+    in_turn: bool = False
+    """It is a step in the life of a thing that is also spent: a county executes it only after the
+    steps that its ``refs`` name (``mesh/outcomes.py``)."""
 
 
 class Registry:

@@ -13,7 +13,7 @@ and refuses it if the result differs, so its certificate certifies the verdicts.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, Protocol
 
@@ -27,6 +27,7 @@ from p2pmed.ledger.state import BlockContext, Layer, Readable, Verdict, View
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.mesh.membership import is_revoked, revocations_of
 from p2pmed.mesh.outcomes import (
+    awaited_by,
     execute_cut_off,
     execute_spend,
     is_spend,
@@ -122,6 +123,12 @@ class Villages(Protocol):
 
     def ordered_below(self, ledger: bytes, entry_id: bytes, height: int) -> bool:
         """Whether ``ledger`` ordered an entry in a block below ``height``."""
+
+    def find(self, entry_id: bytes) -> Entry | None:
+        """An entry, if its body is here."""
+
+    def height_of(self, ledger: bytes, entry: Entry) -> int | None:
+        """The height at which ``ledger`` ordered ``entry``, if that block is here."""
 
 
 def anchored_height(view: Readable, ledger: bytes) -> int:
@@ -256,13 +263,21 @@ class CountyMachine:
         return verdict
 
     def plan(
-        self, state: Layer, network: bytes, ledger: bytes, height: int, *, needed: int = 0
+        self,
+        state: Layer,
+        network: bytes,
+        ledger: bytes,
+        height: int,
+        *,
+        needed: int = 0,
+        is_anchorable: Callable[[bytes], bool] = lambda ledger: False,
     ) -> Anchor | None:
         """The next anchor of ``ledger`` on ``state``, up to ``height``; ``None`` if nothing.
 
         Blocks that order nothing but anchors wait for one that does, or until they fill an
         anchor: a village orders the county's anchors, too, and each would call for the next.
         Those up to ``needed``, which a successor begins with, do not wait.
+        It ends before a block that follows a step of another ledger which ``is_anchorable``.
         The anchor is executed on ``state``, so that the next one can be planned on top of it.
         """
         start = anchored_height(state, ledger)
@@ -271,7 +286,38 @@ class CountyMachine:
         may_wait = needed <= start and end - start < BLOCKS_PER_ANCHOR_MAX
         if may_wait and all(entry.kind == ANCHOR for entry in news):
             return None
-        return self.execute(state, network, ledger, start, end)
+        blocks = self._villages.blocks(ledger, start, end)
+        early = (b.height for b in blocks if self._is_early(state, ledger, b, is_anchorable))
+        return self.execute(state, network, ledger, start, next(early, end + 1) - 1)
+
+    def _is_early(
+        self,
+        state: Readable,
+        ledger: bytes,
+        block: VillageBlock,
+        is_anchorable: Callable[[bytes], bool],
+    ) -> bool:
+        """Whether a step in ``block`` follows one that another ledger's next anchors execute.
+
+        It waits only for an older block that can be executed, so no ledger waits for ever.
+        """
+        for entry in block.entries:
+            kind = self._registry.find(entry.kind, entry.envelope.kind_version)
+            if not (kind and kind.in_turn) or entry.envelope.ledger != ledger:
+                continue
+            for step in map(self._villages.find, awaited_by(state, entry)):
+                if step is None or (other := step.envelope.ledger) == ledger:
+                    continue
+                height, start = self._villages.height_of(other, step), anchored_height(state, other)
+                if height is None or not start < height <= start + BLOCKS_PER_ANCHOR_MAX:
+                    continue
+                blocks = list(self._villages.blocks(other, start, height))
+                if len(blocks) < height - start or blocks[-1].time_ms >= block.time_ms:
+                    continue
+                tips = (tip for each in blocks for tip in each.tips)
+                if is_anchorable(other) and all(is_ordered_here(state, *tip) for tip in tips):
+                    return True
+        return False
 
     def is_due(self, state: Readable, ledger: bytes, height: int) -> bool:
         """Whether blocks of ``ledger`` up to ``height`` hold what a county should anchor."""

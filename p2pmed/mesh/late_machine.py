@@ -68,17 +68,11 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
 class History(Villages, Protocol):
     """What a node holds of entries and of other ledgers."""
 
-    def find(self, entry_id: bytes) -> Entry | None:
-        """An entry, if its body is here."""
-
     def place(self, entry_id: bytes) -> tuple[LaneKey, int] | None:
         """The log and seq of an entry, also of one whose body is not here."""
 
     def height(self, ledger: bytes) -> int:
         """The height of the last block of ``ledger`` that is here."""
-
-    def height_of(self, ledger: bytes, entry: Entry) -> int | None:
-        """The height at which ``ledger`` ordered ``entry``, if that block is here."""
 
 
 class LateMachine:
@@ -115,7 +109,14 @@ class LateMachine:
             return self._inner.apply(entry, view, context)
         if entry.kind == _REVOKE:
             return self._revoke(entry, view, context)
-        verdict = self._inner.apply(entry, view, context)
+        kind = self._turn_taker(entry, context)
+        if kind and kind.everywhere and outcomes.awaited_by(view, entry):
+            outcomes.put_off(view, entry)
+            verdict = Verdict(code=Rejection.CARRIED.value)
+        else:
+            verdict = self._inner.apply(entry, view, context)
+            if kind and verdict.code == Rejection.CARRIED:
+                outcomes.note_awaited(view, entry)
         if not verdict.applied:
             self._note_refused(entry, verdict, view, context)
         elif entry.kind == RESUME:
@@ -123,6 +124,13 @@ class LateMachine:
         elif entry.kind == IMPORT:
             return self._import(entry, view, context)
         return verdict
+
+    def _turn_taker(self, entry: Entry, context: BlockContext) -> Kind[Any] | None:
+        """The type of another ledger's step, at a county: no other ledger has anchors to await."""
+        if not self._county or entry.envelope.ledger in (b"", context.ledger):
+            return None
+        kind = self._kind(entry)
+        return kind if kind and kind.in_turn else None
 
     # --- the ends of revoked logs -----------------------------------------------------------
 
@@ -154,8 +162,10 @@ class LateMachine:
             return False
         if outcomes.outcome_of(state, entry.id) is not None:
             return False
-        unknown = self._history.first_verdict(home, entry.id) == Rejection.UNKNOWN_TYPE
-        if not outcomes.is_spend(kind) or ledger in (b"", home):
+        first = self._history.first_verdict(home, entry.id)
+        unknown = first == Rejection.UNKNOWN_TYPE
+        was_put_off = kind.in_turn and first == Rejection.CARRIED
+        if not (outcomes.is_spend(kind) or was_put_off) or ledger in (b"", home):
             return unknown
         height = self._history.height_of(ledger, entry)
         if height is None:
@@ -245,6 +255,7 @@ class LateMachine:
     ) -> None:
         """Execute what its own ledger applied; what that refused stays refused."""
         verdict = first
+        outcomes.forget_awaited(view, entry)
         if first.applied or first.code == Rejection.UNKNOWN_TYPE:
             verdict = outcomes.execute_spend(
                 self._medical, entry, view, context, witnessed=first.applied

@@ -46,12 +46,18 @@ class _CutOff(Wire):
     """The anchor or import that executed it; empty while it waits."""
 
 
+class _Awaited(Wire):
+    """Only its key counts."""
+
+
 _OUTCOMES: Final = Table("outcome", _Outcome, b"oc")
 """Key: transaction id (32)."""
 _LOG_ENDS: Final = Table("log_end", _LogEnd, b"le")
 """Key: device (32) + incarnation (16)."""
 _CUT_OFF: Final = Table("cut_off", _CutOff, b"cu")
 """Key: transaction id (32)."""
+_AWAITED: Final = Table("awaited_spend", _Awaited, b"aw")
+"""Key: transaction id (32) of a step that a county carries and has not executed yet."""
 _TOO_EARLY: Final = (Rejection.AUTHOR_REVOKED, "unit_not_dispensed")
 """Refusals that the entry's own ledger may prove wrong."""
 _WITHOUT_POWER: Final = roles(Role.CLINIC, Role.PHARMACY, Role.PRACTITIONER, Role.DEVICE)
@@ -122,6 +128,31 @@ def witnessed_by(state: Readable, ids: Collection[bytes]) -> list[bytes]:
     return [name for name, row in _CUT_OFF.scan(state) if row.by in ids] if ids else []
 
 
+# --- steps that wait for their turn ---------------------------------------------------------
+
+
+def note_awaited(view: View, entry: Entry) -> None:
+    """Remember a carried spend, so that the steps which follow it wait for its anchor."""
+    _AWAITED.put(view, _Awaited(), entry.id)
+
+
+def forget_awaited(view: View, entry: Entry) -> None:
+    """A carried spend has its verdict."""
+    if _AWAITED.get(view, entry.id) is not None:
+        _AWAITED.delete(view, entry.id)
+
+
+def awaited_by(state: Readable, entry: Entry) -> list[bytes]:
+    """Those of an entry's ``refs`` that are ordered here and still to be executed."""
+    refs = entry.envelope.refs
+    return [r for r in refs if _AWAITED.get(state, r) is not None or waits_for_witness(state, r)]
+
+
+def put_off(view: View, entry: Entry) -> None:
+    """Leave an ``everywhere`` entry to the anchor or import of its own ledger's block."""
+    _CUT_OFF.put(view, _CutOff(by=b""), entry.id)
+
+
 # --- executing ------------------------------------------------------------------------------
 
 
@@ -141,6 +172,7 @@ def execute_spend(
     ``witnessed``: others there took it before they heard that its author is revoked. If it is
     refused for that revocation, the medicine may be gone all the same, so a discrepancy opens.
     """
+    forget_awaited(view, entry)
     earlier = witnessed or is_before_end(view, entry.lane, entry.seq)
     verdict = machine.apply(entry, view, context, before_revocation=earlier)
     if verdict.code != Rejection.AUTHOR_REVOKED:

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from p2pmed.medical import Demographics, PatientName
+from p2pmed.medical.care.prescriptions.rules import GIVEN
+from p2pmed.medical.supply.drugs.custody import Receive
 from p2pmed.medical.supply.drugs.packs import Dispense
+from p2pmed.medical.supply.drugs.rows import OPENED, UNITS
 from p2pmed.mesh.county import anchored_height
+from p2pmed.mesh.discrepancies import open_discrepancies
 from p2pmed.node.stick.reading import import_bundle
 from p2pmed.node.stick.writing import export_bundle
 from p2pmed.testing.homes import local_network, until
@@ -50,3 +55,99 @@ async def test_a_pack_is_given_and_taken_back_before_the_county_hears(tmp_path) 
         height = village.status()["height"]
         await until(lambda: anchored_height(county.final_state(), village.ledger) == height, "it")
         assert county.receipt(back.id).verdict.code == "applied"
+
+
+async def _carry(village, county, stick) -> None:
+    await export_bundle(village, stick)
+    await import_bundle(county, stick)
+
+
+async def _patient(village):
+    details = Demographics(patient=village.patients.new_pseudonym(), names=(PatientName(text="W"),))
+    return (await village.patients.register(details))[0]
+
+
+async def _stick_is_anchored(village, county, stick) -> None:
+    height = village.status()["height"]
+    await _carry(village, county, stick)
+    await until(lambda: anchored_height(county.final_state(), village.ledger) >= height, "it")
+
+
+def _packs(node):
+    state = node.final_state()
+    return dict(UNITS.scan(state)), dict(OPENED.scan(state))
+
+
+async def test_what_follows_a_dispensing_on_the_same_stick(tmp_path) -> None:
+    """The county ends with the village's packs, step for step, and with no contradiction."""
+    async with local_network() as network:
+        county, village = await _county_and_village(network)
+        await _stick_is_anchored(village, county, tmp_path / "first")
+        await _carry(county, village, tmp_path / "back")
+        drugs, wang = village.drugs, await _patient(village)
+        await drugs.commission(GTIN, "L", "2040-03-31", list("BCDEF"))
+        for serial in "ABC":
+            await drugs.dispense(GTIN, serial, wang, because="asked")
+            await drugs.take_back(GTIN, serial, "not-needed", on_counter=serial != "A")
+        for serial in "DEF":
+            await drugs.dispense(GTIN, serial, wang, quantity=10, full=30, because="asked")
+        steps = [
+            await drugs.destroy(GTIN, "returned", ("A",)),
+            await drugs.count(GTIN, "L", 4, missing=("B",), reason="broken"),
+            await drugs.ship(county.key, GTIN, ["C", "D"]),
+            await drugs.count_opened(GTIN, "E", 15, "spilled"),
+            await drugs.destroy(GTIN, "wet", ("F",)),
+        ]
+        await steps[-1].receipt.final()
+        await _stick_is_anchored(village, county, tmp_path / "stick")
+        assert _packs(county) == _packs(village)
+        assert {county.receipt(each.receipt.id).verdict.code for each in steps} == {"applied"}
+        assert not open_discrepancies(county.final_state())
+
+
+async def test_an_opened_pack_goes_to_another_village_before_the_county_hears(tmp_path) -> None:
+    """One stick brings both ledgers, and the sender's is anchored first."""
+    async with local_network() as network:
+        county, one = await _county_and_village(network)
+        two = await network.open(network.home("pharmacy", place="shan/li"), connect=False)
+        await two.found_mesh()
+        await (await two.drugs.commission(GTIN, "M", "2040-03-31", ["B"])).receipt.final()
+        await _carry(two, one, tmp_path / "hello")
+        await _carry(one, two, tmp_path / "hello too")
+        for sender, receiver, serial in ((one, two, "A"), (two, one, "B")):
+            give = {"quantity": 10, "full": 30, "because": "asked"}
+            await sender.drugs.dispense(GTIN, serial, await _patient(sender), **give)
+            shipped = (await sender.drugs.ship(receiver.key, GTIN, [serial])).receipt
+            await shipped.final()
+            await _carry(sender, receiver, tmp_path / serial)
+            await receiver.receipt(shipped.id).final()
+            await receiver.submit(Receive(shipment=shipped.id))
+            given = await receiver.drugs.dispense(GTIN, serial, await _patient(receiver), **give)
+            await given.receipt.final()
+        await _stick_is_anchored(one, county, tmp_path / "stick")
+        await _stick_is_anchored(two, county, tmp_path / "rest")
+        units, opened = _packs(county)
+        assert [row.holder for row in units.values()] == [two.key, one.key]
+        assert [row.left for row in opened.values()] == [10, 10]
+        assert not open_discrepancies(county.final_state())
+
+
+async def test_a_prescription_is_given_and_undone_on_the_same_stick(tmp_path) -> None:
+    """Its pack is on the shelf again, and can be destroyed."""
+    async with local_network() as network:
+        county = await network.open(network.home("county", place="shan"))
+        await county.found_mesh()
+        village = await network.open(network.home("clinic", place="shan/mu"), connect=False)
+        await village.found_mesh()
+        await village.drugs.commission(GTIN, "L", "2040-03-31", ["A"])
+        book, wang = village.prescriptions, await _patient(village)
+        issued = await book.issue(wang, "Zinc 20 mg tablet", "1", days=10, because="asked")
+        await issued.receipt.final()
+        name = issued.receipt.id.hex()
+        await book.give(name, scan=(f"(01){GTIN}(21)A",), pack=10, because="asked")
+        await book.undo(name)
+        await (await village.drugs.destroy(GTIN, "wet", ("A",))).receipt.final()
+        await _stick_is_anchored(village, county, tmp_path / "stick")
+        assert _packs(county) == _packs(village)
+        assert [bool(row.undone) for _, row in GIVEN.scan(county.final_state())] == [True]
+        assert not open_discrepancies(county.final_state())

@@ -24,7 +24,14 @@ from p2pmed.mesh.county import ANCHOR, anchored_height, closed_ledgers, is_close
 from p2pmed.mesh.late_machine import EntryResume
 from p2pmed.mesh.machine import registry_under
 from p2pmed.mesh.merging import IMPORT, admissions
-from p2pmed.mesh.outcomes import RESUME, is_spend, keeps_outcomes, outcome_of, witnessed_by
+from p2pmed.mesh.outcomes import (
+    RESUME,
+    is_spend,
+    keeps_outcomes,
+    outcome_of,
+    waits_for_witness,
+    witnessed_by,
+)
 from p2pmed.mesh.seats import nodes_of
 from p2pmed.node.core import events
 from p2pmed.node.core.home_ledger import HomeLedger
@@ -185,9 +192,13 @@ class Resuming:
     def _is_late(self, home: HomeLedger, entry: Entry) -> bool:
         """Whether it was written for a closed ledger, which did not order it any more."""
         ledger = entry.envelope.ledger
+        state = home.chain.state
+        kind = self._anchoring.registry.find(entry.kind, entry.envelope.kind_version)
         return (
-            is_closed(home.chain.state, ledger)
-            and is_spend(self._anchoring.registry.find(entry.kind, entry.envelope.kind_version))
+            is_closed(state, ledger)
+            and (
+                is_spend(kind) or bool(kind and kind.in_turn and waits_for_witness(state, entry.id))
+            )
             and self._anchoring.villages.height_of(ledger, entry) is None
         )
 

@@ -91,6 +91,7 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
         apply=_apply,
         follows=_before,
         everywhere=True,
+        in_turn=True,
         roles=STOCKISTS,
         refusals=DrugRefusal,
         since=6,

@@ -257,6 +257,7 @@ DISPENSE: Final = Kind(
     check=_check_dispense,
     apply=apply_dispense,
     follows=_before_dispense,
+    in_turn=True,
     roles=CARERS,
     since=4,
     rules="Refused for the acting person's `qualification_missing`, `qualification_suspended` "
