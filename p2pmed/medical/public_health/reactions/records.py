@@ -42,6 +42,10 @@ _NO_ANSWER: Final = re.compile(
     r"|(?:批号)?(?:未知|不详|不明)|不知道|无|غير معروف|مجهول|မသိ(?:ပါ)?|haijulikani)?[-–—?؟。./ ]*",
     re.IGNORECASE,
 )
+_LABEL: Final = re.compile(
+    r"(?:(?:LOTE?|BATCH)(?: ?(?:NUMBER|N[OR°]))?(?![A-Z])|B\.? ?NO(?![A-Z])|B/N(?![A-Z])"
+    r"|(?:生产|产品)?批[号號]|#)[ .:#-]{0,4}(?=.*\d)"
+)
 _APART: Final = re.compile(r" (?:and|or|et|ou|y|o|&) |[;、，和或]|,(?!\d)", re.IGNORECASE)
 _WORDS: Final = re.compile(r"@|[^\W\d]{3}[ .,]{1,3}[^\W\d]{3}|[\u4e00-\u9fff]{2}")
 
@@ -87,8 +91,14 @@ def answered(text: str) -> str:
 
 def lot_key(lot: str) -> str:
     """One spelling of a lot; a hyphen between two digits may tell two lots apart, and stays."""
-    plainly = unicodedata.normalize("NFKC", answered(lot)).upper()
-    return re.sub(r"\s|(?<!\d)-|-(?!\d)", "", plainly)
+    return re.sub(r"\s|(?<!\d)-|-(?!\d)", "", _without_label(answered(lot)))
+
+
+def _without_label(lot: str) -> str:
+    """A lot in capitals, without the word that a pack prints before it."""
+    plainly = unicodedata.normalize("NFKC", lot).upper().strip()
+    label = _LABEL.match(plainly)
+    return plainly[label.end() :] if label else plainly
 
 
 def may_name_somebody(lot: str) -> bool:
@@ -96,7 +106,7 @@ def may_name_somebody(lot: str) -> bool:
 
     Many makers number their lots by year and month, so a long number that begins so is a lot.
     """
-    plainly = unicodedata.normalize("NFKC", lot).upper().replace("批号", "")
+    plainly = _without_label(lot).replace("批号", "")
     numbers = ("".join(str(unicodedata.decimal(e, e)) for e in n) for n in _NUMBER.findall(plainly))
     return bool(_WORDS.search(plainly)) or not all(map(_DATED.fullmatch, numbers))
 

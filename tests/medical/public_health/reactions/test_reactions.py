@@ -11,7 +11,7 @@ from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
 from p2pmed.medical import SeriousReaction
 from p2pmed.medical.public_health.reactions import words
-from p2pmed.medical.public_health.reactions.records import Seriousness, may_name_somebody
+from p2pmed.medical.public_health.reactions.records import Seriousness, lot_key, may_name_somebody
 from tests.medical.public_health.trials.test_trials import later, person  # noqa: F401
 
 OUTCOME = "http://terminology.hl7.org/CodeSystem/adverse-event-outcome"
@@ -342,3 +342,14 @@ async def test_a_facility_that_falls_silent_is_named(opened_at, meet, later):  #
     later(50)
     assert "shan/mu for two months" in words.remarks(plain(await county.reactions.show()))[0]
     assert (await mu.reactions.send()).is_sent
+
+
+def test_the_word_printed_before_a_lot_is_no_part_of_it() -> None:
+    """It neither splits a lot's count nor hides the lot from the county as a name."""
+    labels = "LOT |Lot: |lot no. |Lote |Lot N° |Batch number |B.No. |B/N |批号|生产批号：|#"
+    for lot in ("A17", "ABC123", "20260315"):
+        for label in labels.split("|"):
+            assert lot_key(label + lot) == lot
+            assert not may_name_somebody(label + lot)
+    assert [lot_key(each) for each in ("LOTUS1", "LOT NOV26", "LOT")] == ["LOTUS1", "NOV26", "LOT"]
+    assert all(map(may_name_somebody, ("Lot 13800138000", "Lot Mei Zorbu 1", "Lot Zorbu")))
