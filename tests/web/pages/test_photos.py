@@ -143,6 +143,15 @@ def test_greys_of_16_bits_are_scaled() -> None:
     assert (opened.size, list(opened.tobytes())) == ((1, 3), [0, 128, 255])
 
 
+@pytest.mark.parametrize("bits", [8, 10, 12, 14, 16])
+def test_an_x_ray_that_uses_fewer_than_16_bits_keeps_its_greys(bits: int) -> None:
+    """A ramp from black to the machine's white comes out with all 256 greys."""
+    picture, taken = Image.new("I;16", (256, 1)), io.BytesIO()
+    picture.putdata([round(grey * (2**bits - 1) / 255) for grey in range(256)])
+    picture.save(taken, "PNG")
+    assert list(opened_photo(taken.getvalue()).convert("L").tobytes()) == list(range(256))
+
+
 def test_a_phone_of_64_megapixels_is_not_too_large() -> None:
     """Its pictures have a little more than 64 million."""
     assert PIXELS_MAX >= 9_248 * 6_936

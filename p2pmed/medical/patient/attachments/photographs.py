@@ -44,7 +44,11 @@ def opened_photo(raw: bytes) -> Any:
 
 
 def _in_8_bits(picture: Any) -> Any:
-    """Greys of 16 bits, scaled: Pillow would make white of all above 255."""
+    """Greys of 16 bits, scaled: Pillow would make white of all above 255.
+
+    X-ray machines put 10 to 14 bits into such a file, so the scale is that of the bits in use.
+    """
     if not picture.mode.startswith("I"):
         return picture
-    return picture.point(lambda grey: grey / 257).convert("L")
+    white = 2 ** max(8, int(picture.getextrema()[1]).bit_length()) - 1
+    return picture.point(lambda grey: grey * (255 / white) + 0.5).convert("L")
