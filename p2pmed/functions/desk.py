@@ -6,7 +6,7 @@ people name, and writes transactions; how these are kept, sent and ordered is no
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
@@ -247,6 +247,12 @@ class Desk(Protocol):
 
     def meaning(self, verdict: str) -> str:
         """Explain a refusal code in a sentence for people."""
+
+    def about(self, patient: bytes) -> Iterator[Entry]:
+        """A patient's transactions, log by log, without the parts of long records."""
+
+    async def find_parts(self, patient: bytes) -> None:
+        """Prepare ``about`` in small steps, so that a long record does not make it block."""
 
     async def by_size(self, size: int, work: Callable[..., T], *arguments: Any) -> T:
         """Run the pure function ``work``: inline if ``size`` bytes are few, else in a thread."""

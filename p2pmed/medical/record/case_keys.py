@@ -21,7 +21,7 @@ from p2pmed.engine import Entropy
 from p2pmed.errors import Denied
 from p2pmed.identity import sealing
 from p2pmed.medical.record.keyring import Category, CategoryKey, Wrapped
-from p2pmed.medical.record.sealed import OpenedBody, Part, Place, Sealed, body_key, open_body_with
+from p2pmed.medical.record.sealed import Sealed, body_key
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Bytes16, Bytes32, Wire
@@ -66,13 +66,6 @@ def new_case_key(entropy: Entropy) -> CategoryKey:
 def record_key(record: bytes, sealed: Sealed, key: CategoryKey) -> RecordKey:
     """What opens ``sealed``, the body of the transaction ``record``, and no other body."""
     return RecordKey(record=record, key=body_key(sealed, key))
-
-
-def open_lent(
-    sealed: Sealed, *, key: RecordKey, place: Place, parts: Sequence[Part] = ()
-) -> OpenedBody:
-    """Open one record by its own key. Raises ``DecodeError`` if it is not that body's."""
-    return open_body_with(sealed, key=key.key, place=place, parts=parts)
 
 
 def wrap_case(

@@ -4,14 +4,17 @@ record back.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.record.access.sent_back import correction, sent_back, withdrawal
 from p2pmed.medical.record.drafts import record_drafts
-from p2pmed.medical.record.records import RecordRetract, seal_record
+from p2pmed.medical.record.records import RecordDraft, RecordRetract, seal_record
 from p2pmed.sentences import say
 from p2pmed.values import replace
 
@@ -30,10 +33,12 @@ def amendment(
     answers: bytes = b"",
     before: int = 0,
     refiled: bool = False,
+    sealed: RecordDraft | None = None,
 ) -> list[Draft]:
     """Drafts by which ``resource`` supersedes ``target``, with ``before`` others before them in a
     submission. ``answers`` is the dispute that it settles. ``refiled``: it is kept in its own
-    category, also where that is more open than the one before.
+    category, also where that is more open than the one before. ``sealed`` is what
+    ``sealed_ahead`` gave for the same arguments.
 
     Raises ``InvalidTransaction`` if only one of the two says who the patient is.
     """
@@ -50,15 +55,29 @@ def amendment(
     elif refiled:
         category = resource.category
     else:
-        category = amended_category(node.patients.category_of(node.find(target)), resource.category)
-    sealed = seal_record(
-        replace(resource, category=category),
-        ring=node.patients.ring(patient),
-        place=node.patients.place(patient),
-        entropy=node.desk.entropy,
-    )
+        category = _category(node, target, resource)
+    sealed = sealed or _sealing(node, replace(resource, category=category), patient)()
     refs = node.consent.refs(patient, target, answers, *standing)
     return record_drafts(sealed, patient, refs, before=before, supersedes=target, reason=reason)
+
+
+async def sealed_ahead(
+    node: Records, target: bytes, resource: Resource, patient: bytes
+) -> RecordDraft | None:
+    """For ``amendment``: an ordinary record's new version, sealed in a thread if it is long."""
+    if sent_back(node, target) or node.people.is_about(node.find(target)):
+        return None
+    filed = replace(resource, category=_category(node, target, resource))
+    return await node.desk.by_size(len(resource.raw), _sealing(node, filed, patient))
+
+
+def _category(node: Records, target: bytes, resource: Resource) -> Category:
+    return amended_category(node.patients.category_of(node.find(target)), resource.category)
+
+
+def _sealing(node: Records, resource: Resource, patient: bytes) -> Callable[[], RecordDraft]:
+    ring, place = node.patients.ring(patient), node.patients.place(patient)
+    return partial(seal_record, resource, ring=ring, place=place, entropy=node.desk.entropy)
 
 
 def retraction(

@@ -397,6 +397,7 @@ class Admission:
                 reply = events.Reply(request, entries=tuple(entries), count=count, error=error)
                 later.effects.append(reply)
             later.grown.append(gossip.Grew(tuple(tips.items()), stored, source))
+            later.parts.update((e.lane, e.seq) for e in entries if e.kind == "record.part")
             later.work = True
             self._trust.enforce(later, entries, self._links)
             for entry, device in self._ended_logs.revoked_by(entries):

@@ -118,8 +118,10 @@ class Spreading:
     def tell_grown(self, turn: Turn) -> None:
         """Hand on what has become durable, one event for what one source gave."""
         self._narrowed.grew(turn, turn.grown)
-        self._admission.urgent.grew(turn, turn.grown)
-        self.openings.grew(turn, turn.grown)
+        # Parts of a long record are neither urgent nor open anything, and outgrow the logs' cache.
+        rest = [_without(grew, turn.parts) for grew in turn.grown] if turn.parts else turn.grown
+        self._admission.urgent.grew(turn, rest)
+        self.openings.grew(turn, rest)
         if any(grew.source is None and self._is_others(grew) for grew in turn.grown):
             self._comparing.imported(turn.now)
         for grew in _merged(turn.grown):
@@ -264,3 +266,8 @@ def _merged(grown: Sequence[gossip.Grew]) -> list[gossip.Grew]:
         gossip.Grew(tuple(tips.items()), tuple(entries), source)
         for source, (tips, entries) in sources.items()
     ]
+
+
+def _without(grew: gossip.Grew, places: set[tuple[LaneKey, int]]) -> gossip.Grew:
+    entries = tuple(each for each in grew.entries if each[:2] not in places)
+    return gossip.Grew(grew.lanes, entries, grew.source)

@@ -19,6 +19,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.functions.views import OpenedRecord, Row, View
 from p2pmed.ledger.transaction import Entry
@@ -160,6 +161,7 @@ class Batch:
     # --- choosing -----------------------------------------------------------------------------
 
     async def _plan(self, patient: bytes) -> _Plan:
+        await self._node.desk.find_parts(patient)
         await self._pause()
         node, state = self._node, self._node.state()
         queued: dict[View, set[bytes]] = {}
@@ -213,7 +215,7 @@ class Batch:
     def _candidates(self, patient: bytes, wanted: Mapping[View, set[bytes]]) -> Iterable[Entry]:
         names = {name for view, some in wanted.items() if view.categories != () for name in some}
         if b"" in names:
-            return self._follower.logs.about(patient)
+            return self._node.desk.about(patient)
         return filter(None, map(self._node.find, sorted(names)))
 
     def _stands(self, entry: Entry) -> bool:
@@ -263,8 +265,8 @@ class Batch:
         await self._pause()
         entries, opened = [entry for _, entry in plan.readable], dict[bytes, tuple[str, bytes]]()
         for at in range(0, len(entries), OPENED_AT_ONCE):
-            async with self._node.opener.ahead(next_ones := entries[at : at + OPENED_AT_ONCE]):
-                some = open_all(self._node.opener, plan.patient, next_ones)
+            next_ones = entries[at : at + OPENED_AT_ONCE]
+            some = await open_all(self._node.opener, plan.patient, next_ones)
             opened |= {name: found[:2] for name, found in some.items()}
             await self._pause()
         earlier: list[tuple[int, bytes]] = []
@@ -341,11 +343,12 @@ class Batch:
         rows: dict[tuple[bytes, str], list[Row]] = {}
         if view.patient is not None and given:
             ordered = sorted(given, key=lambda pair: (pair[0].envelope.hlc, pair[0].id))
-            found = _tried(view, view.patient, [record for _, record in ordered])
+            size, all_of = max(len(each.raw) for _, each in given), [each for _, each in ordered]
+            found = await by_size(size, _tried, view, view.patient, all_of)
             return ({}, wanted) if found is None else ({(b"", ""): found}, closed)
         for entry, record in given:
             assert view.record is not None
-            if (found := _tried(view, view.record, record)) is None:
+            if (found := await by_size(len(record.raw), _tried, view, view.record, record)) is None:
                 closed.append(entry)
             elif found:
                 rows[record.id, record.category] = found

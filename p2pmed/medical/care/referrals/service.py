@@ -77,7 +77,6 @@ from p2pmed.medical.record.case_keys import (
     CaseKeys,
     RecordKey,
     new_case_key,
-    open_lent,
     wrap_case,
 )
 from p2pmed.medical.record.consent import grants
@@ -213,30 +212,29 @@ class Referrals:
         ]
         await self._announce_open(patient, referral, [entry, *(found for _, found in here)])
         along = frozenset(self._letter(entry, body, case).records)
-        return [
-            opened
-            for key, found in here
-            if key.record in along and (opened := self._lent(key, found)) is not None
-        ]
+        opened = [await self._lent(key, found) for key, found in here if key.record in along]
+        self._refuse_ended(patient, referral)  # a long record takes seconds
+        return list(filter(None, opened))
 
     async def _announce_open(
         self, patient: bytes, referral: bytes, entries: Sequence[Entry]
     ) -> None:
         """Tell of it, then ask again: leave may have ended while the disk was written."""
         await self._island.announce(patient, entries, under=(referral,))
+        self._refuse_ended(patient, referral)
+
+    def _refuse_ended(self, patient: bytes, referral: bytes) -> None:
         row = referral_row(self._node.state(), patient, referral)
         if row is None:
             raise Denied("no such referral counts here")
         refuse_closed(row.closed, row.until, self._node.opener.now_ms())
 
-    def _lent(self, key: RecordKey, entry: Entry) -> Result | None:
+    async def _lent(self, key: RecordKey, entry: Entry) -> Result | None:
         body = self._node.body(entry)
         if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
             return None
-        place = self._node.opener.place(entry.envelope.subject, entry.author)
         try:
-            parts = self._node.opener.parts(body.sealed.parts)
-            opened = open_lent(body.sealed, key=key, place=place, parts=parts)
+            opened = await self._node.opener.open_by(body.sealed, entry, key.key)
         except (DecodeError, LocalProtocolError):
             return None
         return Result(

@@ -128,12 +128,14 @@ class VaccineBook:
         """One person, whose record somebody here looks at; ``None`` if who it is is closed here."""
         node = self._node
         await node.catch_up()
+        for name in person_of(node.state(), patient):
+            await node.desk.find_parts(name)
         life, doses = node.people.versions(patient), self._doses_of(node.state(), patient)
         async with node.reads.announced([*(entry for _, entry in life), *doses]):
             raw = node.people.read(life)
             if raw is None or is_directory(raw):
                 return None
-            return self._child(patient, raw, self._read(doses)).seen_on(today(node))
+            return self._child(patient, raw, await self._read(doses)).seen_on(today(node))
 
     def _doses_of(self, state: Readable, patient: bytes) -> list[Entry]:
         """Records of doses that stand, under all registrations of the person."""
@@ -143,7 +145,7 @@ class VaccineBook:
                 ring = opener.ring(name)
             except Denied:
                 continue
-            for entry in self._node.desk.logs.about(name):
+            for entry in self._node.desk.about(name):
                 if entry.kind not in RECORDS or entry.is_blank:
                     continue
                 row = record_row(state, entry.id)
@@ -156,12 +158,12 @@ class VaccineBook:
                     found.append(entry)
         return found
 
-    def _read(self, entries: Sequence[Entry]) -> tuple[Dose, ...]:
+    async def _read(self, entries: Sequence[Entry]) -> tuple[Dose, ...]:
         """What records of doses say."""
         found = list[Dose | None]()
         for name in dict.fromkeys(entry.envelope.subject for entry in entries):
             own = [entry for entry in entries if entry.envelope.subject == name]
-            opened = open_all(self._node.opener, name, own)
+            opened = await open_all(self._node.opener, name, own)
             for entry in own:
                 if entry.id in opened:
                     raw, told = opened[entry.id][1], entry.envelope.hlc >> 16

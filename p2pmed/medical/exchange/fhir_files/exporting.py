@@ -157,26 +157,28 @@ class Exporter:
         found = [("", resource) for resource in await self._apart(subject)]
         if not records and not found:
             return False
-        people = self._node.people
+        people, by_size = self._node.people, self._node.desk.by_size
         versions = [version.id for version, _ in people.versions(subject)]
         for record in records:
             await self._give_way()
             resource = None if record in versions else await self._open(record)
             if resource is not None:
                 category = self._node.patients.category_of(self._node.find(record))
-                found.append((self._urls.get(record, ""), _labelled(resource, category)))
+                labelled = await by_size(len(resource), _labelled, resource, category)
+                found.append((self._urls.get(record, ""), labelled))
         who = await people.known(subject)
         if not found and (who is None or set(versions).isdisjoint(records)):
             return False
         url = next(filter(None, map(self._urls.get, versions)), "")
-        contents = collection(found, subject, who, url)
+        size = sum(len(raw) for _, raw in found)
+        contents = await by_size(size, collection, found, subject, who, url)
         await self._write(f"{subject.hex()}.json", contents, packed=False)
         self.resources += len(found) + bool(who)
         return True
 
     async def _collect_referred(self, subject: bytes) -> None:
         """Of a patient whose keys are not here: what came with a referral, or was written here."""
-        entries, before = self._node.patients.entries(subject), self.unreadable["records"]
+        entries, before = self._entries(subject), self.unreadable["records"]
         lent = [entry.id for entry in entries if self._node.opener.lent_records.key(entry)]
         if not await self._collect(subject, lent):
             self.unreadable["patients"] += 1
@@ -185,7 +187,7 @@ class Exporter:
     async def _apart(self, subject: bytes) -> list[bytes]:
         """What others did for the patient: results of referrals, operations, answers, packs."""
         known = [
-            *self._node.patients.entries(subject),
+            *self._entries(subject),
             *self._node.timelines.apart.entries(subject),
         ]
         entries = list(
@@ -198,12 +200,13 @@ class Exporter:
     async def _read(self, subject: bytes) -> _Life | None:
         """Open everything about one patient; ``None`` if this device holds no key."""
         life = _Life()
+        await self._node.desk.find_parts(subject)
         try:
             self._node.patients.ring(subject)
         except Denied:
             await self._collect_referred(subject)
             return None
-        entries = self._node.patients.entries(subject)
+        entries = self._entries(subject)
         async with self._node.reads.announced(entries):
             await self._open_life(life, entries)
         return life
@@ -214,7 +217,8 @@ class Exporter:
         for entry in entries:
             await self._give_way()
             try:
-                opened = self._node.patients.read(entry)
+                async with self._node.opener.ahead([entry]):
+                    opened = self._node.patients.read(entry)
                 file = _file_of(opened)
             except (Denied, DecodeError, LocalProtocolError):
                 self.unreadable["records"] += 1
@@ -229,6 +233,9 @@ class Exporter:
                 life.resources[entry.id] = opened.resource
                 if entry.id in former or _is_changed(state, entry.id):
                     life.changed.add(entry.id)
+
+    def _entries(self, subject: bytes) -> list[Entry]:
+        return sorted(self._node.desk.about(subject), key=lambda each: (each.envelope.hlc, each.id))
 
     async def _give_way(self) -> None:
         self._opened += 1
@@ -255,7 +262,8 @@ class Exporter:
             many = f"{closed} of its {counted(len(ids), 'record')}"
             self._leave_out(name, f"{many} cannot be opened with this device's keys")
             return set()
-        contents = join_bundle(skeleton, [resource or b"" for resource in resources])
+        raws = [resource or b"" for resource in resources]
+        contents = await self._node.desk.by_size(sum(map(len, raws)), join_bundle, skeleton, raws)
         await self._write(name, contents, packed=file.packed)
         self.resources += len(ids)
         self.changed_since += len(life.changed.intersection(ids))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import AsyncIterator
 from email.utils import formatdate
 from typing import Any, Final
 from urllib.parse import urlencode
@@ -22,6 +24,7 @@ from p2pmed.sentences import say
 from p2pmed.values import Discreet
 
 ROOT: Final = "/fhir"
+PIECE_BYTES: Final = 1024 * 1024
 BODY_BYTES_MAX: Final = 64 * 1024 * 1024
 """A patient's whole life in one transaction is some megabytes."""
 SINGLE_BYTES_MAX: Final = 16 * 1024 * 1024
@@ -185,3 +188,19 @@ def json_answer(
         status=status,
         headers={"Content-Type": f"{JSON}; charset=utf-8", **(headers or {})},
     )
+
+
+def in_pieces(answer: web.StreamResponse) -> web.StreamResponse:
+    """The answer, with a long body sent piece by piece: one write would copy it on the loop."""
+    if not isinstance(answer, web.Response) or not isinstance(raw := answer.body, bytes):
+        return answer
+
+    async def pieces() -> AsyncIterator[bytes]:
+        for at in range(0, len(raw), PIECE_BYTES):
+            yield raw[at : at + PIECE_BYTES]
+            await asyncio.sleep(0)
+
+    if len(raw) > PIECE_BYTES:
+        answer.body = pieces()
+        answer.headers["Content-Length"] = str(len(raw))
+    return answer

@@ -34,6 +34,7 @@ from p2pmed.medical.exchange.fhir_server.requests import (
     Asked,
     base_of,
     headers_of,
+    in_pieces,
     json_answer,
     one,
     only_reads,
@@ -182,9 +183,8 @@ class _Server:
             ):
                 serve = partial(self._by_chosen_ids, asked)
                 changes = bool(asked.path) and not only_reads(asked.path)
-                return await self._once.answer(
-                    request, token.id, asked.body, serve, changes=changes
-                )
+                once = self._once.answer(request, token.id, asked.body, serve, changes=changes)
+                return in_pieces(await once)
         except P2pmedError as error:
             told, status = (
                 outcome_of(error, within(request.method, path_of(request))),

@@ -13,6 +13,7 @@ import secrets
 from array import array
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode
 
@@ -209,9 +210,10 @@ class Searching:
         numbers, beside_it = ((), []) if is_count else self._numbers(found, at)
         rows = await self._store.rows(self._store.index.table.names(numbers))
         matches = await self._store.open(rows)
-        entries = [_entry(each, base, "match", search) for each in matches]
+        by_size = self._node.desk.by_size
+        entries = [await by_size(len(e.raw), _entry, e, base, "match", search) for e in matches]
         beside = await self._beside(search, matches) if matches else []
-        entries += [_entry(each, base, "include", search) for each in beside]
+        entries += [await by_size(len(e.raw), _entry, e, base, "include", search) for e in beside]
         if not at and search.ignored:
             names = ", ".join(name[:64] for name in search.ignored)
             text = f"{names}: not known here, so these narrow nothing"
@@ -226,9 +228,9 @@ class Searching:
         for relation, to in beside_it:
             page = [(PAGE, token), (AT, str(to))]
             links.append((relation, _link(f"{base}{search.type}", page)))
-        return sets.written(
-            "searchset", entries, total=found.total, links=links, redacted=found.redacted
-        )
+        work = partial(sets.written, total=found.total, links=links, redacted=found.redacted)
+        longest = max((len(each.raw) for each in (*matches, *beside)), default=0)
+        return await by_size(longest, work, "searchset", entries)
 
     def _numbers(self, opened: Open, at: int) -> tuple[Sequence[int], list[tuple[str, int]]]:
         """The matches of a page, and where the pages beside it begin."""

@@ -139,7 +139,7 @@ class Store:
                 else:
                     raw = results.get(row.record) or await self._opened(row.record)
                 if raw is not None:
-                    opened.append(self._given(row, raw))
+                    opened.append(await self._given(row, raw))
         return opened
 
     async def _opened(self, record: bytes) -> bytes | None:
@@ -149,9 +149,11 @@ class Store:
             opened = self._node.patients.open(entry)
         return opened[1] if opened else None
 
-    def _given(self, row: Row, raw: bytes) -> Given:
+    async def _given(self, row: Row, raw: bytes) -> Given:
+        by_size, led = self._node.desk.by_size, self.index.table.led(row.type, row.id)
         if row.how is How.WITHDRAWN:
-            raw = as_withdrawn(raw, row.type) or raw
+            withdrawn = await by_size(len(raw), as_withdrawn, raw, row.type)
+            raw = withdrawn or raw
         version = Version(
             type=row.type,
             id=row.id,
@@ -164,12 +166,12 @@ class Store:
             id=row.id,
             version=row.version,
             updated_ms=row.updated_ms,
-            raw=given(self._as_sent(row, raw), version, self.index.table.led(row.type, row.id)),
+            raw=await by_size(len(raw), given, await self._as_sent(row, raw), version, led),
         )
 
-    def _as_sent(self, row: Row, raw: bytes) -> bytes:
+    async def _as_sent(self, row: Row, raw: bytes) -> bytes:
         """Without the names that this node added; elsewhere nothing else says what is meant."""
-        bare = without_names(raw)
+        bare = await self._node.desk.by_size(len(raw), without_names, raw)
         kept = record_row(self._node.state(), row.record) if bare is not raw else None
         return bare if kept and kept.author == self._node.key else raw
 
@@ -194,7 +196,8 @@ class Store:
         for record, updated, raw, marks in told:
             marks = row.marks if record == row.version else marks
             version = Version(type=kind, id=name, version=record, updated_ms=updated, marks=marks)
-            raw = given(self._as_sent(row, raw), version, led) if raw else b""
+            raw = await self._as_sent(row, raw) if raw else b""
+            raw = await self._node.desk.by_size(len(raw), given, raw, version, led) if raw else b""
             found.append(Given(type=kind, id=name, version=record, updated_ms=updated, raw=raw))
         return sorted(found, key=lambda each: each.updated_ms, reverse=True)
 

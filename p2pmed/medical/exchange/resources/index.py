@@ -144,7 +144,7 @@ class Index:
                 node.views.read_again(patient)
         for patient in opened:
             await node.views.refresh(RESOURCES, PEOPLE, patients=[patient])
-            about = node.desk.logs.about(patient)
+            about = node.desk.about(patient)
             written = 1 + sum(not entry.kind.startswith("audit.") for entry in about)
             if self.table.looked(patient) != (True, written):
                 with node.sessions.unattended():  # nobody asked to read these

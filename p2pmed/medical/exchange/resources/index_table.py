@@ -250,15 +250,17 @@ class IndexTable:
         patient: bytes,
         each: Held,
         led: Mapping[str, str] = MappingProxyType({}),
+        members: dict[str, Any] | None = None,
     ) -> None:
-        """Take in a resource; ``led`` says where its references lead."""
+        """Take in a resource; ``led`` says where its references lead. ``members`` is its JSON, if
+        the caller has decoded it.
+        """
         marks = ",".join(each.marks)
         where = (each.type, each.id, patient, each.record, each.version)
         execute, many = self.sql.execute, self.sql.executemany
         number = execute(ADDED, (*where, each.updated_ms, each.how, marks)).lastrowid
-        found = terms(
-            msgspec.json.decode(each.raw), self._begins, lambda written: led.get(written, written)
-        )
+        members = members or msgspec.json.decode(each.raw)
+        found = terms(members, self._begins, lambda written: led.get(written, written))
         many(
             "INSERT OR IGNORE INTO token VALUES (?, ?, ?, ?)",
             ((p, code, number, system) for p, system, code in found.tokens),

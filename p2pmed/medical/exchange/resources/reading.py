@@ -74,7 +74,7 @@ async def read_record(
         own = f"Patient/{patient.hex()}"
         table.add(patient, person(node, patient, who))
     found = [each for each in held(node, patient, items) if each.record not in versions]
-    named = _named(node, table, patient, own, items, found, versions)
+    named = await _named(node, table, patient, own, items, found, versions)
     await _add(table, patient, own, found, named, pause)
     table.look(patient, whole=True, lacking=_lacks(node, patient), beyond=beyond)
 
@@ -96,7 +96,7 @@ async def _read_some(
     found = held(node, patient, items)
     name = patient.hex()
     own = f"Patient/{name}" if table.row("Patient", name) else ""
-    named = _named(node, table, patient, own, items, found, ())
+    named = await _named(node, table, patient, own, items, found, ())
     await _add(table, patient, own, found, named, pause)
     return True
 
@@ -115,10 +115,11 @@ async def _add(
     for number, each in enumerate(found):
         if number % ROWS_A_SLICE == ROWS_A_SLICE - 1:
             await pause()
-        subjects = subjects_of(msgspec.json.decode(each.raw)) if own else []
+        members = await by_size(len(each.raw), msgspec.json.decode, each.raw)
+        subjects = subjects_of(members) if own else []
         called = {one.reference: own for one in subjects[:1] if one.type in ("", "Patient")}
         led = leading.led(number, await by_size(len(each.raw), references, each.raw), called)
-        table.add(patient, each, {**led, **{name: own for name in called if not name}})
+        table.add(patient, each, {**led, **{name: own for name in called if not name}}, members)
 
 
 def _lacks(node: Records, patient: bytes) -> bool:
@@ -130,7 +131,7 @@ def _lacks(node: Records, patient: bytes) -> bool:
     return not {key.category for key in ring if key.key}.issuperset(Category)
 
 
-def _named(
+async def _named(
     node: Records,
     table: IndexTable,
     patient: bytes,
@@ -146,7 +147,7 @@ def _named(
     for each in found:
         first = bytes.fromhex(each.id)
         origin = origins.get(each.record) or origins.get(first, ALONE)
-        named.append(_called(f"{each.type}/{each.id}", each.raw, origin.url, origin.document))
+        named.append(await _called(f"{each.type}/{each.id}", each.raw, origin.url, origin.document))
         seen |= {each.record, first}
     for record, origin in origins.items():
         target = own if record in versions else ""
@@ -155,12 +156,12 @@ def _named(
             or table.called_here(patient, record)
             or table.called_here(beside, record)
         ):
-            named.append(_called(target, raws.get(record), origin.url, origin.document))
+            named.append(await _called(target, raws.get(record), origin.url, origin.document))
     return named
 
 
-def _called(target: str, raw: bytes | None, url: str, document: bytes) -> Named:
-    name = msgspec.json.decode(raw).get("id", "") if raw else ""
+async def _called(target: str, raw: bytes | None, url: str, document: bytes) -> Named:
+    name = (await by_size(len(raw), msgspec.json.decode, raw)).get("id", "") if raw else ""
     return Named(
         target=target,
         type=target.partition("/")[0],

@@ -93,7 +93,7 @@ def retractions(
         for item in items
         if item.withdrawal and (by := node.find(item.withdrawal.id))
     }
-    for entry in node.patients.entries(patient):
+    for entry in sorted(node.desk.about(patient), key=lambda each: (each.envelope.hlc, each.id)):
         body = node.body(entry) if entry.kind == "record.retract" else None
         if isinstance(body, RecordRetract):
             found.setdefault(body.record, (entry, body.reason))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 from p2pmed.aio.threads import by_size
@@ -62,7 +63,9 @@ async def check_record(
     What is about no person at all is refused in any case. A Patient that ``amends`` one may say
     anything of that person. Raises ``InvalidTransaction`` that names the place in the resource.
     """
-    check_days(node, resource, sure)
+    if not sure.get("clock_behind"):
+        check = partial(check_lived, today=today(node), now_ms=node.opener.now_ms())
+        await by_size(len(resource.raw), check, resource.raw)
     is_person = amends and resource.type == "Patient"
     subject = None if is_person else await by_size(len(resource.raw), subject_of, resource.raw)
     await _check(node, patient, [subject] if subject else [], sure)

@@ -72,7 +72,7 @@ from p2pmed.medical.record.records import (
     seal_record,
 )
 from p2pmed.medical.record.referrals import ResultReturn
-from p2pmed.medical.record.retracting import amendment, retraction
+from p2pmed.medical.record.retracting import amendment, retraction, sealed_ahead
 from p2pmed.medical.record.scopes import seal_told
 from p2pmed.medical.record.timeline import rivals_of
 from p2pmed.medical.record.typed import Demographics
@@ -318,7 +318,10 @@ class Registration:
         """
         patient, resource = self._subject_of(target), await _read(record)
         await check_record(self._node, patient, resource, sure, amends=True)
-        drafts = amendment(self._node, target, resource, patient, reason=reason, answers=answers)
+        sealed = await sealed_ahead(self._node, target, resource, patient)
+        drafts = amendment(
+            self._node, target, resource, patient, reason=reason, answers=answers, sealed=sealed
+        )
         return (await self._node.submit_drafts(drafts))[-1]
 
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:

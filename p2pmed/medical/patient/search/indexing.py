@@ -9,7 +9,7 @@ made from; tokens of former details are replaced, and no longer found. Implement
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -158,7 +158,8 @@ class Indexing:
                 if number % SLICE == SLICE - 1:
                     await asyncio.sleep(0)
                 entries = [entry for entry, _ in group.values()]
-                drafts += self._drafts(place, patient, entries, lives.get(patient, ()), done)
+                life = lives.get(patient, ())
+                drafts += [e async for e in self._drafts(place, patient, entries, life, done)]
         for at in range(0, len(drafts), SUBMIT_AT_ONCE):
             await self._node.submit_drafts(drafts[at : at + SUBMIT_AT_ONCE])
         for group in groups.values():
@@ -205,7 +206,7 @@ class Indexing:
                     yield entry, entry.id
 
     def _waiting_of(self, patient: bytes) -> Iterator[Waiting]:
-        for entry in [*self._node.desk.logs.about(patient)]:
+        for entry in [*self._node.desk.about(patient)]:
             if not self._table.is_waiting(entry.id):
                 continue
             source = None if entry.is_blank else self._source(entry)
@@ -251,21 +252,21 @@ class Indexing:
             return False
         return not is_person or self._node.people.is_current(patient, self._node.find(held[1]))
 
-    def _drafts(
+    async def _drafts(
         self,
         place: str,
         patient: bytes,
         entries: Sequence[Entry],
         life: Life,
         done: dict[bytes, None],
-    ) -> Iterator[Draft]:
+    ) -> AsyncIterator[Draft]:
         """Tokens of one patient; what was opened is added to ``done``."""
         index = self._keys.ring(IndexUse.SEARCH, place)
         assert index is not None  # it was found for this place
         person = b""
         records: list[tuple[bytes, bytes]] = []
         apart = [entry for entry in entries if entry.kind != REGISTRATION]
-        opened = open_all(self._node.opener, patient, apart)
+        opened = await open_all(self._node.opener, patient, apart)
         for entry in entries:
             if entry.kind == REGISTRATION:
                 if known := self._node.people.read(life):
@@ -276,7 +277,8 @@ class Indexing:
                 kind, raw, category = opened[entry.id]
                 done[entry.id] = None
                 if "/" not in kind:  # a file's frame: nobody looks for that
-                    tokens = self._tokens(index, category, record_terms(raw), person=False)
+                    terms = await self._node.desk.by_size(len(raw), record_terms, raw)
+                    tokens = self._tokens(index, category, terms, person=False)
                     records.append((entry.id, tokens))
             self._closed += entry.id not in done
         for at in range(0, max(len(records), 1), RECORDS_MAX):

@@ -238,7 +238,7 @@ class Search:
             entries = [entry for _, record in some if (entry := self._node.find(record))]
             async with self._node.reads.searched(entries):
                 for patient, record in some:
-                    if len(records) < limit and self._says(record, terms):
+                    if len(records) < limit and await self._says(record, terms):
                         records.append(FoundRecord(patient=patient, record=record))
         return records
 
@@ -285,10 +285,13 @@ class Search:
                         for token in query_tokens(key, field, term):
                             yield from self.table.named_by(token)
 
-    def _says(self, record: bytes, terms: Sequence[Term]) -> bool:
-        entry = self._node.find(record)
-        opened = self._node.patients.open(entry) if entry else None
-        said = record_terms(opened[1]) if opened else []
+    async def _says(self, record: bytes, terms: Sequence[Term]) -> bool:
+        if (entry := self._node.find(record)) is None:
+            return False
+        async with self._node.opener.ahead([entry]):
+            opened = self._node.patients.open(entry)
+        raw = opened[1] if opened else b""
+        said = await self._node.desk.by_size(len(raw), record_terms, raw) if raw else []
         return any(term in said for term in terms)
 
     # --- indexing -----------------------------------------------------------------------------

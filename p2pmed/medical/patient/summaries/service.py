@@ -8,9 +8,11 @@ or superseded is not in it; what is disputed, in conflict or provisional is, and
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 
+from p2pmed.aio.threads import LONG_BYTES, OnLoop, by_size
 from p2pmed.errors import ConfigError, DecodeError
 from p2pmed.functions.asked import Patient
 from p2pmed.functions.function import Says, act
@@ -125,18 +127,24 @@ class Summaries:
         who = people.newest(patient) if known else b""
         if known:
             opened[who] = known
-        kept = list(self._kept(items, opened))
+        kept = [each async for each in self._kept(items, opened)]
         named = await with_shared_drugs(self._node, {each.record: each.members for each in kept})
         kept = [replace(each, members=named[each.record]) for each in kept]
-        return assemble(
+        size, charts = (
+            max((len(raw or b"") for raw in opened.values()), default=0),
+            self._node.charts,
+        )
+        work = partial(
+            assemble,
             patient,
             kept,
             maker=self.maker(),
             closed=closed,
             made_ms=made_ms,
             who=who,
-            bars=self._node.charts.bars,
+            bars=charts.bars if size < LONG_BYTES else OnLoop(charts).bars,
         )
+        return await by_size(size, work)
 
     async def printed(
         self, patient: bytes, *, items: Sequence[TimelineItem] = ()
@@ -147,13 +155,14 @@ class Summaries:
         """
         summary = await (self._assembled(patient, items) if items else self.assemble(patient))
         person = describe_person(spelled(summary.patient), today(self._node).isoformat())
-        code = code_of(summary, network=self._node.network, person=person)
+        work = partial(code_of, network=self._node.network, person=person)
+        code = await by_size(len(summary.document), work, summary)
         text = print_code(code, seed=self._node.keys.signing_seed, signer=self._node.key)
         return PrintedSummary(summary=summary, code=text, person=person, maker=self.maker())
 
-    def _kept(
+    async def _kept(
         self, items: Sequence[TimelineItem], opened: Mapping[bytes, bytes | None]
-    ) -> Iterable[Kept]:
+    ) -> AsyncIterator[Kept]:
         origins, category_of = came_with(items), self._node.patients.category_of
         for item in items:
             raw = opened[item.id]
@@ -164,7 +173,7 @@ class Summaries:
             origin = origins.get(item.id, ALONE)
             yield Kept(
                 record=item.id,
-                members=parse(raw, "record"),
+                members=await by_size(len(raw), parse, raw, "record"),
                 occurred_ms=item.occurred_ms,
                 recorded_ms=item.recorded_ms,
                 url=origin.url,

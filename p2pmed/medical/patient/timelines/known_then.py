@@ -41,7 +41,7 @@ class Then:
 
     def _look_at(self, patient: bytes) -> None:
         node, state = self._node, self._node.state()
-        for entry in node.desk.logs.about(patient):
+        for entry in node.desk.about(patient):
             if entry.kind in ENDING and self._had(entry.id):
                 body = node.body(entry)
                 if isinstance(body, RecordRetract):

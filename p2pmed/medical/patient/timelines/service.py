@@ -135,6 +135,8 @@ class Timelines:
             self._node.arrivals.must_know(known_ms)
         story = _Story()
         for name in names:
+            await self._node.desk.find_parts(name)
+        for name in names:
             self._gather(name, story)
         entries = [
             entry
@@ -162,7 +164,7 @@ class Timelines:
 
         They are those that ``of`` would decrypt, unless an author's log is forked.
         """
-        return (each for each in self._node.desk.logs.about(patient) if each.kind in self._kinds)
+        return (each for each in self._node.desk.about(patient) if each.kind in self._kinds)
 
     def names(self, patient: bytes) -> list[bytes]:
         """The ids of all of a person's records, whether or not this device can read them."""
@@ -202,7 +204,7 @@ class Timelines:
             story.entries.append(entry)
             story.packs[entry.id] = patient
         known = set()
-        for entry in logs.about(patient):
+        for entry in self._node.desk.about(patient):
             if entry.kind not in self._kinds:
                 continue
             known.add(entry.id)

@@ -72,23 +72,32 @@ def keys_of(opener: Opener, entries: Iterable[Entry], ring: KeyRing) -> dict[byt
     return found
 
 
-def open_all(
+async def open_all(
     opener: Opener, patient: bytes, entries: Sequence[Entry]
 ) -> dict[bytes, tuple[str, bytes, Category]]:
     """Type, bytes and category of those of a patient's records that this device can read now, by
     transaction. Within ``node.reads.announced`` only.
     """
+    for entry in entries:
+        opener.bodies.keep(entry)
+    try:
+        async with opener.ahead(entries):
+            return _read_all(opener, patient, entries)
+    finally:
+        opener.bodies.drop(entry.id for entry in entries)
+
+
+def _read_all(
+    opener: Opener, patient: bytes, entries: Sequence[Entry]
+) -> dict[bytes, tuple[str, bytes, Category]]:
     found: dict[bytes, tuple[str, bytes, Category]] = {}
     ring: KeyRing | None = None
     with contextlib.suppress(Denied):
         ring = opener.ring(patient)
-    for entry in entries:
-        opener.bodies.keep(entry)
     keys = keys_of(opener, entries, ring) if ring else {}
     for entry in entries:
         with contextlib.suppress(Denied, DecodeError, LocalProtocolError):
             if opened := opener.read(entry, ring=ring, key=keys.get(entry.id, b"")):
                 category = opener.category_of(entry, ring) if ring else None
                 found[entry.id] = opened.type, opened.resource, category or Category.GENERAL
-    opener.bodies.drop(entry.id for entry in entries)
     return found

@@ -103,7 +103,7 @@ def named(
         some = names(key, patient, first)
         first += len(some)
         found = [
-            (name, [*node.desk.logs.about(name), *(e for e in held if e.envelope.subject == name)])
+            (name, [*node.desk.about(name), *(e for e in held if e.envelope.subject == name)])
             for name in some
         ]
         yield from found

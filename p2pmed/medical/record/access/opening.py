@@ -18,6 +18,7 @@ import contextlib
 from collections import OrderedDict, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
+from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
 from p2pmed.aio.threads import LONG_BYTES, in_thread
@@ -29,6 +30,7 @@ from p2pmed.medical.record.access.bodies import RECORDS, Bodies
 from p2pmed.medical.record.access.lent_records import LentRecords
 from p2pmed.medical.record.access.open_emergencies import LASTING, Glass
 from p2pmed.medical.record.access.opened import Opening
+from p2pmed.medical.record.access.pieces import is_erased as is_blanked
 from p2pmed.medical.record.access.pieces import must_be_whole, parts_of
 from p2pmed.medical.record.consent import EPOCH_KEYS, Grant, Purpose, readers
 from p2pmed.medical.record.consent import grants as all_grants
@@ -75,6 +77,26 @@ def _is_long(sealed: Sealed) -> bool:
     return bool(sealed.parts) or len(sealed.data) >= LONG_BYTES
 
 
+def _task() -> object:
+    """The running task; ``None`` outside an event loop."""
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return None
+
+
+class _NeededError(Exception):
+    """Ends a ``read`` where it would decrypt, so that ``ahead`` can do that in a thread."""
+
+    def __init__(self, sealed: Sealed, entry: Entry, key: bytes) -> None:
+        self.sealed, self.entry, self.key = sealed, entry, key
+
+    def __repr__(self) -> str:
+        return "<a body to decrypt>"
+
+    __str__ = __repr__
+
+
 class _Held(Discreet, kw_only=True):
     """A patient's open keys, and what they stand on."""
 
@@ -101,8 +123,9 @@ class Opener:
         self._facility: tuple[Stamp, dict[bytes, KeptBox], int] = ((), {}, -1)
         self._unshared: set[bytes] = set()
         """Patients whose keys were opened within ``lasting``, and asked for by nobody else."""
-        self._ahead: dict[tuple[object, bytes], tuple[bytes, OpenedBody]] = {}
-        """Key and content of long bodies within ``ahead``, by task and transaction."""
+        self._ahead: dict[tuple[object, bytes, bytes], OpenedBody] = {}
+        """Long bodies within ``ahead``, by task, transaction and key."""
+        self._stops_short = False
         self.bodies = Bodies(node.body)
         self.gate = Gate()
         self.watchers: list[Callable[[Opening], None]] = []
@@ -452,38 +475,42 @@ class Opener:
         try:
             for entry in entries:
                 body = self.bodies.of(entry)
-                if isinstance(body, RECORDS) and _is_long(body.sealed):
-                    with contextlib.suppress(Denied, DecodeError, LocalProtocolError):
-                        self._ahead[task, entry.id] = await self._open_long(body.sealed, entry)
-                        names.append(entry.id)
+                if not isinstance(body, RECORDS) or not _is_long(body.sealed):
+                    continue
+                with contextlib.suppress(Denied, DecodeError, LocalProtocolError):
+                    if needed := self._needed(entry):
+                        opened = await self.open_by(needed.sealed, needed.entry, needed.key)
+                        names.append((task, needed.entry.id, needed.key))
+                        self._ahead[names[-1]] = opened
             yield
         finally:
             for name in names:
-                self._ahead.pop((task, name), None)
+                self._ahead.pop(name, None)
 
-    async def _open_long(self, sealed: Sealed, entry: Entry) -> tuple[bytes, OpenedBody]:
-        patient, parts = entry.envelope.subject, list[Part]()
+    def _needed(self, entry: Entry) -> _NeededError | None:
+        """What ``read`` would decrypt, after all its checks; ``None`` if that is done already."""
+        self._stops_short = True
+        try:
+            self.read(entry)
+        except _NeededError as needed:
+            return needed.with_traceback(None)
+        finally:
+            self._stops_short = False
+        return None
+
+    async def open_by(self, sealed: Sealed, entry: Entry, key: bytes) -> OpenedBody:
+        """Decrypt a body of ``entry`` by its own ``body_key``, a long one in a thread.
+
+        The caller checks the permission and audits. Raises ``Denied`` if it was erased,
+        ``LocalProtocolError`` if a part is missing, or ``DecodeError``.
+        """
+        parts = list[Part]()
         for at in range(0, len(sealed.parts), PARTS_AT_ONCE):
             parts += self.parts(sealed.parts[at : at + PARTS_AT_ONCE])
             await asyncio.sleep(0)
-        ring = self.admit(entry, patient, None)
-        if self._was_closed(entry, ring):
-            raise Denied("no key of this patient for that category")
-        must_be_whole(entry)
-        above = ring.find(sealed.key_id)
-        self._tell("body", patient, entry.id, above.category)
-        key, place = body_key(sealed, above), self.place(patient, entry.author)
-        return key, await in_thread(
-            lambda: open_body_with(sealed, key=key, place=place, parts=parts)
-        )
-
-    def _opened_ahead(self, sealed: Sealed, entry: Entry, key: bytes) -> OpenedBody | None:
-        """What ``ahead`` decrypted with this key, unless it was erased since."""
-        for (task, name), (used, opened) in self._ahead.items():
-            if name == entry.id and used == key and task is asyncio.current_task():
-                parts = map(self._node.find, sealed.parts)
-                return opened if all(each and not each.is_blank for each in parts) else None
-        return None
+        place = self.place(entry.envelope.subject, entry.author)
+        work = partial(open_body_with, sealed, key=key, place=place, parts=parts)
+        return await in_thread(work) if _is_long(sealed) else work()
 
     def _referred(self, entry: Entry, sealed: Sealed) -> OpenedBody | None:
         """The record by the key that came with a referral to this place, if one did."""
@@ -491,8 +518,7 @@ class Opener:
         if not key or not self.gate.may(entry.id):
             return None
         must_be_whole(entry)
-        self._tell("body", entry.envelope.subject, entry.id)
-        return self._body(sealed, entry, key)
+        return self._body(sealed, entry, key, entry.id)
 
     def _again(self, entry: Entry) -> Iterator[tuple[Entry, RecordReseal]]:
         for name in reseals(self._node.state(), entry.id):
@@ -542,14 +568,23 @@ class Opener:
     ) -> OpenedBody:
         must_be_whole(entry)
         above = ring.find(sealed.key_id)
-        if self._ahead and _is_long(sealed):
-            key = key or body_key(sealed, above)
-            if opened := self._opened_ahead(sealed, entry, key):
-                return opened
-        self._tell("body", entry.envelope.subject, record, above.category)
-        return self._body(sealed, entry, key or body_key(sealed, above))
+        return self._body(sealed, entry, key or body_key(sealed, above), record, above.category)
 
-    def _body(self, sealed: Sealed, entry: Entry, key: bytes) -> OpenedBody:
+    def _body(
+        self,
+        sealed: Sealed,
+        entry: Entry,
+        key: bytes,
+        record: bytes,
+        category: Category | None = None,
+    ) -> OpenedBody:
+        """Tell the watchers and decrypt, unless ``ahead`` has done both for this task."""
+        opened = self._ahead.get((_task(), entry.id, key)) if self._ahead else None
+        if opened and not is_blanked(self._node.desk, entry):  # else its parts refuse below
+            return opened
+        self._tell("body", entry.envelope.subject, record, category)
+        if self._stops_short:
+            raise _NeededError(sealed, entry, key)
         place, parts = self.place(entry.envelope.subject, entry.author), self.parts(sealed.parts)
         return open_body_with(sealed, key=key, place=place, parts=parts)
 

@@ -7,15 +7,14 @@ bytes are damaged, and look for a fault.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import Final
 
 from p2pmed.errors import Denied, LocalProtocolError
 from p2pmed.functions.desk import Desk
 from p2pmed.ledger.transaction import Entry
 from p2pmed.medical.record.records import Part, Sealed
 
-if TYPE_CHECKING:
-    pass
+PARTS_SAMPLED: Final = 16
 
 
 def must_be_whole(entry: Entry) -> None:
@@ -32,7 +31,9 @@ def is_erased(desk: Desk, entry: Entry) -> bool:
     if entry.mark:
         return entry.is_blank
     sealed = getattr(desk.body(entry), "sealed", None)
-    parts = map(desk.find, sealed.parts if isinstance(sealed, Sealed) else ())
+    ids = sealed.parts if isinstance(sealed, Sealed) else ()
+    # An erasure takes all parts, and reading a thousand of them would hold the loop.
+    parts = map(desk.find, (*ids[: -1 : 1 + len(ids) // PARTS_SAMPLED], *ids[-1:]))
     return any(part is not None and part.is_blank for part in parts)
 
 

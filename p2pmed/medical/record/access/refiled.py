@@ -57,7 +57,7 @@ def closed_since(node: Records, patient: bytes, copy: Entry, since_ms: int) -> l
     Nothing is decrypted, so the copy need not be of them.
     """
     state, made, found = node.state(), copy.envelope.hlc, []
-    for entry in node.desk.logs.about(patient):
+    for entry in node.desk.about(patient):
         if entry.envelope.hlc > made and _is_refiling(node, entry):
             first = node.find(first_version(state, entry.id))
             is_source = first and since_ms << 16 <= first.envelope.hlc < made
@@ -91,7 +91,7 @@ def first_of(node: Records, entry: Entry) -> Entry:
 def filing_of(node: Records, patient: bytes, entry: Entry) -> Filing | None:
     """What the place that wrote it said last; ``None`` if it is filed as it was written."""
     name = entry.envelope.subject
-    said = [e for e in node.desk.logs.about(name) if e.kind == REFILE] if name != patient else []
+    said = [e for e in node.desk.about(name) if e.kind == REFILE] if name != patient else []
     said += _under_pseudonym(node, patient) if name != patient else []
     first = first_of(node, entry) if said else entry
     for each in sorted(said, key=lambda one: (one.envelope.hlc, one.id), reverse=True):
@@ -112,7 +112,7 @@ def _under_pseudonym(node: Records, patient: bytes) -> list[Entry]:
     """The refilings that name the patient. A timeline asks for each of its nameless entries."""
     logs, last = node.desk.logs, _LAST.get(node.opener)
     if last is None or last[:2] != (patient, logs.grown):
-        found = [each.id for each in logs.about(patient) if each.kind == REFILE]
+        found = [each.id for each in node.desk.about(patient) if each.kind == REFILE]
         last = _LAST[node.opener] = patient, logs.grown, found
     return [*filter(None, map(node.find, last[2]))]
 

@@ -185,7 +185,7 @@ def entries_of(node: Records, patient: bytes) -> list[Entry]:
         for entry in entries
         if entry.kind in HANDED
     ]
-    return [*apart, *(e for e in node.desk.logs.about(patient) if e.kind in HANDED)]
+    return [*apart, *(e for e in node.desk.about(patient) if e.kind in HANDED)]
 
 
 def _noted(node: Records, patient: bytes) -> list[Entry]:

@@ -12,6 +12,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.medical.record.access import opening
+from p2pmed.node.subjects import AT_ONCE, Subjects
 
 
 async def test_a_scan_is_opened_in_a_thread(opened: Any, ask: Any, monkeypatch: Any) -> None:
@@ -47,3 +48,30 @@ async def test_a_scan_is_opened_in_a_thread(opened: Any, ask: Any, monkeypatch: 
         node.sessions.lock()
         with pytest.raises(Exception, match="locked"):
             node.opener.read(node.find(item.id))
+
+
+async def test_parts_are_read_once_to_find_a_patients_entries(
+    opened: Any, ask: Any, monkeypatch: Any
+) -> None:
+    """All other entries are found as before, and a part is not fetched a second time."""
+    node = await opened("Mu clinic", "clinic")
+    patient = bytes.fromhex((await ask(node, "patient.register", family="Wang"))["patient"])
+    await node.patients.add(scan_of(3_000_000), patient=patient)
+    logs = node.desk.logs
+    every = list(logs.about(patient))
+    subjects = Subjects(logs, node.inner.world.disk)
+    await subjects.find_parts(patient)
+    real, fetched = logs.entry, []
+    monkeypatch.setattr(logs, "entry", lambda *at: fetched.append(real(*at)) or fetched[-1])
+    others = [each for each in every if each.kind != "record.part"]
+    assert list(subjects.about(patient)) == others
+    assert len(others) < len(fetched) < len(every) - AT_ONCE // 2
+    fetched.clear()
+    assert list(subjects.about(patient)) == others == fetched
+
+
+def scan_of(size: int) -> bytes:
+    data = base64.b64encode(random.Random(1).randbytes(size)).decode()
+    scan = {"resourceType": "DocumentReference", "status": "current"}
+    scan |= {"subject": {"reference": "Patient/x"}, "content": [{"attachment": {"data": data}}]}
+    return json.dumps(scan).encode()

@@ -1,0 +1,73 @@
+"""Finds a patient's entries without reading the parts of long records each time.
+
+A record at its limit has over a thousand parts, and reading them takes 0.2 s. Only a place whose
+entry was decoded and found to be a part is passed over, so no author can hide an entry this way.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from typing import Final
+
+from p2pmed.ledger.logs import Logs
+from p2pmed.ledger.transaction import Entry, LaneKey
+from p2pmed.world import Disk, Space
+
+PART: Final = "record.part"
+AT_ONCE: Final = 32
+"""Parts that are read before other tasks get their turn: about 6 ms."""
+ROWS_AT_ONCE: Final = 512
+KNOWN_MAX: Final = 1 << 18
+"""Places that are remembered: 16 GiB of parts."""
+
+
+class Subjects:
+    """The logs' index by patient, with the places that are known to hold parts."""
+
+    def __init__(self, logs: Logs, disk: Disk) -> None:
+        self.logs, self._disk = logs, disk
+        self._parts: set[bytes] = set()
+        """Keys of the index: patient (16), number of the log (4), seq (8)."""
+        self._logs: dict[int, LaneKey] = {}
+
+    def about(self, subject: bytes) -> Iterator[Entry]:
+        """As ``Logs.about``, without parts."""
+        return filter(None, map(self._entry, self._rows(subject)))
+
+    async def find_parts(self, subject: bytes) -> None:
+        """Learn in small steps where a patient's parts stand, so that ``about`` is quick."""
+        unknown = [row for row in self._rows(subject) if row not in self._parts]
+        # The parts of one record stand together, so a sample finds every long run of them.
+        for at in range(AT_ONCE, len(unknown) + 1, AT_ONCE):
+            if self._entry(unknown[at - 1]) is None:
+                for row in unknown[at - AT_ONCE : at]:
+                    self._entry(row)
+                await asyncio.sleep(0)
+
+    def _rows(self, subject: bytes) -> Iterator[bytes]:
+        start, end = subject + bytes(12), subject + b"\xff" * 13
+        while rows := self._disk.scan(Space.SUBJECT, start, end, limit=ROWS_AT_ONCE):
+            yield from (key for key, _ in rows)
+            if len(rows) < ROWS_AT_ONCE:
+                return
+            start = rows[-1][0] + b"\x00"
+
+    def _entry(self, row: bytes) -> Entry | None:
+        """The entry that a row of the index names; ``None`` for a part or a stub."""
+        number = int.from_bytes(row[16:20], "big")
+        if number not in self._logs:
+            self._logs = {lane.number: lane.key for lane in self.logs}
+        log = self._logs[number]
+        lane = self.logs.lane(log)
+        is_forked = lane is not None and lane.frozen  # another branch may take the place
+        if row in self._parts and not is_forked:
+            return None
+        entry = self.logs.entry(log, int.from_bytes(row[20:], "big"))
+        if entry is None or entry.kind != PART:
+            return entry
+        if len(self._parts) >= KNOWN_MAX:
+            self._parts.clear()
+        if lane is not None and entry.seq < lane.durable_next:
+            self._parts.add(row)
+        return None
