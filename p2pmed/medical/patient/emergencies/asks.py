@@ -201,6 +201,9 @@ class EmergencyAsks:
             first=first,
             second=second,
         )
+        seconder = member(node.state(), entries[-1].author) if entries[-1] else None
+        if seconder is not None and seconder.place != node.consent.facility.place:
+            given = []  # parts of another place's emergency key open nothing here
         with node.emergency.lending([by] if by else []) as lent:
             if given and not lent:
                 given += self._given(asked.patient, ())

@@ -405,3 +405,25 @@ async def test_a_hospital_that_never_saw_the_patient_asks_where_she_is_at_home(
         hospital.opener.ring(patient)
     await meet(desk, hospital)
     assert desk.consent.turning.due() == [patient]  # what was lent opens nothing written later
+
+
+@pytest.mark.parametrize("has_key", [False, True])
+async def test_who_holds_no_share_opens_what_the_home_clinic_lends(
+    ward: Any, opened_at: Any, meet: Any, has_key: bool
+) -> None:
+    """Else the record is readable with no emergency to close or review."""
+    desk, _, staff, patient, _, _ = ward
+    hospital = await opened_at("hospital", "hospital", "shan/county")
+    asker, *theirs = people(hospital, 3)
+    if has_key:
+        await hospital.emergency.publish(holders(theirs))
+    await meet(desk, hospital)
+    asked = await hospital.emergency.asks.ask(patient, reason=Reason.UNCONSCIOUS, by=asker)
+    await meet(desk, hospital)
+    await desk.emergency.asks.second(asked.id, by=staff[0])
+    await meet(desk, hospital)
+    event = await hospital.emergency.asks.open(asked.id, by=asker)
+    assert [each.opening for each in hospital.emergency.known(patient)] == [event.opening]
+    await hospital.emergency.close(event.opening)
+    with pytest.raises(Denied):
+        hospital.opener.ring(patient)
