@@ -9,11 +9,13 @@ records are withheld is told by the reader's keys alone, never by what was asked
 
 from __future__ import annotations
 
+import asyncio
 import secrets
 from array import array
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
+from itertools import product
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode
 
@@ -255,7 +257,11 @@ class Searching:
                 break
             patients = {row.patient for each in latest if (row := self._row(each))} - {b""}
             await self._store.index.whole(sorted(patients))
-            rows = [*self._referred(asked, latest), *self._referring(back, latest)]
+            rows: list[Row] = []
+            for find, includes in ((self._referred, asked), (self._referring, back)):
+                for given, include in product(latest, includes):
+                    rows += find([include], [given])
+                    await asyncio.sleep(0)  # matches times includes: the loop goes on voting
             new = {(row.type, row.id): row for row in rows if (row.type, row.id) not in seen}
             seen |= new.keys()
             latest = await self._store.open(list(new.values())[: INCLUDED_MAX - len(every)])

@@ -23,6 +23,8 @@ COUNT_MAX: Final = 200
 """Matches of one page: each is opened, and announced to its patient."""
 VALUES_MAX: Final = 500
 """Of one search, all parameters together."""
+PARAMETERS_MAX: Final = 50
+"""Different parameters of one search: each is a further pass over the index."""
 CHAIN_MAX: Final = 3
 QUERY_CHARS_MAX: Final = 256 * 1024
 """Of a search as it is spelled in an address or a form."""
@@ -135,8 +137,14 @@ def read_search_asked(
         raise InvalidTransaction(
             say("search: more than {0} values", VALUES_MAX), hint="ask in parts"
         )
+    if len({(name, value) for name, value in pairs if value}) > PARAMETERS_MAX:
+        raise InvalidTransaction(
+            say("search: more than {0} parameters", PARAMETERS_MAX), hint="ask in parts"
+        )
     for name, value in pairs:
         head, _, modifier = name.partition(":")
+        if (name, value) in used and head not in shape:  # said twice, it means the same
+            continue
         if head in includes:
             includes[head].append(_include(name, value, again=modifier in ("iterate", "recurse")))
         elif head in RESULT:
@@ -254,7 +262,7 @@ def _include(name: str, value: str, *, again: bool) -> Include:
 
 
 def _sort(kind: str, text: str) -> Iterable[tuple[Parameter, bool]]:
-    for name in filter(None, text.split(",")):
+    for name in dict.fromkeys(filter(None, text.split(","))):
         parameter = parameters(kind).get(name.removeprefix("-"))
         if parameter is None:
             raise InvalidTransaction("_sort: no parameter of that name", hint="such as -date")

@@ -206,3 +206,12 @@ def test_a_short_copy_keeps_what_changes_the_sense() -> None:
 def test_an_amount_beyond_all_numbers_is_none() -> None:
     """It is refused as any other text, and stops nothing."""
     assert amount("1e9999999", "eq") is None
+
+
+def test_what_a_search_repeats_is_done_once() -> None:
+    """Each parameter is a pass over the index, so their number has a limit."""
+    pairs = [("date", "gt1900"), ("_revinclude", "Provenance:target"), ("_sort", "date")]
+    search = read_search_asked("Observation", pairs * 160)
+    assert (len(search.conditions), len(search.revinclude), len(search.sort)) == (1, 1, 1)
+    with pytest.raises(InvalidTransaction, match="more than 50 parameters"):
+        read_search_asked("Observation", [("date", f"gt{1900 + n}") for n in range(51)])
