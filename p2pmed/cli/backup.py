@@ -75,6 +75,8 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
     return [
         f"restored to {answer['home']}",
         *lacking,
+        "staff, roles, passphrases and tokens are as they were at the backup: look at `p2pmed "
+        "staff list` and `p2pmed token list`, and end again what was ended since",
         "it starts a new author log and does not vote; when you are sure that no other copy of "
         "it runs: p2pmed mesh resume --help",
     ]
