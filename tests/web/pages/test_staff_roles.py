@@ -103,6 +103,35 @@ async def test_a_nurse_does_not_withdraw_an_order_of_somebody_else(clinic: Any) 
             assert answer.status == status
 
 
+async def test_a_nurse_neither_changes_nor_cancels_a_prescription(clinic: Any) -> None:
+    """She records that the medicine is no longer taken, and is told what can still be filled."""
+    node = clinic.node
+    await clinic.post("/register", name="Khin Oo", sex="male", years="70")
+    [patient] = node.patients.known()
+    await node.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="a refill")
+    await _as(clinic, StaffRole.NURSE)
+    own = {"Authorization": f"Bearer {node.tokens.create('ward', staff='Ma Aye').secret}"}
+    sent = {"patient": patient.hex(), "medicine": "amlodipine"}
+    more = sent | {"to": "Amlodipine 10 mg"}
+    async with clinic.client.post("/v1/episodes.change", json=more, headers=own) as answer:
+        assert answer.status == 403
+    async with clinic.client.post("/v1/episodes.stop", json=sent, headers=own) as answer:
+        told = await answer.json()
+    assert (told["cancelled"], len(told["still_open"])) == ([], 1)
+
+
+async def test_a_patients_page_offers_prescribing_only_to_prescribers(clinic: Any) -> None:
+    """A nurse would only be refused."""
+    _, path, page = await clinic.post("/register", name="Khin Oo", sex="male", years="70")
+    assert f"{path}/prescribe" in page
+    await _as(clinic, StaffRole.NURSE)
+    path = await clinic.find("Khin Oo")
+    page = await clinic.get(path)
+    assert [each for each in ("visit", "prescribe", "operate") if f'{path}/{each}"' in page] == [
+        "visit"
+    ]
+
+
 async def test_roles_outlast_new_keys_and_an_administrator_stays(clinic: Any) -> None:
     """Without roles a person may do everything, as in homes that never had any."""
     staff = clinic.node.service("staff")

@@ -71,6 +71,18 @@ def stopped(patient: bytes, medicine: Item, at: str, why: str, among: Sequence[I
     )
 
 
+def why_stopped(patient: bytes, medicine: Item, at: str, why: str) -> bytes:
+    """The reason of a stop as an entry of its own, which can be more closed than the stop."""
+    return fhir_json(
+        resourceType="Observation",
+        status="final",
+        code={"text": "Reason for stopping a medicine"},
+        subject=reference(patient),
+        effectiveDateTime=at,
+        valueString=f"{medicine.name}: {why}",
+    )
+
+
 def taken(patient: bytes, text: str, at: str, note: str) -> bytes:
     """The medicine that is taken from now on; ``note`` answers for what speaks against it."""
     return fhir_json(

@@ -26,11 +26,13 @@ from p2pmed.medical.care.visits.resources import About, numbers
 from p2pmed.medical.clinic_time import local_time, today
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.patient.chart import Chart, Ended, Item, Listed, could_bear
 from p2pmed.medical.patient.chart.medicines import medicine_of
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.noting import note_drafts
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed import Demographics, PatientName
 from p2pmed.medical.supply.medicines.asked import Because, Second
 from p2pmed.medical.supply.medicines.gate import Judged, sentences
@@ -64,7 +66,8 @@ class Episodes:
             problems += tuple(each for each in then if each.record not in now and each.day <= day)
         found = _named(problems, illness, lambda each: each.name.casefold())
         ends = {fhir.cured(patient, each, moment, found): each for each in found}
-        written = self._ending(patient, opened, ends, lambda chart: chart.problems)
+        written = Together(self._node, patient)
+        self._ending(written, opened, ends, lambda chart: chart.problems)
         return EpisodeEnded(receipt=(await written.write())[-1], ended=_names(found))
 
     @act(example="3f2a amlodipine --why 'swollen ankles'", words=words.ended)
@@ -74,8 +77,7 @@ class Episodes:
         """Record that a medicine is no longer taken, and cancel its prescriptions."""
         opened = await self._node.charts.open(patient)
         found, moment = self._taken(opened, medicine), self._moment(at)
-        ends = {fhir.stopped(patient, each, moment, why.strip(), found): each for each in found}
-        written = self._ending(patient, opened, ends, lambda chart: chart.medicines)
+        written, ends = self._stopping(patient, opened, found, moment, why.strip())
         return await self._stopped(written, opened, list(ends))
 
     @act(example="3f2a amlodipine 'Amlodipine 10 mg, 1 a day'", words=words.ended)
@@ -99,8 +101,9 @@ class Episodes:
         found = self._taken(opened, medicine)
         if not to or to in _names(found):
             raise ConfigError(say("to: name the new medicine, or its new dose"))
-        ends = {fhir.stopped(patient, each, moment, why.strip(), found): each for each in found}
-        written = self._ending(patient, opened, ends, lambda chart: chart.medicines)
+        if any(each.resource.get("resourceType") == REQUEST for each in found):
+            node.desk.require("prescription.issue")
+        written, ends = self._stopping(patient, opened, found, moment, why.strip())
         judged = await node.medicines.screen(patient, to, extra=list(ends))
         if not judged.passes(because, seconded=bool(second)):
             raise judged.refusal(because)
@@ -187,20 +190,33 @@ class Episodes:
         barred = (each for each in medicines.past if each.ended is Ended.ALLERGY)
         return _named([*medicines.items, *barred], words, medicine_of)
 
+    def _stopping(
+        self, patient: bytes, opened: Opened, found: Sequence[Item], moment: str, why: str
+    ) -> tuple[Together, dict[bytes, Item]]:
+        """The submission that stops ``found``, and its stops. A reason that names a secret is
+        written apart: whoever reads that the medicine is taken must also read its stop.
+        """
+        written = Together(self._node, patient)
+        reason = fhir.why_stopped(patient, found[0], moment, why)
+        if why and read_resource(reason).category in SENSITIVE:
+            written.add(reason, about=found[0].record)
+            why = ""
+        ends = {fhir.stopped(patient, each, moment, why, found): each for each in found}
+        return self._ending(written, opened, ends, lambda chart: chart.medicines), ends
+
     def _ending(
         self,
-        patient: bytes,
+        written: Together,
         opened: Opened,
         ends: dict[bytes, Item],
         listed: Callable[[Chart], Listed],
     ) -> Together:
-        """The submission of ``ends``: resources, each with an item that it ends."""
+        """Add ``ends`` to ``written``: resources, each with an item that it ends."""
         after = listed(self._node.charts.of(opened, unwritten=ends))
         left = (*after.items, *(each for each in after.past if each.ended is Ended.ALLERGY))
         if {each.name for each in left} & {each.name for each in ends.values()}:
             hint = "compare the dates in `p2pmed chart show --json`"
             raise ConfigError("the record has it on a later day than this end", hint=hint)
-        written = Together(self._node, patient)
         for raw, item in ends.items():
             written.add(raw, about=item.record)
         return written
@@ -230,8 +246,9 @@ class Episodes:
 
     async def _cancel(self, prescription: bytes) -> bool:
         try:
+            self._node.desk.require("prescription.cancel")
             answer = await self._node.prescriptions.cancel(prescription.hex(), "medicine-stopped")
-        except P2pmedError:  # another place's: the answer names it
+        except P2pmedError:  # another place's, or not this role's: the answer names it
             return False
         return answer.receipt.verdict.applied
 

@@ -185,3 +185,24 @@ async def test_a_loss_of_last_week_ends_what_today_s_visit_called_a_pregnancy(op
     await node.episodes.loss(patient, day - 5, Loss.MISCARRIAGE)
     pregnancy = (await node.charts.read(patient)).pregnancy
     assert (pregnancy.is_likely, pregnancy.ended) == (False, today(node) - timedelta(days=5))
+
+
+@pytest.mark.parametrize("prescribed", [False, True])
+async def test_a_secret_reason_does_not_hide_the_stop(opened_at, meet, prescribed):
+    """Else a device without that key goes on showing the medicine as taken."""
+    node, other = await opened_at("clinic"), await opened_at("other")
+    await meet(node, other)
+    patient = await woman(node, gender="male")
+    opened = (Category.DEMOGRAPHICS, Category.GENERAL, Category.MEDICATION)
+    await node.consent.grant(patient, other.keys.box_public, categories=opened)
+    await node.visits.record(patient, takes=("Amlodipine 5 mg",), at=ago(node, 9))
+    if prescribed:
+        await node.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="refill")
+    await meet(node, other)
+    assert await names(other, patient, "medicines")
+    await node.episodes.stop(patient, "amlodipine", why="begins HIV treatment")
+    await meet(node, other)
+    assert await names(other, patient, "medicines") == []
+    for reader, reads in ((node, True), (other, False)):
+        items = await reader.patients.timeline(patient)
+        assert any(b"HIV" in (each.resource or b"") for each in items) is reads
