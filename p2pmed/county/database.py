@@ -35,9 +35,10 @@ TROUBLE: Final = "database-trouble"
 
 _SETTINGS: Final = """SET LOCAL TimeZone = 'UTC'; SET LOCAL DateStyle = 'ISO, YMD';
     SET LOCAL idle_in_transaction_session_timeout = '60s'; SET LOCAL client_min_messages = 'error';
-    SET LOCAL synchronous_commit = '{0}'"""
+    SET LOCAL row_security = off; SET LOCAL synchronous_commit = '{0}'"""
 """A commit is flushed, whatever the server's default; a stopped process holds no lock for long.
 
+A policy that would hide rows is an error, so that no table looks empty.
 They are set in each transaction, because a pooler may give each to another server process.
 """
 
@@ -73,6 +74,10 @@ RIGHTS: Final = (
     "the database's user lacks a right",
     "make it the owner of the database and of all that is in the schemas p2pmed and county;"
     " restore a dump as that user",
+)
+_POLICIES: Final = (
+    "row security hides the database's rows from its user",
+    "for the tables in the schema p2pmed: ALTER TABLE ... NO FORCE ROW LEVEL SECURITY",
 )
 TAKEN: Final = (
     "the database has a schema `county` or `p2pmed` with somebody else's tables",
@@ -326,6 +331,8 @@ def _explain(error: psycopg.Error | TimeoutError) -> DatabaseError:
     """The server's own words may quote a row, so they are never passed on."""
     if isinstance(error, TimeoutError):
         text, hint = _SLOW
+    elif error.diag.source_function == "check_enable_rls":  # its code is that of any missing right
+        text, hint = _POLICIES
     elif (code := error.sqlstate or "") in _BY_CODE:
         text, hint = _BY_CODE[code]
     elif isinstance(error, psycopg.OperationalError) and code[:2] in ("", "08", "57"):
