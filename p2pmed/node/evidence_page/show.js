@@ -7,6 +7,7 @@ const NO_REFUSALS = {
   applied: "applied",
   carried: "none: it was written for another ledger, whose verdict is not in this file",
 };
+const FILE = /"p2pmed:file:[\w-]{80,860}"/; // the link to an attachment
 const utc = (ms) =>
   ms < Date.UTC(9999) ? new Date(ms).toISOString().slice(0, 19).replace("T", " ") + " UTC" : "after the year 9998";
 
@@ -36,6 +37,7 @@ function wordsIn(content) {
   const hasOnly = (value, names) => Object.keys(value).every((each) => names.split(" ").includes(each));
   const shortened = (name, value) => {
     if (name === "data" && value?.length > 80) return "a file, in the content below";
+    if (typeof value === "string" && FILE.test(`"${value}"`)) return "a file that is not in this page";
     if (value === null || typeof value !== "object" || Array.isArray(value)) return value;
     const unit = value.unit ?? value.code;
     if (value.value && unit && hasOnly(value, "value comparator unit system code")) return `${value.comparator ?? ""}${value.value} ${unit}`;
@@ -79,6 +81,7 @@ function described(entry) {
   const isValid = block && author.from <= block.summary.time && block.summary.time < author.until;
   const rows = {
     "Says": entry.content && wordsIn(entry.content),
+    "Attached files": FILE.test(entry.content ?? "") && "NOT in this page, and not checked: the signature shown here covers the record that names them",
     "States": clearIn(entry),
     "Takes back": body.record && entry.kind === "record.retract" && hex(body.record),
     "Takes the place of": body.supersedes && hex(body.supersedes),

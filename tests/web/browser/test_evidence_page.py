@@ -174,3 +174,17 @@ def test_a_page_with_two_pieces_of_evidence_is_refused(tmp_path):
     path.write_bytes(as_named(path, RAW["proof"]) * 2)
     with pytest.raises(DecodeError, match="no evidence"):
         proofs.check_file(path)
+
+
+async def test_a_page_says_that_a_photograph_is_not_in_it(browser, tmp_path):
+    """Its reader must not take a picture that came beside it as checked."""
+    path = tmp_path / "evidence.html"
+    await heading(browser, path, as_named(path, RAW["proof"]))
+    assert "Attached files" not in await browser.text()
+    media = json.dumps({"resourceType": "Media", "content": {"url": "p2pmed:file:" + "hQ_-" * 25}})
+    shown = await browser.run(
+        "return check(unspelt(document.getElementById('evidence').textContent)).then((found) =>"
+        f"described({{...found.entries[0], content: {json.dumps(media)}}}).textContent)"
+    )
+    assert "url: a file that is not in this page" in shown
+    assert "NOT in this page, and not checked" in shown
