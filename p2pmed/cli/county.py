@@ -53,9 +53,7 @@ def add(commands: Any) -> None:
     trial.add_argument("folder", nargs="?", type=Path, default=Path("trial-county"))
     for name, (usual, most) in SIZES.items():
         choices, told = range(1, most + 1), f"of a new trial (default: {usual})"
-        trial.add_argument(
-            f"--{name}", type=int, default=usual, choices=choices, metavar="N", help=told
-        )
+        trial.add_argument(f"--{name}", type=int, choices=choices, metavar="N", help=told)
     move = command(verbs, "move", _move, "--home seat-1 postgresql://p2pmed@db1,db2/shan", add_home)
     move.add_argument("database", help="its address, without a password")
     command(verbs, "gateway", _gateway, "--home gateway-1 --passphrase-file secret.txt", add_home)
@@ -99,14 +97,30 @@ def _trial(parsed: argparse.Namespace) -> int:
     from p2pmed.county.trial import trial
 
     async def run() -> None:
-        sizes = {name: getattr(parsed, name) for name in SIZES}
+        import asyncio
+
+        asked = {name: number for name in SIZES if (number := getattr(parsed, name))}
+        sizes = {name: usual for name, (usual, _) in SIZES.items()} | asked
         async with trial(parsed.folder, **sizes) as running:
             show(parsed, _describe(running), lines=_trial_lines)
             sys.stdout.flush()
-            await _told_to_stop().wait()
+            if any(len(getattr(running, name)) != number for name, number in asked.items()):
+                _tell(say("this trial keeps its first size: for other numbers, name a new folder"))
+            stop, alive = _told_to_stop(), running.processes
+            while not stop.is_set():
+                for each in (each for each in alive if each.has_ended):
+                    _tell(say("{0} has ended: see {1}", each.home.name, f"{each.home}.log"))
+                alive = [each for each in alive if not each.has_ended]
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(stop.wait(), LOOK_S)
 
     run_async(run())
     return 0
+
+
+def _tell(line: str) -> None:
+    with suppress(OSError):  # the terminal may be closed
+        print(line, file=sys.stderr, flush=True)
 
 
 def _describe(running: Trial) -> dict[str, Any]:
@@ -193,7 +207,20 @@ def _move(parsed: argparse.Namespace) -> int:
         raise ConfigError("its node is running", hint="stop it for the move; the other seats go on")
     answer = _fill(parsed, parsed.database, passphrase_of(parsed))
     name_database(home_of(parsed), parsed.database)
-    return show(parsed, answer, then="start it again: p2pmed run")
+    then = "" if "is_copy" in answer else "start it again: p2pmed run"
+    return show(parsed, answer, lines=_filled_lines, then=then)
+
+
+def _filled_lines(answer: Mapping[str, Any]) -> list[str]:
+    lines = field_lines({name: value for name, value in answer.items() if name != "is_copy"})
+    if "is_copy" not in answer:
+        return lines
+    return [
+        *lines,
+        say("this home was copied or restored: the database also has entries that it signed since"),
+        say("if it replaces the seat, start it: p2pmed run"),
+        say("if this was a rehearsal, never start it; after the real move: p2pmed county rebuild"),
+    ]
 
 
 def _fill(parsed: argparse.Namespace, url: str, passphrase: str) -> dict[str, Any]:
@@ -204,7 +231,8 @@ def _fill(parsed: argparse.Namespace, url: str, passphrase: str) -> dict[str, An
     async def run() -> dict[str, Any]:
         opening = open_node(home_of(parsed), passphrase=passphrase, network=False, unlock=False)
         async with Database(url) as database, opening as node:
-            return await fill(node, database, report)
+            is_copy = node.inner.replica.identity.muted
+            return await fill(node, database, report) | ({"is_copy": True} if is_copy else {})
 
     with progress_bar(quiet=parsed.json) as report:
         return run_async(run())
@@ -228,7 +256,7 @@ def _rebuild(parsed: argparse.Namespace) -> int:
         return 1
     _run(parsed, partial(empty, created_ms=manifest.created_ms, views_only=parsed.views))
     if passphrase:
-        return show(parsed, _fill(parsed, url, passphrase))
+        return show(parsed, _fill(parsed, url, passphrase), lines=_filled_lines)
     return show(parsed, run_async(_watch(parsed, url, status)))
 
 

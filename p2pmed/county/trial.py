@@ -60,6 +60,11 @@ class Process:
         """0 while it does not run."""
         return self._process.pid if self._process else 0
 
+    @property
+    def has_ended(self) -> bool:
+        """Whether it failed or was killed, and not by ``stop``."""
+        return self._process is not None and self._process.returncode is not None
+
     async def start(self) -> None:
         """Returns when it is ready. Raises ``ConfigError``."""
         is_gateway = self.home.name.startswith("gateway")

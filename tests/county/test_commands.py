@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import secrets
+import shutil
 from pathlib import Path
 
 import aiohttp
@@ -224,3 +225,36 @@ async def test_a_gateway_on_another_countys_database(server, county, run, monkey
     assert await failed(seat) == []
     monkeypatch.setattr("p2pmed.cli.doctor_county.NAMED_S", 0)
     assert ["another county's" in each for each in await failed(north)] == [True]
+
+
+async def test_row_security_is_named_and_hides_nothing(server, run):
+    """Forced on the owner without a policy, it would make every table look empty."""
+    name = new_database(server)
+    with psycopg.connect(server.url(name), autocommit=True) as sql:
+        sql.execute(f'CREATE ROLE "{name}" LOGIN; ALTER DATABASE "{name}" OWNER TO "{name}"')
+    url = server.url(name).replace("p2pmed@", f"{name}@")
+    async with local_network() as network:
+        home = network.home("county", place="county")
+        await run("mesh", "found", "--home", home)
+        await run("county", "move", "--home", home, url)
+        async with Database(url) as database:
+            force = "ALTER TABLE p2pmed.county ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY"
+            await database.run(lambda sql: sql.execute(force))
+        assert "row security" in (await run("county", "status", "--home", home))["error"]
+        assert "row security" in str((await run("doctor", "--home", home))["checks"])
+
+
+async def test_a_move_that_is_rehearsed_with_a_copy_says_so(server, run, tmp_path):
+    """The copy signs entries that no seat has; ``rebuild`` at the real seat removes them."""
+    url = server.url(new_database(server))
+    async with local_network() as network:
+        home = network.home("county", place="county")
+        await run("mesh", "found", "--home", home)
+        copy = await asyncio.to_thread(shutil.copytree, home, tmp_path / "copy")
+        (copy / "boot").unlink()  # as in a backup: not every file system tells a copy
+        assert (await run("county", "move", "--home", copy, url))["is_copy"]
+        moved = await run("county", "move", "--home", home, url)
+        entries = (await run("status", "--home", home))["entries"]
+        assert "is_copy" not in moved
+        assert moved["transactions"] > entries
+        assert (await run("county", "rebuild", "--home", home))["transactions"] == entries
