@@ -42,7 +42,6 @@ from p2pmed.node.lookup import (
 )
 from p2pmed.node.restored import RESTORED, accounts_logs, is_in_step
 from p2pmed.node.staff_roles import CARE, STORE, has_role, require
-from p2pmed.node.subjects import Subjects
 from p2pmed.sentences import say
 from p2pmed.sync.attachments.engine import AttachmentEngine
 from p2pmed.sync.attachments.events import AttachmentEvent
@@ -77,7 +76,6 @@ class NodeDesk:
 
     def __init__(self, node: Node) -> None:
         self._node = node
-        self._subjects: Subjects | None = None
         self.held_back = HeldBack(node)
 
     @property
@@ -85,18 +83,14 @@ class NodeDesk:
         """Each device's log of transactions, as far as it has arrived."""
         return self._node.inner.replica.logs
 
-    def _by_patient(self) -> Subjects:
-        if self._subjects is None or self._subjects.logs is not self.logs:
-            self._subjects = Subjects(self.logs, self._node.inner.world.disk)
-        return self._subjects
-
     def about(self, patient: bytes) -> Iterator[Entry]:
         """A patient's transactions, log by log, without the parts of long records."""
-        return self._by_patient().about(patient)
+        return self._node.inner.replica.subjects.about(patient)
 
     async def find_parts(self, patient: bytes) -> None:
         """Prepare ``about`` in small steps, so that a long record does not make it block."""
-        await self._by_patient().find_parts(patient)
+        for _ in self._node.inner.replica.subjects.find_parts(patient):
+            await asyncio.sleep(0)
 
     @property
     def own_log(self) -> LaneKey:

@@ -17,6 +17,11 @@ from test_parsers_at_size import not_held
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
+from p2pmed.medical.exchange.resources.record import How
+from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.records import reseals, seal_record
+from p2pmed.node.couriers.border import staying
 from p2pmed.testing import local_network, until
 from p2pmed.web.server import serve_http
 
@@ -112,6 +117,24 @@ async def written_and_read(way: Ways, node: Any, other: Any, size: int, folder: 
     assert [item.resource == raw for item in items if item.id == added.id] == [True]
     await way("lent, in the chart", other.charts.show(patient))
     await way("lent, Today", other.visits.today())
+    await way("who read it", node.reads.all_of(patient))
+    await way("courier's border", staying(node, place, {}))
+    await returned_and_retracted(way, node, other, sent.id, added.id, raw)
+
+
+async def returned_and_retracted(
+    way: Ways, node: Any, other: Any, referral: bytes, record: bytes, raw: bytes
+) -> None:
+    patient = node.find(record).envelope.subject
+    await node.patients.retract(record, reason="wrong-patient")
+    await way("retracted, FHIR index", node.resources.whole([patient]))
+    assert node.resources.table.row("DocumentReference", record.hex()).how is How.WITHDRAWN
+    back = await way("returning a result", other.referrals.return_result(referral, raw))
+    await until(lambda: node.find(back.id), "the result", seconds=600)
+    await node.receipt(back.id).final(timeout=600)
+    [result] = await way("returned result", node.referrals.results(patient))
+    assert result.resource == raw
+    await way("returned, in the chart", node.charts.show(patient))
 
 
 async def test_a_record_at_its_limit_does_not_hold_the_loop(tmp_path: Path) -> None:
@@ -139,3 +162,25 @@ async def test_an_amendment_at_its_limit_does_not_hold_the_loop() -> None:
             second = await patients.amend(first.id, raw, reason="corrected")
             items = await patients.timeline(patient)
         assert [item.resource == raw for item in items if item.id == second.id] == [True]
+
+
+@pytest.mark.parametrize("size", [200_000, RECORD_BYTES_MAX], ids=["short", "longest"])
+async def test_resealing_does_not_hold_the_loop(size: int) -> None:
+    """A scan is sealed before the keys turn and stored after it, so it is late."""
+    async with local_network("clinic") as network:
+        node = network.nodes[0]
+        patients = node.patients
+        who = Demographics(patient=patients.new_pseudonym(), names=(PatientName(text="Wang"),))
+        patient, _ = await patients.register(who)
+        late = seal_record(
+            read_resource(scan(patient, size)),
+            ring=patients.ring(patient),
+            place=patients.place(patient),
+            entropy=node.desk.entropy,
+        )
+        drafts = record_drafts(late, patient, patients.refs(patient))
+        await node.consent.rotate(patient)
+        record = (await node.submit_drafts(drafts))[-1].id
+        async with not_held("resealing"):
+            await node.consent.resealing.run(patient)
+        assert len(reseals(node.state(), record)) == 1

@@ -77,6 +77,7 @@ from p2pmed.node.core.shared_logs import Openings
 from p2pmed.node.core.snapshots import Snapshots
 from p2pmed.node.core.spreading import Spreading
 from p2pmed.node.core.step import Flushes, Turn
+from p2pmed.node.core.subjects import Subjects
 from p2pmed.node.core.trust import Trust
 from p2pmed.quorum.certificate import Verify
 from p2pmed.sync import chains as chain_events
@@ -134,6 +135,7 @@ class Replica:
         """The deadline of the parts beside a transaction's path, and when they were asked."""
         self._others_stale = False
         self.logs = Logs(world.disk, identity.network)
+        self.subjects = Subjects(self.logs, world.disk)
         self.trust = Trust(
             identity=identity,
             registry=registry,

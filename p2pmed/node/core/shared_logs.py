@@ -212,7 +212,7 @@ class Openings:
     def _found(self, state: Readable, patient: bytes) -> _Opened:
         to, once = self._readers(state, patient)
         places, ended = set(), {}
-        for entry in self._node.logs.about(patient):
+        for entry in self._node.subjects.about(patient):
             places.add(self._home(entry.author))
             if entry.kind in self._node.registry.ending:
                 ended[entry.lane] = entry.seq + 1

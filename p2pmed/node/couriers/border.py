@@ -50,7 +50,7 @@ async def _concerned(
     node: Operator, to: str, there: Mapping[LaneKey, int], homes: Mapping[bytes, str]
 ) -> tuple[set[str], set[LaneKey]]:
     """Places that wrote what ``to`` may read, and logs with an end of access that it lacks."""
-    replica, logs, now = node.inner.replica, node.desk.logs, node.desk.clock.wall_ms()
+    replica, now = node.inner.replica, node.desk.clock.wall_ms()
     places: set[str] = set()
     ending: set[LaneKey] = set()
     for first in range(256):
@@ -63,8 +63,10 @@ async def _concerned(
             if place and covers(to, place):
                 holds[each.patient] = each.holds or holds.get(each.patient, False)
         for patient, may_read in holds.items():
-            is_open = may_read and all(each.records for each in shreds(state, patient).values())
-            for entry in logs.about(patient):
+            await node.desk.find_parts(patient)
+            erasures = shreds(node.state(), patient).values()
+            is_open = may_read and all(each.records for each in erasures)
+            for entry in node.desk.about(patient):
                 if is_open and entry.author in homes:
                     places.add(homes[entry.author])
                 if entry.kind in replica.registry.ending and entry.seq >= there.get(entry.lane, 0):

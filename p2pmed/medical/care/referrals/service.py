@@ -11,9 +11,11 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, Unpack, cast
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import find_one
@@ -93,6 +95,7 @@ from p2pmed.medical.record.referrals import (
     Urgency,
     as_it_stands,
 )
+from p2pmed.medical.record.sealed import body_key
 from p2pmed.values import Discreet
 from p2pmed.wire import codec
 from p2pmed.wire.typed_codes import read_hex
@@ -268,7 +271,14 @@ class Referrals:
             if self._has_ended(each):
                 here = [at for at in here if is_of_this_place(self._node.desk, at.author)]
             await self._island.announce(patient, here, under=(each.id,))
-            found += filter(None, (self._returned(at, case, each.row.author) for at in here))
+            opened = [await self._returned(at, case, each.row.author) for at in here]
+            # A long result takes seconds, in which the leave may end.
+            has_ended = any(map(self._has_ended, self._keyed([patient + each.id])))
+            found += (
+                result
+                for result in filter(None, opened)
+                if not has_ended or is_of_this_place(self._node.desk, result.author)
+            )
         return with_withdrawals(self._node, found)
 
     def _has_ended(self, referral: Referral) -> bool:
@@ -278,14 +288,20 @@ class Referrals:
             return False
         return bool(row.closed or (row.until and self._node.opener.now_ms() >= row.until))
 
-    def _returned(self, entry: Entry, case: CaseKeys, sender: bytes) -> Result | None:
+    async def _returned(self, entry: Entry, case: CaseKeys, sender: bytes) -> Result | None:
         body = self._node.body(entry)
         if not isinstance(body, ResultReturn):
             return None
         try:
-            opened = self._island.open(entry, body.sealed, case.key)
-            resource = reread_resource(opened.resource)
-            if self._island.withholds(entry, sender, lambda: _secret_of(opened.resource)):
+            must_be_whole(entry)
+            key = body_key(body.sealed, case.key)
+            opened = await self._node.opener.open_by(body.sealed, entry, key)
+            raw, secret = opened.resource, None
+            resource = await by_size(len(raw), reread_resource, raw)
+            if self._island.is_for_colleague(entry, sender):
+                secret = await by_size(len(raw), _secret_of, raw)
+            must_be_whole(self._node.find(entry.id) or entry)  # it may have been erased meanwhile
+            if self._island.withholds(entry, sender, lambda: secret):
                 return None
         except (Denied, DecodeError, LocalProtocolError, InvalidTransaction):
             return None
@@ -521,12 +537,13 @@ class Referrals:
         entry, body = self._sent(referral)
         must_be_whole(entry)
         raw = result if isinstance(result, bytes) else result.to_fhir()
-        resource = read_resource(raw)
+        resource = await by_size(len(raw), read_resource, raw)
         patient = entry.envelope.subject
         await check_record(self._node, patient, resource, sure)
         case = self._island.keys(patient, body.wraps)
+        seal = partial(self._island.seal, kind=resource.type, key=case.key, patient=patient)
         drafts = sealed_drafts(
-            self._island.seal(raw, kind=resource.type, key=case.key, patient=patient),
+            await by_size(len(raw), seal, raw),
             lambda sealed: ResultReturn(referral=referral, sealed=sealed),
             patient=patient,
             refs=self._node.consent.refs(patient, referral),

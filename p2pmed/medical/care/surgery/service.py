@@ -181,7 +181,7 @@ class Surgery:
     def entries(self, surgery: bytes) -> list[tuple[Entry, Wire]]:
         """All transactions about one operation, in the order of their logical clocks."""
         found: list[tuple[Entry, Wire]] = []
-        for entry in self._node.patients.entries(self._patient(surgery)):
+        for entry in self._node.patients.about(self._patient(surgery)):
             body = self._node.body(entry)
             about = entry.id if isinstance(body, SurgeryPlan) else getattr(body, "surgery", b"")
             if body is not None and isinstance(body, SURGERY_BODIES) and about == surgery:

@@ -178,7 +178,7 @@ class Exporter:
 
     async def _collect_referred(self, subject: bytes) -> None:
         """Of a patient whose keys are not here: what came with a referral, or was written here."""
-        entries, before = self._entries(subject), self.unreadable["records"]
+        entries, before = self._node.patients.about(subject), self.unreadable["records"]
         lent = [entry.id for entry in entries if self._node.opener.lent_records.key(entry)]
         if not await self._collect(subject, lent):
             self.unreadable["patients"] += 1
@@ -187,7 +187,7 @@ class Exporter:
     async def _apart(self, subject: bytes) -> list[bytes]:
         """What others did for the patient: results of referrals, operations, answers, packs."""
         known = [
-            *self._entries(subject),
+            *self._node.patients.about(subject),
             *self._node.timelines.apart.entries(subject),
         ]
         entries = list(
@@ -206,7 +206,7 @@ class Exporter:
         except Denied:
             await self._collect_referred(subject)
             return None
-        entries = self._entries(subject)
+        entries = self._node.patients.about(subject)
         async with self._node.reads.announced(entries):
             await self._open_life(life, entries)
         return life
@@ -233,9 +233,6 @@ class Exporter:
                 life.resources[entry.id] = opened.resource
                 if entry.id in former or _is_changed(state, entry.id):
                     life.changed.add(entry.id)
-
-    def _entries(self, subject: bytes) -> list[Entry]:
-        return sorted(self._node.desk.about(subject), key=lambda each: (each.envelope.hlc, each.id))
 
     async def _give_way(self) -> None:
         self._opened += 1

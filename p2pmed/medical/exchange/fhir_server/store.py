@@ -190,7 +190,11 @@ class Store:
             for item in versions
         ]
         if row.version not in [version for version, *_ in told]:  # it was taken back
-            last = as_withdrawn(told[-1][2], kind) if row.how is How.WITHDRAWN else b""
+            last: bytes | None = None
+            if row.how is How.WITHDRAWN:
+                last = await self._node.desk.by_size(
+                    len(told[-1][2]), as_withdrawn, told[-1][2], kind
+                )
             told.append((row.version, row.updated_ms, last or b"", ()))
         led, found = self.index.table.led(kind, name), []
         for record, updated, raw, marks in told:

@@ -113,7 +113,7 @@ def held(node: Records, patient: bytes, items: Sequence[TimelineItem]) -> list[H
         how, version, updated = How.HOLDS, item.id, item.recorded_ms
         if not standing:
             entry, reason = taken[item.id]
-            says_so = as_withdrawn(raw, item.kind) is not None
+            says_so = as_withdrawn(b"{}", item.kind) is not None  # the type alone decides
             how = How.WITHDRAWN if says_so and not is_deletion(reason) else How.DELETED
             version, updated = entry.id, entry.envelope.hlc >> 16
         elif b"entered-in-error" in raw and is_withdrawn(raw):

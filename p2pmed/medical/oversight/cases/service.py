@@ -102,7 +102,7 @@ class Cases:
         """
         if records and not patient:
             raise ConfigError("patient is needed", hint="whose records are they?")
-        here = {entry.id for entry in self._node.patients.entries(patient)} if records else ()
+        here = {entry.id for entry in self._node.patients.about(patient)} if records else ()
         named = [
             find_one(here, each, "record", "see `p2pmed patient timeline`") for each in records
         ]

@@ -82,6 +82,6 @@ async def sort_patients(node: Records, leaving: Collection[bytes], to: bytes) ->
 
 def _has_entries(node: Records, ring: KeyRing, categories: Collection[Category]) -> bool:
     keys = {key.key_id for key in ring if key.category in categories}
-    bodies = map(node.body, node.desk.logs.about(ring.patient) if keys else ())
+    bodies = map(node.body, node.desk.about(ring.patient) if keys else ())
     sealed = (getattr(body, "sealed", None) for body in bodies)
     return any(isinstance(each, Sealed) and each.key_id in keys for each in sealed)

@@ -565,6 +565,7 @@ class Audit:
     async def all_of(self, patient: bytes) -> list[ReadEvent]:
         """List who has read a patient's records, as ``of`` does, without blocking other tasks."""
         await self.settled()
+        await self._node.desk.find_parts(patient)
         return await _beside_others(self._of(patient, self._patients_own(patient)))
 
     async def readers(self, patient: bytes, *, searches: int = 0) -> list[ReadEvent]:
@@ -572,13 +573,14 @@ class Audit:
 
         ``searches``: look for searches only in that many of the newest entries of each device.
         """
+        await self._node.desk.find_parts(patient)
         return await _beside_others(self._of(patient, {}, searches))
 
     def _of(
         self, patient: bytes, secrets: Mapping[bytes, bytes | BoxSecret], newest: int = 0
     ) -> Iterator[ReadEvent | None]:
         logs = self._node.desk.logs
-        entries = self._node.patients.entries(patient)
+        entries = self._node.patients.about(patient)
         for entry in entries:
             body = self._node.body(entry)
             if isinstance(body, AuditRead):

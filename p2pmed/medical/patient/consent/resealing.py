@@ -12,14 +12,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from functools import partial
 from typing import TYPE_CHECKING
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import DecodeError, Denied, LocalProtocolError, P2pmedError
 from p2pmed.functions.upkeep import PAUSE_S, Upkeep
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose
-from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordAmend, RecordReseal, reseals
 from p2pmed.medical.record.sealed import seal_body
 
@@ -36,6 +38,8 @@ class Resealing:
     def __init__(self, node: Records) -> None:
         self._node = node
         self.upkeep = Upkeep(node, "access.revoke", "access.rotate")
+        self._turn = asyncio.Lock()
+        """Held while sealing, so that two callers do not both seal one record again."""
 
     def due(self, patient: bytes) -> list[Entry]:
         """Late records of ``patient`` that this device can open, and nobody has sealed again."""
@@ -48,7 +52,7 @@ class Resealing:
         except Denied:
             return []
         epochs = {key.key_id: key.epoch for key in ring}
-        for entry in self._node.patients.entries(patient):
+        for entry in self._node.patients.about(patient):
             body = self._node.body(entry)
             if not isinstance(body, RecordAdd | RecordAmend):
                 continue
@@ -70,11 +74,17 @@ class Resealing:
 
     async def run(self, patient: bytes) -> list[Receipt]:
         """Seal the late records of ``patient`` again. May be cancelled between records."""
+        async with self._turn:
+            return await self._run(patient)
+
+    async def _run(self, patient: bytes) -> list[Receipt]:
         receipts = []
+        await self._node.catch_up()
+        await self._node.desk.find_parts(patient)
         for entry in self.due(patient):
             try:
                 async with self._node.reads.announced([entry], purpose=Purpose.UPKEEP):
-                    drafts = self._drafts(entry, self._node.opener.ring(patient))
+                    drafts = await self._drafts(entry)
             except (Denied, DecodeError, LocalProtocolError):
                 continue  # a lock is closed, or a part has not come yet: another time
             receipts.append((await self._node.submit_drafts(drafts))[-1])
@@ -86,9 +96,11 @@ class Resealing:
         """
         seen: dict[bytes, int] = {}
         async for _ in self.upkeep.turns(pause_s):
+            await self._node.catch_up()
             for patient in self._begun_here():
                 self.upkeep.stir()  # more may come under the old key
-                count = len(self._node.patients.entries(patient))
+                await self._node.desk.find_parts(patient)
+                count = len(self._node.patients.about(patient))
                 if seen.get(patient) != count:
                     # A full disk, say: the next news is another chance.
                     with contextlib.suppress(P2pmedError):
@@ -115,22 +127,30 @@ class Resealing:
             done += len(await self.run(patient))
         return done
 
-    def _drafts(self, entry: Entry, ring: KeyRing) -> list[Draft]:
+    async def _drafts(self, entry: Entry) -> list[Draft]:
         patient = entry.envelope.subject
         body = self._node.body(entry)
-        opened = self._node.opener.read(entry, ring=ring)
+        async with self._node.opener.ahead([entry]):
+            ring = self._node.opener.ring(patient)
+            opened = self._node.opener.read(entry, ring=ring)
         assert opened is not None  # ``due`` names records only
         assert isinstance(body, RecordAdd | RecordAmend)
         category = ring.find(body.sealed.key_id).category
-        sealed = seal_body(
-            opened.resource,
+        key = ring.current(category)
+        seal = partial(
+            seal_body,
             kind=opened.type,
-            key=ring.current(category),
+            key=key,
             place=self._node.opener.place(patient),
             entropy=self._node.desk.entropy,
             occurred_ms=opened.occurred_ms,
             salt=opened.salt,
         )
+        sealed = await by_size(len(opened.resource), seal, opened.resource)
+        # A long record takes seconds, in which it may be erased or the keys may turn again.
+        must_be_whole(self._node.find(entry.id) or entry)
+        if self._node.opener.ring(patient).current(category).key_id != key.key_id:
+            raise Denied("sealed under another key")
         refs = self._node.consent.refs(patient, entry.id, *self._node.consent.standing(patient))
         parts = [Draft(body=part, subject=patient, refs=refs) for part in sealed.parts]
 

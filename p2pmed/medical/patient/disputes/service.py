@@ -106,7 +106,7 @@ class Disputes:
             raise ConfigError("the patient's card is needed", hint="give --card FILE, or --card -")
         with at_hand(self._node, ward or card.patient, card) as hand:
             assert hand is not None  # a card is here
-            names = (entry.id for entry in self._node.patients.entries(hand.patient))
+            names = (entry.id for entry in self._node.patients.about(hand.patient))
             found = find_one(names, record, "record", "see `p2pmed patient timeline`")
             receipt = await self.dispute(found, words, by=hand)
         return Raised(receipt=receipt, patient=hand.patient)

@@ -140,7 +140,7 @@ class Known:
         held = {each.record for _, some in self._journal.records(patient) for each in some}
         entries = [
             entry
-            for entry in self._node.patients.entries(patient)
+            for entry in self._node.patients.about(patient)
             if entry.kind in KINDS and entry.id not in held and self._is_imported(entry)
         ]
         async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
@@ -260,7 +260,7 @@ class Known:
         return {
             entry_url(patient, entry.id): entry.id
             for patient in patients
-            for entry in self._node.patients.entries(patient)
+            for entry in self._node.patients.about(patient)
             if entry.kind in KINDS
         }
 

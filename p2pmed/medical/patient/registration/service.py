@@ -416,6 +416,11 @@ class Registration:
         found = self._node.desk.logs.about(patient)
         return sorted(found, key=lambda entry: (entry.envelope.hlc, entry.id))
 
+    def about(self, patient: bytes) -> list[Entry]:
+        """A patient's transactions as in ``entries``, without the parts of long records."""
+        found = self._node.desk.about(patient)
+        return sorted(found, key=lambda entry: (entry.envelope.hlc, entry.id))
+
     async def timeline(self, patient: bytes, *, as_of_ms: int | None = None) -> list[TimelineItem]:
         """A patient's records in causal order, decrypted where permitted, corrections marked.
 

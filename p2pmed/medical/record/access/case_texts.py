@@ -132,11 +132,15 @@ class Islands:
 
         The key of an open case went to all the facility's devices before the answer was known.
         """
-        node, desk = self._node, self._node.desk
-        is_colleague = asker != node.key and is_of_this_place(desk, asker)
-        if not is_colleague or is_of_this_place(desk, answer.author) or not (found := secret()):
+        if not self.is_for_colleague(answer, asker) or not (found := secret()):
             return False
-        return next(open_keys(node, answer.envelope.subject, found), None) is None
+        return next(open_keys(self._node, answer.envelope.subject, found), None) is None
+
+    def is_for_colleague(self, answer: Entry, asker: bytes) -> bool:
+        """Whether another facility wrote ``answer`` for another device of this one."""
+        desk = self._node.desk
+        is_colleague = asker != self._node.key and is_of_this_place(desk, asker)
+        return is_colleague and not is_of_this_place(desk, answer.author)
 
     def seal(self, content: bytes, *, kind: str, key: CategoryKey, patient: bytes) -> SealedDraft:
         """``content`` under the case's key, for a transaction of this device."""

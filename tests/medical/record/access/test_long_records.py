@@ -12,7 +12,7 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.medical.record.access import opening
-from p2pmed.node.subjects import AT_ONCE, Subjects
+from p2pmed.node.core.subjects import AT_ONCE, Subjects
 
 
 async def test_a_scan_is_opened_in_a_thread(opened: Any, ask: Any, monkeypatch: Any) -> None:
@@ -60,7 +60,7 @@ async def test_parts_are_read_once_to_find_a_patients_entries(
     logs = node.desk.logs
     every = list(logs.about(patient))
     subjects = Subjects(logs, node.inner.world.disk)
-    await subjects.find_parts(patient)
+    list(subjects.find_parts(patient))
     real, fetched = logs.entry, []
     monkeypatch.setattr(logs, "entry", lambda *at: fetched.append(real(*at)) or fetched[-1])
     others = [each for each in every if each.kind != "record.part"]

@@ -6,7 +6,6 @@ entry was decoded and found to be a part is passed over, so no author can hide a
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
 from typing import Final
 
@@ -35,15 +34,15 @@ class Subjects:
         """As ``Logs.about``, without parts."""
         return filter(None, map(self._entry, self._rows(subject)))
 
-    async def find_parts(self, subject: bytes) -> None:
-        """Learn in small steps where a patient's parts stand, so that ``about`` is quick."""
+    def find_parts(self, subject: bytes) -> Iterator[None]:
+        """Learn where a patient's parts stand, so that ``about`` is quick; yields between steps."""
         unknown = [row for row in self._rows(subject) if row not in self._parts]
         # The parts of one record stand together, so a sample finds every long run of them.
         for at in range(AT_ONCE, len(unknown) + 1, AT_ONCE):
             if self._entry(unknown[at - 1]) is None:
                 for row in unknown[at - AT_ONCE : at]:
                     self._entry(row)
-                await asyncio.sleep(0)
+                yield
 
     def _rows(self, subject: bytes) -> Iterator[bytes]:
         start, end = subject + bytes(12), subject + b"\xff" * 13
