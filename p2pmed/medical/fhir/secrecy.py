@@ -26,7 +26,9 @@ _UNWRITTEN: Final = re.compile(
     "[\u00ad\u0300-\u036f\u0640\u064b-\u065f\u0670\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]"
 )
 """Accents, Arabic vowel points and stretching, and what has no width."""
-_SAME_LETTERS: Final = {0x629: 0x647, 0x649: 0x64A, 0x6CC: 0x64A}
+_SAME_LETTERS: Final = {0x629: 0x647, 0x649: 0x64A, 0x6CC: 0x64A} | {
+    ord(pair[0]): ord(pair[1]) for pair in lists.SIMPLIFIED.split()
+}
 _PIECE: Final = re.compile(r"[a-z]+|[0-9]+|(?:[^\W\x00-\x7f]|[\u1000-\u109f])+")
 """Latin letters, digits and other scripts are words of their own also without a space between."""
 _ICD: Final = re.compile(

@@ -56,6 +56,14 @@ def test_traditional_names_are_as_secret_as_the_others() -> None:
     assert {*map(secret_of, ("肝郁证", "癫痫", "狂犬病"))} == {None}
 
 
+def test_traditional_characters_are_read_as_simplified_ones() -> None:
+    """In the words that close, and in the phrases that only look like them."""
+    assert {*map(secret_of, ("憂鬱症", "自殺", "焦慮", "思覺失調症"))} == {Category.MENTAL_HEALTH}
+    assert {*map(secret_of, ("墮胎", "流產", "驗孕"))} == {Category.REPRODUCTIVE}
+    assert [*map(secret_of, ("尖銳濕疣", "酒癮"))] == [Category.HIV_STI, Category.SUBSTANCE_USE]
+    assert {*map(secret_of, ("肝鬱證", "氣鬱證", "癲癇", "產檢"))} == {None}
+
+
 def test_a_medicine_hints_at_a_secret_and_is_none() -> None:
     """Its writer is told; a note that names it is closed."""
     assert secret_of("Dolutegravir 50 mg") is None
