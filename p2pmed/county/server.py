@@ -23,6 +23,7 @@ from urllib.parse import urlsplit
 
 from aiohttp import BodyPartReader, web
 
+from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.county import schema
 from p2pmed.county.database import UNCONFIRMED, Database, DatabaseError, waits_for_standby
 from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoSeat, too_large
@@ -207,7 +208,7 @@ async def serve_gateway(gateway: Gateway, port: int) -> AsyncIterator[int]:
             app.router.add_post("/", server.upload)
             app.router.add_get("/views/{view}", server.table)
             app.router.add_post("/signin", server.sign_in)
-        runner = web.AppRunner(app, access_log=None, shutdown_timeout=2)
+        runner = web.AppRunner(app, access_log=None, logger=HTTP_LOG, shutdown_timeout=2)
         await runner.setup()
         try:
             try:

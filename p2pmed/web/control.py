@@ -29,6 +29,7 @@ from typing import Any, Final
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
+from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.errors import ConfigError, LocalProtocolError, P2pmedError, from_system, places_of
 from p2pmed.functions.arguments import read_values
 from p2pmed.node.node import Node
@@ -109,7 +110,7 @@ async def listen_at(
     key = secrets.token_hex(32) if by_port else ""
     if key:
         app.middlewares.append(_only_with(key))
-    runner = web.AppRunner(app, access_log=None, shutdown_timeout=1)
+    runner = web.AppRunner(app, access_log=None, logger=HTTP_LOG, shutdown_timeout=1)
     await runner.setup()
     try:
         await _listen(runner, home, key)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
+from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.errors import ConfigError, places_of
 from p2pmed.extras import Extra
 from p2pmed.medical.exchange.epcis_server.routes import add_epcis
@@ -170,7 +171,9 @@ async def _harden(request: web.Request, response: web.StreamResponse) -> None:
 @asynccontextmanager
 async def _ready(app: web.Application) -> AsyncIterator[web.AppRunner]:
     silent = Silent(app)
-    runner = web.AppRunner(app, access_log=None, shutdown_timeout=2, keepalive_timeout=KEEP_ALIVE_S)
+    runner = web.AppRunner(
+        app, access_log=None, logger=HTTP_LOG, shutdown_timeout=2, keepalive_timeout=KEEP_ALIVE_S
+    )
     await runner.setup()
     assert runner.server is not None  # it is set up
     watching = asyncio.create_task(silent.watch(runner.server))

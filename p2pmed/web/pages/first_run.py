@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from aiohttp import web
 
+from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.threads import in_thread
 from p2pmed.errors import ConfigError, Locked, P2pmedError, from_system
 from p2pmed.functions.calendars import Calendar
@@ -93,7 +94,7 @@ class FirstRunPage:
         app.router.add_get("/static/{name}", static_file)
         app.router.add_post("/language", self._language)
         app.router.add_post("/{step}", self._change)
-        runner = web.AppRunner(app, access_log=None, shutdown_timeout=2)
+        runner = web.AppRunner(app, access_log=None, logger=HTTP_LOG, shutdown_timeout=2)
         await runner.setup()
         try:
             await web.TCPSite(runner, HOST, 0).start()
