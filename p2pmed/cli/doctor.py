@@ -293,14 +293,21 @@ def _villages(patient: Patient) -> Iterator[Line]:
     if {"county", "hospital"}.isdisjoint(patient.roles) or (patient.running and not patient.status):
         return
     most = patient.config.mesh.villages_max
+    away: list[str] = []
     if patient.status:  # a running node goes by the number that it was started with
         shown = ask_node(patient.parsed, "mesh.show")
         count = shown.get("villages", len(patient.status["ledgers"]))
         most = shown.get("villages_max", most)
+        away = [
+            each for each in shown.get("turned_away", ()) if each not in patient.status["ledgers"]
+        ]
     else:
         count = villages_at_rest(patient.home)
     if 10 * count >= 9 * most:
         says = f"{count} of at most {most} villages: a new one beyond that is not anchored"
+        if away:
+            named = ", ".join(each[:12] for each in away[:5]) + (", ..." if away[5:] else "")
+            says += f"; ledgers turned away since the start: {named}"
         do = "raise mesh.villages_max in p2pmed.toml, and restart"
         yield Line("villages", FAIL if count >= most else WARN, says, do)
 

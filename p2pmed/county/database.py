@@ -108,6 +108,10 @@ _BY_WORDS: Final = {
     "authentication failed": _LOGIN,
     "not permitted to log in": _LOGIN,
     "permission denied for database": RIGHTS,
+    "not currently accepting connections": (
+        "the database refuses the connection: its administrator has closed it",
+        "open it again: ALTER DATABASE ... ALLOW_CONNECTIONS true",
+    ),
     "no password": _LOGIN,
     "pg_hba.conf": _LOGIN,
     "does not exist": _ABSENT,

@@ -48,6 +48,7 @@ def mesh_status(node: Machine) -> dict[str, Any]:
         "waiting_types": dict(sorted(node.inner.replica.ledgers.resuming.count().items())),
         "villages": chains.villages,
         **({"villages_max": chains.villages_max} if chains.is_nearly_full else {}),
+        **({"turned_away": [each.hex() for each in chains.refused]} if chains.refused else {}),
         "programs": programs(node),
     }
 

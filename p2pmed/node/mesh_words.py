@@ -117,7 +117,7 @@ def villages(answer: Mapping[str, Any]) -> list[str]:
         rows.append(
             say(
                 "{0}  height {1}, a county executed {2}",
-                row["ledger"][:12],
+                row["ledger"][:12] + (f" {row['name']!r}" if row.get("name") else ""),
                 row["height"],
                 row["executed"],
             )

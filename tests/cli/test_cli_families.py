@@ -257,6 +257,7 @@ def test_how_far_a_county_is_with_each_village(typed: Typed) -> None:
     typed("mesh found --engine raft")
     assert "`p2pmed mesh join` asks for a seat" in typed("mesh found", status=1)
     assert "a county executed 0" in typed("mesh villages")
+    assert " 'mesh'  height " in typed("mesh villages")
 
 
 def test_a_table_stands_straight_whatever_the_names_are() -> None:

@@ -195,7 +195,7 @@ async def test_errors_name_their_cause(server, tmp_path):
         (f"postgresql:///x?host={tmp_path}", "SELECT 1", "does not answer"),
         (server.url("absent"), "SELECT 1", "no such database"),
         (server.url().replace("p2pmed@", "barred@"), "SELECT 1", "refuses this user"),
-        (server.url("template0"), "SELECT 1", "refuses the connection"),
+        (server.url("template0"), "SELECT 1", "refuses the connection: .* has closed it"),
         (server.url(), "TABLE p2pmed.log", "no county yet"),
         (server.url(), "SELECT 'Aung'::int", r"failed \(InvalidTextRepresentation\)$"),
     ):
@@ -268,7 +268,14 @@ async def test_another_county_is_kept_out(county):
 
 
 @pytest.mark.parametrize(
-    "url", ["db1/shan", "postgresql://me:secret@db/x", "postgresql://db/x?pass%77ord=secret"]
+    "url",
+    [
+        "db1/shan",
+        "postgresql://me:secret@db/x",
+        "postgresql://db/x?pass%77ord=secret",
+        "postgresql://me:12/secret@db/x",
+        "postgresql://me:a/secret?b@db/x",
+    ],
 )
 def test_the_setting_takes_no_password(url):
     """Settings are copied and shown; and the refusal does not repeat it."""
@@ -276,6 +283,8 @@ def test_the_setting_takes_no_password(url):
         Config(database=url)
     assert "secret" not in raised.value.with_hint
     assert Config(database="postgresql://me@db1:5432,db2:5432/x?sslmode=verify-full")
+    for servers in ("db1:5432", "db1:5432,db2:5432", "[::1]:5432"):
+        assert Config(database=f"postgresql://{servers}/x%40y?user=me@office")
 
 
 async def test_a_first_server_that_hangs_is_named_and_tried_last(server):

@@ -109,8 +109,10 @@ async def test_a_village_beyond_the_limit_is_told_of_and_taken_once_it_is_raised
             assert mesh_status(county)["villages_max"] == 2
             alarms = [each for each in county.alarms if each.kind == "villages"]
             assert [len(each.ids) for each in alarms[:2]] == [0, 1]
+            monkeypatch.setenv("P2PMED_PASSPHRASE", PASSPHRASE)
+            assert await asyncio.to_thread(main, ["doctor", "--home", str(home)]) == 1
+            assert f"since the start: {alarms[1].ids[0].hex()[:12]}\n" in capsys.readouterr().out
 
-        monkeypatch.setenv("P2PMED_PASSPHRASE", PASSPHRASE)
         assert await asyncio.to_thread(main, ["doctor", "--home", str(home)]) == 1
         assert "2 of at most 2 villages" in capsys.readouterr().out
         imports = ["bundle", "import", str(bundles[2]), "--home", str(home)]

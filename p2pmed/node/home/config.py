@@ -125,11 +125,14 @@ class Config(Value, kw_only=True):
                 raise ConfigError(say("peers: {0}", error), hint=error.hint) from None
         if self.database and not self.database.startswith(("postgresql://", "postgres://")):
             raise ConfigError("database: no address that begins with postgresql://")
-        if re.search(r"^[^/]*//[^/@:]*:[^/]*@|[?&](ssl)?password=", unquote(self.database)):
+        if _PASSWORD.search(unquote(self.database)) or _UNESCAPED.search(self.database):
             raise ConfigError("database: a password is no setting", hint="put it into ~/.pgpass")
 
 
 _PLAIN: Final = ("host", "port", "discovery", "loopback", "peers", "metrics", "web")
+_PASSWORD: Final = re.compile(r"^[^/]*//[^/@:]*:[^/]*@|[?&](ssl)?password=")
+_UNESCAPED: Final = re.compile(r"^[^/]*//[^/@:\[]*:(?:[^?]*|(?!\d*[/?,]).*)@")
+"""A password with a slash in it, which libpq would read as a port and a database's name."""
 
 
 def read_config(text: str | bytes) -> Config:
