@@ -8,7 +8,7 @@ counted and not named. Implements ``spec/search.md``, clauses 18 to 20.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from datetime import date
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
@@ -39,6 +39,7 @@ from p2pmed.medical.record.asking import PersonQuery
 from p2pmed.medical.record.blind_index import SCOPES, Field, IndexUse, query_tokens
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.names import NAME_CHARS_MAX, resident_id_fault
+from p2pmed.medical.record.records import later_versions
 from p2pmed.medical.record.terms import Term, code_term, record_terms
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
@@ -230,7 +231,11 @@ class Search:
                 named[found] = None
             await asyncio.sleep(0)
         records: list[FoundRecord] = []
-        wanted = [pair for pair in named if pair[1]]
+        wanted = [
+            (patient, record)
+            async for patient, record in self._node.desk.paced(named)
+            if record and not self._has_newer(patient, record, named)
+        ]
         for at in range(0, len(wanted), SUBMIT_AT_ONCE):
             if len(records) >= limit:
                 break
@@ -241,6 +246,13 @@ class Search:
                     if len(records) < limit and await self._says(record, terms):
                         records.append(FoundRecord(patient=patient, record=record))
         return records
+
+    def _has_newer(
+        self, patient: bytes, record: bytes, named: Container[tuple[bytes, bytes]]
+    ) -> bool:
+        """Whether a later version of the record was found too."""
+        newer = later_versions(self._node.state(), record)[1:]
+        return any((patient, each) in named for each in newer)
 
     async def born_since(self, day: date) -> list[bytes]:
         """Patients born on or after a day, among those readable here.

@@ -356,3 +356,18 @@ async def arrived(source: Node, target: Node) -> None:
         lambda: all(one.durable_next == one.next_seq for one in target.inner.replica.logs),
         "flushed",
     )
+
+
+async def test_an_entry_that_was_closed_later_is_found_once() -> None:
+    """As its newest version."""
+    async with local_network("clinic") as network:
+        (node,) = network.nodes
+        patient = await register(node, "Wang", "Mei", "1985-03-12")
+        await node.search.keys.begin(IndexUse.SEARCH)
+        coded = Coding("A30.9", "http://hl7.org/fhir/sid/icd-10")
+        await node.submit(
+            Encounter(patient=patient, period_start="2026-05-01T08:00:00Z", reason=coded)
+        )
+        (first,) = await node.search.records(code="A30.9")
+        closed = await node.closing.close(patient, first.record)
+        assert [e.record for e in await node.search.records(code="A30.9")] == [closed.receipt.id]
