@@ -18,6 +18,6 @@ FUNCTION: Final = Function(
     attribute="episodes",
     places=CLINICS,
     context="records",
-    needs=("charts", "linking", "medicines", "prescriptions", "visits"),
+    needs=("charts", "closing", "linking", "medicines", "prescriptions", "visits"),
     pages=("p2pmed.medical.care.episodes.pages:add_episodes",),
 )

@@ -12,6 +12,8 @@ from typing import Any, Final
 from p2pmed.medical.fhir.display.codes import concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.secrecy import STAY_OPEN, choosing, secret_in
+from p2pmed.medical.patient.chart import LONGEST_DAYS
+from p2pmed.medical.patient.chart.pregnancy_clues import Says, clues_in
 
 VISITS: Final = ("Encounter", "Appointment")
 OF_THE_CHART: Final = ("Condition", "MedicationStatement")
@@ -64,6 +66,29 @@ class Source:
         times = [each for one in objects([self._members.get("period")]) for each in one.values()]
         is_its = members.get("created") in times
         return [*map(_words, objects(self._members.get("reasonCode")))] if is_its else []
+
+
+def pregnancy_ended_by(end: Members, others: Mapping[bytes, Members]) -> set[bytes]:
+    """The entries that speak for the pregnancy which ``end`` ends, and for no other."""
+    days = [clue.day for clue in clues_in(b"", end) if clue.says is Says.ENDED and clue.day]
+    if not days:
+        return set()
+    clues = [clue for record, members in others.items() for clue in clues_in(record, members)]
+    earlier = (e.day for e in clues if e.says is Says.ENDED and e.day < min(days))
+    first = max([min(days) - LONGEST_DAYS - 1, *earlier])
+    return {e.record for e in clues if e.says <= Says.PREGNANT and first < e.day <= max(days)}
+
+
+def without_pregnancy(members: Members) -> dict[str, Any] | None:
+    """A visit without the reasons that speak of a pregnancy; ``None`` if more of it does."""
+    if members.get("resourceType") != "Encounter":
+        return None
+    bare = {name: value for name, value in members.items() if name != "reasonCode"}
+    if any(clues_in(b"", bare)):
+        return None
+    reasons = objects(members.get("reasonCode"))
+    rest = [each for each in reasons if not any(clues_in(b"", bare | {"reasonCode": [each]}))]
+    return bare | ({"reasonCode": rest} if rest else {})
 
 
 def sent_to(members: Members) -> str | None:

@@ -21,6 +21,7 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
 from p2pmed.medical.fhir.resources import reread_resource
 from p2pmed.medical.fhir.secrecy import also_closing, choosing, hints_at, secret_in, secret_of
+from p2pmed.medical.patient.chart import TOLD_IN
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -31,7 +32,14 @@ from p2pmed.medical.patient.closing.answers import (
     StillRead,
     TextAudience,
 )
-from p2pmed.medical.patient.closing.copies import OF_THE_CHART, VISITS, Source, sent_to
+from p2pmed.medical.patient.closing.copies import (
+    OF_THE_CHART,
+    VISITS,
+    Source,
+    pregnancy_ended_by,
+    sent_to,
+    without_pregnancy,
+)
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
@@ -301,7 +309,36 @@ class Closing:
                 steps = self._steps(source, item, item.resource, to)
             if steps:
                 found.setdefault(first.id if first else item.id, (item, steps))
+        if to in SENSITIVE:
+            for item, steps in await self._of_pregnancy(items, raw, to):
+                if item.id not in versions:
+                    found.setdefault(item.id, (item, steps))
         return list(found.values())
+
+    async def close_pregnancy(self, patient: bytes, end: bytes, to: Category) -> None:
+        """Close the entries that speak for the pregnancy which the closed FHIR resource ``end``
+        ended, as far as this device may. Whoever cannot read the end would take it to go on.
+        """
+        with self._node.reads.unseen():
+            items = await self._node.timelines.of(patient, person=True)
+        for item, steps in await self._of_pregnancy(items, end, to):
+            await self._refile_copy(patient, item, steps)
+        await self._node.visits.agenda.read_person(patient)
+
+    async def _of_pregnancy(
+        self, items: list[TimelineItem], end: bytes, to: Category
+    ) -> list[tuple[TimelineItem, Steps]]:
+        told: dict[bytes, Any] = {}
+        async for item in self._node.desk.paced(items, 50):
+            if item.resource and item.kind in TOLD_IN and not (item.superseded or item.retracted):
+                told[item.id] = parse(item.resource, "record")
+        ended, found = pregnancy_ended_by(parse(end, "record"), told), []
+        for item in items:
+            if item.resource and item.id in ended and not self.is_closed(item.id, item.patient):
+                rest = without_pregnancy(told[item.id])
+                stays: Steps = [] if rest is None else [(spelled(rest), Category.GENERAL)]
+                found.append((item, [(item.resource, to), *stays]))
+        return found
 
     async def _refile_copy(self, patient: bytes, item: TimelineItem, steps: Steps) -> Remedy | None:
         """``None`` if it was done."""

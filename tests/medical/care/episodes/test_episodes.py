@@ -206,3 +206,30 @@ async def test_a_secret_reason_does_not_hide_the_stop(opened_at, meet, prescribe
     for reader, reads in ((node, True), (other, False)):
         items = await reader.patients.timeline(patient)
         assert any(b"HIV" in (each.resource or b"") for each in items) is reads
+
+
+@pytest.mark.parametrize("typed", [False, True])
+async def test_a_closed_end_leaves_no_pregnancy_at_other_devices(opened_at, meet, typed):
+    """They keep the visit with its other reason, and an earlier pregnancy."""
+    node, other = await opened_at("clinic"), await opened_at("other")
+    await meet(node, other)
+    patient, day = await woman(node), node.desk.days.this_day()
+    opened = (Category.DEMOGRAPHICS, Category.GENERAL)
+    await node.consent.grant(patient, other.keys.box_public, categories=opened)
+    await node.visits.record(patient, diagnoses=("Antenatal care",), at=ago(node, 700))
+    reasons = ("Pregnancy check", "Cough")
+    await node.visits.record(patient, reasons=reasons, pregnant=True, last_period=day - 60)
+    await meet(node, other)
+    assert (await other.charts.read(patient)).pregnancy.weeks == 8
+    if typed:
+        await node.visits.record(patient, diagnoses=("Miscarriage",))
+        items = await node.patients.timeline(patient)
+        [end] = [e.id for e in items if e.kind == "Condition" and b"Miscarriage" in e.resource]
+        await node.closing.close(patient, end)
+    else:
+        await node.episodes.loss(patient, day, Loss.TERMINATION)
+    await meet(node, other)
+    here, there = [(await each.charts.read(patient)).pregnancy for each in (node, other)]
+    assert (here.state, here.after, there.state, there.weeks) == ("none", True, "closed", None)
+    read = b"".join(each.resource or b"" for each in await other.patients.timeline(patient))
+    assert [each in read for each in (b"Cough", b"Antenatal", b"regnan")] == [True, True, False]
