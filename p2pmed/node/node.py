@@ -917,6 +917,7 @@ async def open_node(
                 node.inner.shell.run(listen=app is None, network=network),
                 _keeping(node, folder, network=network),
                 _watching(node),
+                node.sessions.endings.running(medicine=medicine),
                 _ready(node, folder, commands=commands and network),
             ):
                 yield node

@@ -31,6 +31,7 @@ from p2pmed.errors import ConfigError, Locked
 from p2pmed.identity.persons import Countersignature
 from p2pmed.identity.staff import StaffFile
 from p2pmed.identity.stretching import USUAL, Cost
+from p2pmed.node.endings import Endings
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
 from p2pmed.node.recovery import were_told
@@ -101,6 +102,8 @@ class Sessions:
         """What else is dropped when a session ends: by parts that keep what was opened in it."""
         self.closed = False
         """The node has ended, and nobody can unlock it."""
+        self.endings = Endings(node)
+        """What keeps removed staff and revoked tokens ended after a restore."""
         self.idle_s = idle_s
         """Seconds without a request after which the session ends; ``None``: never."""
 
@@ -544,9 +547,14 @@ class Sessions:
             raise ConfigError(
                 "the last staff member cannot be removed", hint="add another one first"
             )
-        files.remove_staff(home, file.person)
-        self._end_keys(file.person)
+        self.expel(file.person)
+        self.endings.note(file.person)
         return file.person
+
+    def expel(self, person: bytes) -> None:
+        """Delete a person's keys and sign them out; unlike ``remove``, also while locked."""
+        files.remove_staff(self.folder, person)
+        self._end_keys(person)
 
     def _end_keys(self, person: bytes) -> None:
         self._pin_peppers.pop(person, None)

@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import secrets
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from fnmatch import fnmatchcase
 from hashlib import sha256
@@ -225,7 +225,18 @@ class Tokens:
         if len(rest) == len(kept):
             raise ConfigError("no token of that name", hint="see `p2pmed token list`")
         self._keep(rest)
+        for row in kept:
+            if row.name == name:
+                self._node.sessions.endings.note(bytes.fromhex(row.digest))
         return self.list()
+
+    def drop(self, has_ended: Callable[[bytes], bool]) -> None:
+        """Delete the tokens whose digest, person or maker ``has_ended``: after a restore."""
+        kept = self._kept()
+        rights = ((row, filter(None, (row.digest, row.person, row.maker_key))) for row in kept)
+        rest = [row for row, own in rights if not any(has_ended(bytes.fromhex(e)) for e in own)]
+        if len(rest) < len(kept):
+            self._keep(rest)
 
     @property
     def asking(self) -> str:
