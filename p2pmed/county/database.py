@@ -58,6 +58,10 @@ _STANDBY: Final = ("the database takes no writes", "promote the standby, or name
 _LOGIN: Final = ("the database refuses this user", "check pg_hba.conf, and the file ~/.pgpass")
 _ABSENT: Final = ("the server has no such database or user", "make them: createuser, createdb")
 _BUSY: Final = ("the database has too many connections", "raise max_connections")
+_NO_LOCKS: Final = (
+    "the database is out of shared memory, usually for locks",
+    "end the session that holds most in pg_locks, or raise max_locks_per_transaction",
+)
 _EMPTY: Final = (
     "the database holds no county yet",
     "start a seat, or run `p2pmed county move`; if a view was dropped, `p2pmed county rebuild`",
@@ -117,6 +121,11 @@ _BY_WORDS: Final = {
     "does not exist": _ABSENT,
     "too many": _BUSY,
     "connection slots": _BUSY,
+    "out of shared memory": _NO_LOCKS,
+    "does not match host name": (
+        "the database's certificate is for another host name",
+        "write the host in the address as the certificate names it",
+    ),
     "certificate": ("the database's certificate does not hold", "check sslrootcert"),
     "does not support SSL": ("the database offers no TLS", "set ssl = on at the server"),
     "No space left": _FULL,
@@ -337,6 +346,8 @@ def _explain(error: psycopg.Error | TimeoutError) -> DatabaseError:
         text, hint = _SLOW
     elif error.diag.source_function == "check_enable_rls":  # its code is that of any missing right
         text, hint = _POLICIES
+    elif error.diag.message_primary == "out of shared memory":  # its code is that of any memory
+        text, hint = _NO_LOCKS
     elif (code := error.sqlstate or "") in _BY_CODE:
         text, hint = _BY_CODE[code]
     elif isinstance(error, psycopg.OperationalError) and code[:2] in ("", "08", "57"):
