@@ -26,7 +26,11 @@ const spaced = (name) => name.replace(/(?<=[a-z])[A-Z]|_/g, (each) => " " + each
 /** Named values as indented lines. An item of a list repeats the list's name. */
 function outline(name, value, indent = "") {
   if (Array.isArray(value)) return value.flatMap((each) => outline(name, each, indent));
-  if (value === null || typeof value !== "object") return [`${indent}${spaced(name)}: ${String(value).replaceAll("\n", `\n${indent}    `)}`];
+  if (typeof value === "string" && value.includes("\n")) {
+    // The first line is indented as the others, so that a table keeps its heads above its columns.
+    return [`${indent}${spaced(name)}:`, ...value.split("\n").map((line) => `${indent}    ${line}`)];
+  }
+  if (value === null || typeof value !== "object") return [`${indent}${spaced(name)}: ${String(value)}`];
   return [`${indent}${spaced(name)}:`, ...linesOf(value, indent + "  ")];
 }
 
@@ -76,6 +80,13 @@ function clearIn(entry) {
   return linesOf(named(entry.body, SHAPES[`${entry.kind} ${entry.kindVersion}`])).join("\n");
 }
 
+/** Text that is laid out with blanks or tabs gets letters of one width. */
+function definition(value) {
+  const made = element("dd", value);
+  if (/\S( {2}|\t)/.test(made.textContent)) made.className = "columns";
+  return made;
+}
+
 function described(entry) {
   const [body, { author, block, county }] = [bodyOf(entry), entry];
   const isValid = block && author.from <= block.summary.time && block.summary.time < author.until;
@@ -105,7 +116,7 @@ function described(entry) {
     "Content, as it was recorded": entry.content ?? (body.sealed && "sealed, and not shown here"),
   };
   const told = Object.entries(rows).filter(([, value]) => value);
-  const list = element("dl", ...told.flatMap(([name, value]) => [element("dt", name), element("dd", value)]));
+  const list = element("dl", ...told.flatMap(([name, value]) => [element("dt", name), definition(value)]));
   return element("section", element("h2", entry.kind), list);
 }
 

@@ -127,6 +127,12 @@ async def test_a_page_says_values_and_what_turns_their_sense(browser, tmp_path):
         "  value boolean: false",
     ]
     assert await browser.run("""return wordsIn('{"text": "bled", "salts": []}')""") == "bled"
+    rows = ["       left right", "before      0.5"]
+    table = json.dumps({"resourceType": "Observation", "valueString": "\n".join(rows)})
+    says = f"wordsIn({json.dumps(table)})"
+    assert (await browser.run(f"return {says}")).splitlines()[2:] == [f"    {row}" for row in rows]
+    font = f"return getComputedStyle(document.body.appendChild(definition({says}))).fontFamily"
+    assert await browser.run(font) == "monospace"
 
 
 async def test_a_page_says_what_an_entry_states_in_clear(browser, tmp_path):
