@@ -197,7 +197,8 @@ async def test_errors_name_their_cause(server, tmp_path):
         (server.url().replace("p2pmed@", "barred@"), "SELECT 1", "refuses this user"),
         (server.url("template0"), "SELECT 1", "refuses the connection: .* has closed it"),
         (server.url(), "TABLE p2pmed.log", "no county yet"),
-        (server.url(), "SELECT pg_advisory_xact_lock(generate_series(1, 999999))", "for locks"),
+        # Only its words: a lock table that was really filled keeps the shared server's memory.
+        (server.url(), "DO $$ BEGIN RAISE 'out of shared memory'; END $$", "for locks"),
         (server.url(), "SELECT 'Aung'::int", r"failed \(InvalidTextRepresentation\)$"),
     ):
         async with Database(url) as database:
