@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
@@ -21,6 +21,9 @@ from p2pmed.medical.supply.drugs.elements import GTIN, elements_of
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
 from p2pmed.web.pages.uploads import BYTES_MAX, parts
+
+if TYPE_CHECKING:
+    from zxingcpp import Barcode
 
 PHOTO: Final = "photo"
 TABLE: Final = "table"
@@ -71,7 +74,11 @@ def read_photo(raw: bytes) -> str:
     import zxingcpp
 
     codes = zxingcpp.read_barcodes(grey, text_mode=zxingcpp.TextMode.Plain)
-    texts = {code.text for code in codes if code.text}
+    # Bars without a check digit are seen by chance inside one dense QR code in 200.
+    unchecked = (zxingcpp.BarcodeFormat.ITF, zxingcpp.BarcodeFormat.Codabar)
+    sure = [code for code in codes if code.format not in unchecked]
+    apart = [code for code in codes if not any(_lies_in(code, each) for each in sure)]
+    texts = {code.text for code in (*sure, *apart) if code.text}
     products = {gtin for text in texts if not _RETAIL.fullmatch(text) for gtin in _gtins(text)}
     texts = {text for text in texts if text.zfill(GTIN_DIGITS) not in products}
     if len(texts) != 1:
@@ -80,6 +87,15 @@ def read_photo(raw: bytes) -> str:
             hint="photograph one code, close and in good light, until it fills half the picture",
         )
     return texts.pop()
+
+
+def _lies_in(code: Barcode, other: Barcode) -> bool:
+    """Whether the middle of ``code`` is within the corners of ``other``."""
+    start, end, at = code.position.top_left, code.position.bottom_right, other.position
+    corners = (at.top_left, at.top_right, at.bottom_right, at.bottom_left)
+    xs, ys = [each.x for each in corners], [each.y for each in corners]
+    x, y = (start.x + end.x) / 2, (start.y + end.y) / 2
+    return min(xs) <= x <= max(xs) and min(ys) <= y <= max(ys)
 
 
 def _gtins(text: str) -> set[str]:

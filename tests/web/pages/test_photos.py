@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+from random import Random
 from typing import Any
 
 import aiohttp
@@ -30,6 +31,20 @@ def photograph(*codes: str, turned: int = 0) -> bytes:
     taken = io.BytesIO()
     table.rotate(turned, expand=True, fillcolor=140).save(taken, format="JPEG", quality=60)
     return taken.getvalue()
+
+
+def test_bars_that_appear_inside_a_qr_code_are_no_second_code() -> None:
+    """Some rows of this code read as Codabar."""
+    dice = Random(1)
+    for _ in range(2):
+        letters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+        text = "".join(dice.choices(letters, k=dice.choice((200, 300, 420))))
+    paper, taken = io.BytesIO(), io.BytesIO()
+    segno.make(text, mask=2).save(paper, kind="png")
+    picture = Image.open(paper).convert("L").resize((252, 252), Image.NEAREST)
+    assert len(zxingcpp.read_barcodes(picture)) == 2
+    picture.save(taken, format="PNG")
+    assert read_photo(taken.getvalue()) == text
 
 
 @pytest.mark.parametrize("turned", [0, 90, 187])
