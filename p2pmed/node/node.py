@@ -393,8 +393,7 @@ class Node(MedicalServices):
                 say("{0} transactions where 1 to {1} can be", len(drafts), SUBMIT_MAX)
             )
         last = drafts[-1].body  # what somebody says; those before it are its parts
-        placeholders = [bytes(32)] * (len(drafts) - 1)
-        said = last if isinstance(last, Wire) else last(placeholders)
+        said = last if isinstance(last, Wire) else last([bytes(32)] * (len(drafts) - 1))
         check_types(said)
         self.desk.must_know([*(each.body for each in drafts if isinstance(each.body, Wire)), said])
         for draft in drafts[:-1]:
@@ -405,7 +404,8 @@ class Node(MedicalServices):
         if self.sessions.is_attended:  # background work is no program's reading
             local = naming_program(signed, local)
         reply = await self._submissions.submit(signed, local)
-        self.tokens.note_written(entry.id for entry in reply.entries)
+        if self.has_medicine:
+            self.tokens.note_written(entry.id for entry in reply.entries)
         return [Receipt(self, entry) for entry in reply.entries]
 
     def _signed(self, draft: Draft) -> Draft:

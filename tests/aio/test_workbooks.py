@@ -12,7 +12,7 @@ from p2pmed.aio import workbooks
 from p2pmed.aio.workbooks import table_text
 from p2pmed.errors import ConfigError
 
-pytest.importorskip("python_calamine")
+pytest.importorskip("python_calamine", reason="python-calamine is not installed")
 
 CELL = "<c><v>7</v></c>"
 WIDE, EXHAUSTED = "more than 2000000 cells", "512 MB in 30 seconds"

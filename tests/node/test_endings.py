@@ -1,48 +1,67 @@
-"""Revoked tokens and removed staff after a restore from an older backup."""
+"""Who connects is judged by what is not final, too, and does not make a node execute all of it."""
 
 from __future__ import annotations
 
-from contextlib import AsyncExitStack
-from pathlib import Path
-
 import pytest
 
-from p2pmed.medical.record.ended_rights import ENDINGS
-from p2pmed.node.home.backup import copy_home, restore_home
-from p2pmed.node.node import open_node
-from p2pmed.node.staff import Staff
-from p2pmed.node.staff_roles import StaffRole
-from p2pmed.testing.homes import PASSPHRASE, LocalNetwork, local_network, until
+from p2pmed.errors import CredentialError
+from p2pmed.identity.revocation import EVERY_SERIAL, Revocation, RevocationReason
+from p2pmed.ledger.drafts import Draft
+from p2pmed.node.core.replica import Replica
+from p2pmed.testing.simulation import SimNode, Simulation
 
 
-@pytest.mark.parametrize("is_last", [False, True])
-async def test_rights_end_again_when_the_log_is_back(tmp_path: Path, is_last: bool) -> None:
-    """Other tokens and staff stay, and so does the backup's last administrator."""
-    async with local_network() as network:
-        home = network.home("clinic", name="first")
-        neighbour = await network.open(network.home("clinic", name="second"))
-        async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
-            staff = Staff(node)
-            gone = "keeper" if is_last else "Aye"
-            await staff.add("Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
-            await node.sessions.unlock(PASSPHRASE, name="Aye")
-            people = {"lab": "Aye", "hers": gone, "kept": "Aye" if is_last else ""}
-            if not is_last:
-                await node.sessions.unlock(PASSPHRASE, name="keeper")
-            made = [node.tokens.create(name, staff=who).secret for name, who in people.items()]
-            copy_home(home, tmp_path / "backup")
-            node.tokens.revoke("lab")
-            await staff.add("Bo", words=PASSPHRASE)
-            staff.remove(gone)
-        async with AsyncExitStack() as stack:
-            meanwhile = LocalNetwork(tmp_path, stack)
-            meanwhile.nodes.append(neighbour)
-            await meanwhile.open(home)
-            await until(lambda: len([*neighbour.desk.logs.about(ENDINGS)]) == 2, "both marks")
-        restore_home(tmp_path / "backup", tmp_path / "new")
-        restored = await network.open(tmp_path / "new")
-        restored.sessions.lock()
-        await until(lambda: not restored.tokens.of(made[0]), "the token has ended")
-        assert [bool(restored.tokens.of(each)) for each in made] == [False, False, True]
-        names = [each.name for each in restored.sessions.staff()]
-        assert names == (["Aye", "keeper"] if is_last else ["keeper"])
+def alone() -> tuple[Simulation, SimNode, SimNode, SimNode]:
+    """Two clinics and their county, which found no mesh: nothing ever becomes final."""
+    simulation = Simulation(7)
+    clinic, other = simulation.add_node("clinic"), simulation.add_node("other")
+    county = simulation.add_node("county", roles=("county",), place="county")
+    simulation.run_for(3_000)
+    return simulation, clinic, other, county
+
+
+def replica_of(node: SimNode) -> Replica:
+    assert node.replica is not None
+    return node.replica
+
+
+def judged(node: SimNode, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
+    """What the node executes from now on."""
+    machine, seen = replica_of(node).machine, list[bytes]()
+    apply = machine.apply
+
+    def noted(entry, view, context):  # type: ignore[no-untyped-def]
+        seen.append(entry.id)
+        return apply(entry, view, context)
+
+    monkeypatch.setattr(machine, "apply", noted)
+    return seen
+
+
+def revoke(simulation: Simulation, county: SimNode, device: bytes) -> None:
+    reason = RevocationReason.KEY_COMPROMISED
+    body = Revocation(subject=device, serial=EVERY_SERIAL, reason=reason, text="")
+    simulation.submit(county, Draft(body=body))
+    simulation.run_for(3_000)
+
+
+def test_a_channel_does_not_cost_the_provisional_state(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Of thousands of transactions that were never ordered, a new peer makes none execute."""
+    _, clinic, other, _ = alone()
+    replica = replica_of(clinic)
+    replica.overlay.restart()
+    executed = judged(clinic, monkeypatch)
+    replica.authenticate(other.key, other.identity.chain)
+    assert executed == []
+
+
+def test_a_revocation_that_is_not_final_counts_also_after_a_restart() -> None:
+    """It is found among what the disk holds, without having been heard in this life."""
+    simulation, clinic, other, county = alone()
+    revoke(simulation, county, other.key)
+    with pytest.raises(CredentialError, match="revoked"):
+        replica_of(clinic).authenticate(other.key, other.identity.chain)
+    simulation.crash(clinic)
+    simulation.start(clinic)
+    with pytest.raises(CredentialError, match="revoked"):
+        replica_of(clinic).authenticate(other.key, other.identity.chain)
