@@ -351,7 +351,8 @@ async def doctor(day: Day) -> None:
     await me.send("main .go", "checklist", what="Cataract, left eye")
     await me.browser.run("document.querySelectorAll('[value=yes]').forEach((yes) => yes.click())")
     signed = {}
-    for number in re.findall(r'name="name(\d)"', await me.browser.ask("GET", "/source")):
+    signing = (await me.browser.ask("GET", "/source")).partition('value="sign"')[0]
+    for number in re.findall(r'name="name(\d)"', signing):
         name = TEAM[int(number) - 1]
         signed |= {f"name{number}": name, f"words{number}": f"words of {name}"}
     await me.send("[value=sign]", "checklist, signed", **signed)
