@@ -656,9 +656,8 @@ class Vaccines:
     @act(example="77c0")
     async def undo(self, dose: Record) -> Receipt:
         """Retract a dose that was recorded by mistake, such as for the wrong child."""
-        child, before = await self._dose(dose)
+        _, before = await self._dose(dose)
         receipt = await self._node.patients.retract(dose, reason="typing-error")
-        await self._events.retract_later(dose_id(self._node, child.patient, dose))
         if before.vial and not before.not_given:
             await self.recount(before.vial, -1)
         await self._rebook(before, -1)

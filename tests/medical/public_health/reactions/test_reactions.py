@@ -9,7 +9,7 @@ import pytest
 from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import plain
 from p2pmed.functions.finding import day_text
-from p2pmed.medical import SeriousReaction
+from p2pmed.medical import NotVaccinated, SeriousReaction
 from p2pmed.medical.public_health.reactions import words
 from p2pmed.medical.public_health.reactions.records import Seriousness, lot_key, may_name_somebody
 from tests.medical.public_health.trials.test_trials import later, person  # noqa: F401
@@ -263,7 +263,7 @@ async def test_a_report_about_a_dose_can_be_withdrawn(opened_at, meet):
     for each in (dose, other):
         sent = await mu.vaccines.reaction(each.receipt.id, "fit", serious=SeriousReaction.HOSPITAL)
     dose = await mu.vaccines.correct(dose.receipt.id, lot="T2")
-    await mu.vaccines.undo(dose.receipt.id)
+    await mu.vaccines.correct(dose.receipt.id, not_given=NotVaccinated.ILL)
     assert await lines(mu) == {("T1", 1, 1)}
     assert not (await mu.charts.show(mei)).must_not_have.lines
     await meet(county, mu)
