@@ -901,11 +901,10 @@ async def open_node(
     """
     folder = Path(home)
     keys = await asyncio.to_thread(load_keys, folder, passphrase)
-    sessions_of = partial(_sessions, folder, apart, idle_s)
     async with open_home(folder, patience_s=patience_s) as opened:
         medicine = choose_medicine(opened, medicine)
         declared = checked((*installed_functions(), *functions), medicine=medicine)
-        make = partial(_node, declared, sessions_of, medicine)
+        make = partial(_node, declared, partial(_sessions, folder, apart, idle_s), medicine)
         node = await assembled(make, opened, folder, keys, kinds, declared, config)
         if app is not None:
             node.inner.shell.links.attach(app)

@@ -49,7 +49,7 @@ from p2pmed.limits import (
 )
 from p2pmed.mesh.machine import MEMBERS_CACHED_MAX
 from p2pmed.mesh.membership import CHAINS_CACHED_MAX
-from p2pmed.node.core import urgent
+from p2pmed.node.core import subjects, urgent
 from p2pmed.node.core.anchor_proofs import ASKS_MAX
 from p2pmed.node.core.anchoring import ROUND_VILLAGES_MAX, UNREADY_MAX
 from p2pmed.node.core.barriers import READERS_MAX
@@ -156,6 +156,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         ledger.gaps.Gaps holes
         ledger.intake.Intake _ahead
         ledger.logs.Logs _grown_at _lanes _logs_of _numbers _order ordered
+        node.core.subjects.Subjects _logs
         ledger.overlay.Overlay _cursors
         ledger.deferring.Patience _vain _waits
         node.core.county.AnchorWatch _ordered
@@ -220,7 +221,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         consensus.raft.sending.Sending _encoded
         node.core.home_ledger.HomeLedger _events
         node.core.step.Flushes _after[]
-        node.core.step.Turn _spelled after effects grown
+        node.core.step.Turn _spelled after effects grown parts
         """,
     ),
     (
@@ -341,6 +342,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
     (6 * LEDGERS_MAX, "node.core.scrubbing.Scrubbing _parts"),
     (PEERS_MAX + 1, "node.core.seating.Seating _told_at"),
     (HEARD_MAX, "node.shredding.Shredding _erased _heard _heard[]"),
+    (subjects.KNOWN_MAX, "node.core.subjects.Subjects _parts"),
     (urgent.AHEAD_MAX, "node.core.urgent.Urgent _ahead"),
     (urgent.KNOWN_MAX, "node.core.urgent.Urgent _given[] _known"),
     (PEERS_MAX * urgent.NAMES_MAX, "node.core.urgent.Urgent _wishes"),
@@ -362,6 +364,7 @@ _ROWS: Final[tuple[tuple[int, str], ...]] = (
         LEDGERS_MAX,
         "sync.chains.Chains _asking _founded[] _known _moved _successors _successors[] ledgers",
     ),
+    (LEDGERS_MAX, "sync.chains.Chains _taking_room"),
     (LEDGERS_MAX * VALIDATORS_MAX, "sync.chains.Chains _founded"),
     (UNKNOWN_MAX, "sync.chains.Chains _unknown refused"),
     (LOOSE_BLOCKS_MAX, "sync.chains._Known loose"),
