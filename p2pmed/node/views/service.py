@@ -55,8 +55,6 @@ STATE_TURNS: Final = 60
 """Views of the state are refreshed at the fifth look, and then at every sixtieth."""
 REDIRECT_S: Final = 0.02
 """After a form is saved, the browser asks for the next page within this time."""
-CARD_REST_S: Final = 0.15
-"""Between a commit and its fold on a slow disk: an SD card writes 300 kB meanwhile."""
 BUSY_ENTRIES: Final = 256
 """While more come between two looks that waits, for sixty looks at most: in the middle of a
 catch-up it would execute every entry before its block does."""
@@ -253,16 +251,13 @@ class Views:
 
     async def _save(self, store: Store) -> None:
         """Commit and fold just after a page, when the next click is furthest away."""
-        for rest_s in (0.0, CARD_REST_S):
-            await asyncio.sleep(rest_s)
-            await self._node.sessions.give_way()
-            await asyncio.sleep(REDIRECT_S)
-            await self._node.sessions.give_way()
-            if store not in self._savable() or (self._feeding and not self._feeding.done()):
-                return  # the feeding asks again at its end, and so does the next question
+        await self._node.sessions.give_way()
+        await asyncio.sleep(REDIRECT_S)
+        await self._node.sessions.give_way()
+        # Otherwise the feeding asks again at its end, and so does the next question.
+        if store in self._savable() and (self._feeding is None or self._feeding.done()):
             with self._guarded():
-                if store.save():
-                    return
+                store.fold()
 
     # --- erasure ------------------------------------------------------------------------------
 

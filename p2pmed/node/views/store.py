@@ -32,8 +32,6 @@ SLOW_S: Final = 0.025
 SLOW_PARTS: Final = 12
 """After a fold that took ``SLOW_S``, as on an SD card, a store is due so many times as often: that
 writes more, but no click waits long for it."""
-UNFOLDED_MAX: Final = 4
-"""Commits on a slow disk after which the fold no longer waits for a moment without changes."""
 MUCH: Final = 4_000
 """So many more are committed at once, whoever waits."""
 SETTINGS: Final = (
@@ -117,8 +115,6 @@ class Store:
         self._columns, self._indexed = columns, indexed
         self._checked: set[View] = set()
         self._is_slow = True
-        self._unfolded: list[int] = []
-        """The count of changes at each commit that ``save`` has made since the last fold."""
         self.shapes: dict[str, Shape] = {}
         """The views that have tables here, by name."""
         try:
@@ -290,27 +286,12 @@ class Store:
         self.commit()
         self.sql.execute(f"PRAGMA wal_autocheckpoint = {FOLDED_AT}")
 
-    def save(self) -> bool:
-        """Commit and fold; ``False`` if the folding is left for the next call.
-
-        Each writes every changed page, so a slow disk gets only one of them at a time.
-        """
-        is_committed = self.sql.total_changes in self._unfolded
-        if not self._is_slow or is_committed or len(self._unfolded) >= UNFOLDED_MAX:
-            self.fold()
-            return True
-        self.commit_only()
-        self._unfolded.append(self.sql.total_changes)
-        self.make_due()
-        return False
-
     def fold(self) -> None:
         """Commit, and copy the write-ahead log into the file."""
         start = time.monotonic()
         self.sql.execute("COMMIT")
         self.sql.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
         self._is_slow = time.monotonic() - start > SLOW_S
-        self._unfolded.clear()
         self._begin()
 
     def close(self) -> None:
