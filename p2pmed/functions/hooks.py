@@ -83,7 +83,7 @@ class Erased(Discreet, kw_only=True):
     wholly: bool
     """Whether the whole record goes, and not only single entries."""
     records: frozenset[bytes]
-    """Ids of all the patient's transactions that are erased."""
+    """Ids of the patient's transactions that are erased, without the parts of long records."""
     losing_keys: tuple[tuple[Entry, Wire | None], ...]
     """Those whose keys are deleted in this step, with their bodies."""
     registration: bytes

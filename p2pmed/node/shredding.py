@@ -4,6 +4,9 @@ States of one ``record.shred`` here: *heard* (stored, noted in ``Space.LOCAL``),
 verdict says so), *done* (no loose key of what it covers is on this disk), *answered* (a signed
 ``shred.receipt`` says it). What comes later and is covered loses its key as it comes.
 
+The parts of long records lose their keys in several commits, ``AT_ONCE`` in each, so that votes go
+on meanwhile. The receipt waits for the last.
+
 What is synced before what is said: the blanked rows, with the WAL folded away, before the receipt.
 
 Failure table:
@@ -25,6 +28,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 from typing import Final
 
 from p2pmed.errors import LocalProtocolError
@@ -39,7 +43,7 @@ from p2pmed.medical.record.patients import patient_row
 from p2pmed.medical.record.shredding import (
     ShredReceipt,
     ShredRow,
-    covered,
+    covered_ids,
     is_erased,
     leads_on,
     receipts,
@@ -49,6 +53,8 @@ from p2pmed.medical.record.telling import SECRET_BYTES, name_of
 from p2pmed.node.core import events
 from p2pmed.node.core.record_rules import ErasureContext, Erasures, RecordRules
 from p2pmed.node.core.step import Turn
+from p2pmed.node.core.subjects import AT_ONCE, PART
+from p2pmed.values import Mutable
 from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 from p2pmed.wire.hashing import hash_bytes
@@ -88,6 +94,20 @@ def medical_rules(
     )
 
 
+class _Sweep(Mutable):
+    """A pass over the parts of one patient's long records."""
+
+    ids: set[bytes] | None
+    """What is covered; ``None``: all."""
+    parts: Iterator[Entry]
+    erased: int = 0
+    left: int = 0
+    answer: Callable[[Turn, int, int], None] | None = None
+    """Signs the receipts at its end, given ``erased`` and ``left``."""
+    refused: tuple[bytes, ...] = ()
+    """Shreds that stay noted until its end, so that a power cut cannot leave keys unasked for."""
+
+
 class Shredding(Erasures):
     """Carries out erasures on one node.
 
@@ -111,6 +131,7 @@ class Shredding(Erasures):
         self._forget_copies = forget
         self._disk = context.disk
         self._logs = context.logs
+        self._subjects = context.subjects
         self._own = context.own
         self._registry = context.registry
         self._state = context.state
@@ -119,6 +140,8 @@ class Shredding(Erasures):
         """By patient: shreds that are stored here, and whether they were answered."""
         self._erased: dict[bytes, None] = {}
         """Patients of whom nothing is kept."""
+        self._sweeps: dict[bytes, _Sweep] = {}
+        """Those under way, by patient."""
         rows = self._disk.scan(Space.LOCAL, HEARD, HEARD + b"\xff" * 49, limit=HEARD_MAX)
         for key, value in rows:
             patient, shred = key[len(HEARD) : len(HEARD) + 16], key[len(HEARD) + 16 :]
@@ -138,8 +161,8 @@ class Shredding(Erasures):
         patient = entry.envelope.subject
         if patient in self._erased or patient not in self._heard:
             return patient in self._erased
-        gone = covered(shreds(self._state(), patient).values(), self._life(patient))
-        return any(each.id == entry.id for each in gone)
+        ids = covered_ids(shreds(self._state(), patient).values(), self._life(patient))
+        return ids is None or entry.id in ids
 
     def coming(self, entries: Sequence[Entry]) -> None:
         """Entries are being stored: note, in the same commit, what is to be erased and lacks."""
@@ -148,11 +171,16 @@ class Shredding(Erasures):
             if entry.kind in SHREDDING and len(patient) == 16:
                 self._heard.setdefault(patient, {}).setdefault(entry.id, False)
                 self._disk.stage(Space.LOCAL, HEARD + patient + entry.id, b"")
+            elif entry.kind == PART and patient:
+                self._subjects.note(entry)
         super().coming(entries)
 
     def stored(self, turn: Turn, entries: Sequence[Entry], peers: Iterable[bytes]) -> None:
         """They are durable: erase whom it concerns, and ask ``peers`` for loose keys that lack."""
         subjects = dict.fromkeys(entry.envelope.subject for entry in entries)
+        for entry in entries if self._sweeps else ():
+            if entry.kind == PART and entry.envelope.subject in self._sweeps:
+                self._rewind(entry.envelope.subject)  # it may stand where the sweep has been
         self._look(turn, [patient for patient in subjects if patient in self._heard])
         super().stored(turn, entries, peers)
 
@@ -189,14 +217,20 @@ class Shredding(Erasures):
         patient = shred.envelope.subject
         if self._heard.get(patient, {}).pop(shred.id, None) is None:
             return
-        self._disk.stage(Space.LOCAL, HEARD + patient + shred.id, None)
         turn.staged = True
         if not self._heard[patient]:
             del self._heard[patient]
         self._look(turn, [patient])
-        for entry in self._logs.about(patient):
-            if entry.is_blank and not self.covers(entry):
+        ids = covered_ids(shreds(self._state(), patient).values(), self._life(patient))
+        for entry in self._subjects.about(patient):
+            if entry.is_blank and ids is not None and entry.id not in ids:
                 self.mending.note(entry)
+        if patient not in self._sweeps:
+            self._sweep(turn, patient, ids, None)
+        if patient in self._sweeps:
+            self._sweeps[patient].refused += (shred.id,)
+        else:
+            self._disk.stage(Space.LOCAL, HEARD + patient + shred.id, None)
 
     def resume(self, turn: Turn) -> None:
         """Look at everybody again: before anything is served, and after a backup was restored."""
@@ -210,6 +244,10 @@ class Shredding(Erasures):
             self._erased.pop(patient, None)  # a block may have refused what was provisional
             if rows:
                 self._erase(turn, patient, rows, at_start)
+            elif at_start or patient in self._sweeps:
+                self._sweep(turn, patient, set(), None)
+            while at_start and patient in self._sweeps:
+                self._step(turn, patient)
 
     def _erase(
         self, turn: Turn, patient: bytes, rows: dict[bytes, ShredRow], at_start: bool
@@ -219,7 +257,8 @@ class Shredding(Erasures):
         if is_erased(state, patient):
             self._erased[patient] = None
         bodies = self._life(patient)
-        gone = {entry.id: entry for entry in covered(rows.values(), bodies)}
+        ids = covered_ids(rows.values(), bodies)
+        gone = {entry.id: entry for entry, _ in bodies if ids is None or entry.id in ids}
         keyed = [(entry, body) for entry, body in bodies if entry.id in gone and entry.loose]
         left = sum(self._has_no_key(entry) for entry in gone.values())
         registration = patient_row(state, patient)
@@ -238,24 +277,77 @@ class Shredding(Erasures):
         elif at_start and self._remind:
             self._remind(told)
             turn.staged = True  # a hook may have staged something
-        for entry, _ in keyed:
+        self._blank(turn, list(gone.values()))
+        erased = sum(bool(entry.mark) for entry in gone.values())
+
+        def answer(later: Turn, parts_erased: int, parts_left: int) -> None:
+            self._answer(later, patient, unanswered, erased + parts_erased, left + parts_left)
+
+        self._sweep(turn, patient, ids, answer if unanswered and forgotten else None)
+
+    def _blank(self, turn: Turn, gone: Sequence[Entry]) -> None:
+        """Destroy the loose keys of ``gone``, in this commit."""
+        keyed = [entry for entry in gone if entry.loose]
+        for entry in keyed:
             self._logs.blank(entry)
         if keyed:
             self._disk.scrub()
-            self._mark(keyed[0][0].id)
+            self._mark(keyed[0].id)
             turn.staged = True
-        self.mending.forget(gone.values())
-        erased = sum(bool(entry.mark) for entry in gone.values())
-        if unanswered and forgotten:
-            turn.when_durable(lambda later: self._answer(later, patient, unanswered, erased, left))
+        self.mending.forget(gone)
+
+    def _sweep(
+        self,
+        turn: Turn,
+        patient: bytes,
+        ids: set[bytes] | None,
+        answer: Callable[[Turn, int, int], None] | None,
+    ) -> None:
+        """Begin a sweep, or tell the one under way what is covered now."""
+        sweep = self._sweeps.get(patient)
+        if sweep is None:
+            self._sweeps[patient] = _Sweep(ids, self._subjects.parts(patient), answer=answer)
+            self._step(turn, patient)
+            return
+        if sweep.ids != ids:
+            self._rewind(patient)
+        sweep.ids, sweep.answer = ids, answer
+
+    def _rewind(self, patient: bytes) -> None:
+        sweep = self._sweeps[patient]
+        sweep.parts, sweep.erased, sweep.left = self._subjects.parts(patient), 0, 0
+
+    def _step(self, turn: Turn, patient: bytes) -> None:
+        """Erase the next parts that are covered, and note the others that lack their key."""
+        if (sweep := self._sweeps.get(patient)) is None:
+            return
+        parts, gone = list(islice(sweep.parts, AT_ONCE)), []
+        for part in parts:
+            if sweep.ids is None or part.id in sweep.ids:
+                gone.append(part)
+            elif part.is_blank and not self.mending.lacks(part):
+                self.mending.note(part)
+                turn.staged = True
+        self._blank(turn, gone)
+        sweep.erased += sum(bool(part.mark) for part in gone)
+        sweep.left += sum(map(self._has_no_key, gone))
+        if len(parts) == AT_ONCE:
+            turn.when_durable(lambda later: self._step(later, patient))
+            return
+        del self._sweeps[patient]
+        for shred in sweep.refused:
+            self._disk.stage(Space.LOCAL, HEARD + patient + shred, None)
+            turn.staged = True
+        if (answer := sweep.answer) is not None:
+            turn.when_durable(lambda later: answer(later, sweep.erased, sweep.left))
 
     def _mark(self, cause: bytes) -> None:
         mark = hash_bytes(erasure_mark(self._disk).to_bytes(7) + cause)[:7]
         self._disk.stage(Space.LOCAL, MARK, mark)
 
     def _life(self, patient: bytes) -> list[tuple[Entry, Wire | None]]:
-        """Everything about a patient with its body, causes first."""
-        here = [*self._logs.about(patient), *self._logs.beside(patient)]
+        """Everything about a patient but the parts in logs, with its body, causes first."""
+        here = [*self._subjects.about(patient), *self._logs.beside(patient)]
         here.sort(key=lambda entry: (entry.envelope.hlc, entry.id))
         return [(entry, self._registry.body(entry)) for entry in here]
 

@@ -14,6 +14,7 @@ import aiohttp
 import pytest
 from test_parsers_at_size import not_held
 
+from p2pmed.identity.persons import PersonKeys
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.fhir_files.exporting import Exporter
@@ -21,6 +22,8 @@ from p2pmed.medical.exchange.resources.record import How
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.records import reseals, seal_record
+from p2pmed.medical.record.shredding import ShredReason, receipts
+from p2pmed.node.core.subjects import Subjects
 from p2pmed.node.couriers.border import staying
 from p2pmed.testing import local_network, until
 from p2pmed.web.server import serve_http
@@ -30,6 +33,8 @@ pytestmark = [
     pytest.mark.timeout(1_800),
     pytest.mark.skipif(sys.platform != "linux", reason="other clocks of a thread are too coarse"),
 ]
+
+REASON = ShredReason.COURT_ORDER
 
 
 def scan(patient: bytes, size: int) -> bytes:
@@ -119,7 +124,10 @@ async def written_and_read(way: Ways, node: Any, other: Any, size: int, folder: 
     await way("lent, Today", other.visits.today())
     await way("who read it", node.reads.all_of(patient))
     await way("courier's border", staying(node, place, {}))
+    await way("first look after a start", first_look(node, patient))
     await returned_and_retracted(way, node, other, sent.id, added.id, raw)
+    await erased(way, node, other, patient, [added.id])
+    await erased(way, node, other, patient, [])
 
 
 async def returned_and_retracted(
@@ -135,6 +143,24 @@ async def returned_and_retracted(
     [result] = await way("returned result", node.referrals.results(patient))
     assert result.resource == raw
     await way("returned, in the chart", node.charts.show(patient))
+
+
+async def erased(way: Ways, node: Any, other: Any, patient: bytes, records: list[bytes]) -> None:
+    staff = [PersonKeys.generate(node.desk.entropy) for _ in range(2)]
+
+    async def everywhere() -> None:
+        said = await node.erasure.shred(patient, records, reason=REASON, staff=staff)
+        await until(lambda: len(receipts(node.state(), said.id)) == 2, "receipts", seconds=600)
+        await said.final(timeout=600)
+
+    await way("erasing a record" if records else "erasing the patient", everywhere())
+    for each in (node, other):
+        assert not any(each.find(name).loose for name in records)
+        assert records or not any(entry.loose for entry in each.patients.entries(patient))
+
+
+async def first_look(node: Any, patient: bytes) -> None:
+    assert list(Subjects(node.desk.logs, node.inner.world.disk).about(patient))
 
 
 async def test_a_record_at_its_limit_does_not_hold_the_loop(tmp_path: Path) -> None:

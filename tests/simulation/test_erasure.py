@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import json
 from random import Random
 
 import pytest
@@ -9,6 +11,9 @@ from repeats import first
 
 from p2pmed.identity.persons import PersonKeys
 from p2pmed.ledger.drafts import Draft
+from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.record.drafts import record_drafts
+from p2pmed.medical.record.records import seal_record
 from p2pmed.medical.record.shredding import (
     SHRED_PURPOSE,
     RecordShred,
@@ -17,6 +22,7 @@ from p2pmed.medical.record.shredding import (
     shred_digest,
     shreds,
 )
+from p2pmed.node import shredding
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.simulation import SimNode, Simulation
 from p2pmed.testing.workload import Workload
@@ -182,3 +188,84 @@ def test_what_was_erased_on_a_word_that_a_block_refuses_comes_back() -> None:
     assert marked
     assert not any(entry.is_blank for entry in marked)
     assert not hasty.replica.shredding._heard
+
+
+def long_record(simulation, workload, node):
+    """A record of about a dozen parts for the first patient; the ids of its parts, then its own."""
+    patient = workload._patients[0]
+    data = base64.b64encode(node.entropy.token(700_000)).decode()
+    scan = {"resourceType": "DocumentReference", "status": "current"}
+    scan |= {"subject": {"reference": "Patient/x"}, "content": [{"attachment": {"data": data}}]}
+    sealed = seal_record(
+        read_resource(json.dumps(scan).encode()),
+        ring=patient.ring,
+        place=workload._place(node, patient.pseudonym),
+        entropy=node.entropy,
+    )
+    before = {entry.id for entry in node.replica.logs.about(patient.pseudonym)}
+    simulation.submit(node, *record_drafts(sealed, patient.pseudonym, ()))
+    simulation.run_for(3_000)
+    return [e.id for e in node.replica.logs.about(patient.pseudonym) if e.id not in before]
+
+
+def keyed(node, ids):
+    return sum(bool(node.replica.logs.find(name).loose) for name in ids)
+
+
+@pytest.mark.parametrize("wholly", [False, True], ids=["record", "patient"])
+@pytest.mark.parametrize("cut", [False, True], ids=["", "power cut"])
+def test_a_long_record_is_erased_in_steps_and_the_receipt_waits(monkeypatch, wholly, cut):
+    """A second long record is untouched unless the patient is erased."""
+    monkeypatch.setattr(shredding, "AT_ONCE", 3)
+    simulation = Simulation(6)
+    clinic = simulation.add_node("clinic")
+    workload = Workload(simulation, [clinic], Random(6))
+    workload._register(clinic)
+    simulation.run_for(1_000)
+    patient = workload._patients[0].pseudonym
+    gone, other = (long_record(simulation, workload, clinic) for _ in range(2))
+    before = keyed(clinic, other)
+    assert len(gone) > 9
+    shred(simulation, clinic, patient, [] if wholly else gone[-1:])
+    assert simulation.run_until(lambda: not keyed(clinic, gone[:1]), 1_000)
+    [name] = shreds(clinic.replica.overlay.state(), patient)
+    assert keyed(clinic, gone)
+    if cut:
+        assert simulation.run_until(lambda: keyed(clinic, gone) < 5, 1_000)
+        simulation.crash(clinic)
+        simulation.start(clinic)
+        assert not keyed(clinic, gone)
+    assert simulation.run_until(lambda: receipts(clinic.replica.overlay.state(), name), 5_000)
+    assert not keyed(clinic, gone)
+    assert keyed(clinic, other) == (0 if wholly else before)
+    [receipt] = receipts(clinic.replica.overlay.state(), name).values()
+    assert receipt.erased == sum(each.is_blank for each in clinic.replica.logs.about(patient))
+
+
+@pytest.mark.parametrize("cut", [False, True], ids=["", "power cut"])
+def test_the_parts_of_a_long_record_come_back_after_a_refused_erasure(monkeypatch, cut):
+    """Also if the power goes while the node notes which keys it lacks."""
+    monkeypatch.setattr(shredding, "AT_ONCE", 2)
+    simulation = Simulation(4)
+    policy = MeshPolicy(auto=True, size=3)
+    nodes = [simulation.add_node(f"clinic-{number}", policy=policy) for number in range(3)]
+    assert simulation.run_until(lambda: all(node.home is not None for node in nodes), 30_000)
+    workload = Workload(simulation, nodes, Random(4))
+    workload._register(nodes[0])
+    assert simulation.run_until_settled(20_000)
+    patient, hasty = workload._patients[0].pseudonym, nodes[1]
+    record = long_record(simulation, workload, nodes[0])
+    for entry in list(hasty.replica.logs.about(patient)):
+        hasty.replica.logs.blank(entry)
+    body = RecordShred(reason=ShredReason.COURT_ORDER, records=(), words=(), proof=b"")
+    simulation.submit(nodes[0], Draft(body=body, subject=patient))
+    mending, third = hasty.replica.shredding.mending, hasty.replica.logs.find(record[2])
+    assert simulation.run_until(lambda: mending.lacks(third), 20_000)
+    if cut:
+        simulation.crash(hasty)
+        simulation.start(hasty)
+    simulation.cut([hasty], [nodes[0], nodes[2]])
+    simulation.run_for(10_000)
+    simulation.mend()
+    simulation.run_for(10_000)
+    assert keyed(hasty, record) == len(record[:-1])

@@ -152,9 +152,16 @@ def covered(rows: Iterable[ShredRow], entries: Iterable[tuple[Entry, Any]]) -> l
     With a record go its parts, and what repeats it or talks of it: the same sealed again, the
     tokens by which it is found, an objection to it, a question with a copy of it, the answers.
     """
-    told, every = list(rows), list(entries)
+    every = list(entries)
+    names = covered_ids(rows, every)
+    return [entry for entry, _ in every if names is None or entry.id in names]
+
+
+def covered_ids(rows: Iterable[ShredRow], every: Sequence[tuple[Entry, Any]]) -> set[bytes] | None:
+    """As ``covered``, by id; ``None`` stands for all. ``every`` need not hold records' parts."""
+    told = list(rows)
     if any(not row.records for row in told):
-        return [entry for entry, _ in every]
+        return None
     names, before = {record for row in told for record in row.records}, 0
     while len(names) > before:  # clocks may be wrong: an answer can seem older than its question
         before = len(names)
@@ -163,7 +170,7 @@ def covered(rows: Iterable[ShredRow], entries: Iterable[tuple[Entry, Any]]) -> l
                 names.add(entry.id)
                 sealed = getattr(body, "sealed", None)
                 names.update(sealed.parts if isinstance(sealed, Sealed) else ())
-    return [entry for entry, _ in every if entry.id in names]
+    return names
 
 
 def _about(entry: Entry, body: Any) -> Sequence[bytes]:

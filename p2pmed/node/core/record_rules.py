@@ -16,6 +16,7 @@ from p2pmed.ledger.transaction import Entry
 from p2pmed.node.core.missing_keys import Mending
 from p2pmed.node.core.own_log import OwnLog
 from p2pmed.node.core.step import Turn
+from p2pmed.node.core.subjects import Subjects
 from p2pmed.values import Value
 from p2pmed.wire.codec import Wire
 from p2pmed.world import Disk
@@ -26,6 +27,7 @@ class ErasureContext(Value, kw_only=True):
 
     disk: Disk
     logs: Logs
+    subjects: Subjects
     own: OwnLog
     registry: Registry
     state: Callable[[], Readable]

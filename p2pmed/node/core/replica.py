@@ -250,6 +250,7 @@ class Replica:
         context = ErasureContext(
             disk=self._world.disk,
             logs=self.logs,
+            subjects=self.subjects,
             own=self.own,
             registry=self.registry,
             state=self._provisional,

@@ -2,6 +2,8 @@
 
 A record at its limit has over a thousand parts, and reading them takes 0.2 s. Only a place whose
 entry was decoded and found to be a part is passed over, so no author can hide an entry this way.
+Each part is noted on the disk when it is stored, so a start need not read it again; those that
+0.2.0 or earlier stored are read once after each start.
 """
 
 from __future__ import annotations
@@ -11,9 +13,11 @@ from typing import Final
 
 from p2pmed.ledger.logs import Logs
 from p2pmed.ledger.transaction import Entry, LaneKey
-from p2pmed.world import Disk, Space
+from p2pmed.world import Disk, Space, rows_under
 
 PART: Final = "record.part"
+NOTED: Final = b"part of "
+"""Empty row of ``Space.LOCAL``, before the pseudonym and the id of a part."""
 AT_ONCE: Final = 32
 """Parts that are read before other tasks get their turn: about 6 ms."""
 ROWS_AT_ONCE: Final = 512
@@ -30,9 +34,20 @@ class Subjects:
         """Keys of the index: patient (16), number of the log (4), seq (8)."""
         self._logs: dict[int, LaneKey] = {}
 
+    def note(self, part: Entry) -> None:
+        """A part is being stored."""
+        self._disk.stage(Space.LOCAL, NOTED + part.envelope.subject + part.id, b"")
+
     def about(self, subject: bytes) -> Iterator[Entry]:
         """As ``Logs.about``, without parts."""
         return filter(None, map(self._entry, self._rows(subject)))
+
+    def parts(self, subject: bytes) -> Iterator[Entry]:
+        """What ``about`` leaves out. The logs may change between two of them."""
+        for row in self._rows(subject):
+            entry = self.logs.entry(*self._place(row))
+            if entry is not None and entry.kind == PART and entry.envelope.subject == subject:
+                yield entry
 
     def find_parts(self, subject: bytes) -> Iterator[None]:
         """Learn where a patient's parts stand, so that ``about`` is quick; yields between steps."""
@@ -54,19 +69,32 @@ class Subjects:
 
     def _entry(self, row: bytes) -> Entry | None:
         """The entry that a row of the index names; ``None`` for a part or a stub."""
-        number = int.from_bytes(row[16:20], "big")
-        if number not in self._logs:
-            self._logs = {lane.number: lane.key for lane in self.logs}
-        log = self._logs[number]
+        log, seq = self._place(row)
         lane = self.logs.lane(log)
         is_forked = lane is not None and lane.frozen  # another branch may take the place
         if row in self._parts and not is_forked:
             return None
-        entry = self.logs.entry(log, int.from_bytes(row[20:], "big"))
+        entry = self.logs.entry(log, seq)
         if entry is None or entry.kind != PART:
             return entry
         if len(self._parts) >= KNOWN_MAX:
             self._parts.clear()
-        if lane is not None and entry.seq < lane.durable_next:
+        if lane is not None and seq < lane.durable_next:
             self._parts.add(row)
+            if not is_forked and self._disk.get(Space.LOCAL, NOTED + row[:16] + entry.id) == b"":
+                self._recall(row[:16])
         return None
+
+    def _recall(self, subject: bytes) -> None:
+        """Learn where the noted parts of a patient stand, without reading them."""
+        for name, _ in rows_under(self._disk, Space.LOCAL, NOTED + subject):
+            if (place := self._disk.get(Space.ENTRY_ID, name)) is not None:
+                log, seq = self._place(subject + place)
+                if (lane := self.logs.lane(log)) is not None and seq < lane.durable_next:
+                    self._parts.add(subject + place)
+
+    def _place(self, row: bytes) -> tuple[LaneKey, int]:
+        number = int.from_bytes(row[16:20], "big")
+        if number not in self._logs:
+            self._logs = {lane.number: lane.key for lane in self.logs}
+        return self._logs[number], int.from_bytes(row[20:], "big")

@@ -12,7 +12,8 @@ import pytest
 
 from p2pmed.errors import Denied
 from p2pmed.medical.record.access import opening
-from p2pmed.node.core.subjects import AT_ONCE, Subjects
+from p2pmed.node.core.subjects import AT_ONCE, NOTED, Subjects
+from p2pmed.world import Space
 
 
 async def test_a_scan_is_opened_in_a_thread(opened: Any, ask: Any, monkeypatch: Any) -> None:
@@ -59,6 +60,8 @@ async def test_parts_are_read_once_to_find_a_patients_entries(
     await node.patients.add(scan_of(3_000_000), patient=patient)
     logs = node.desk.logs
     every = list(logs.about(patient))
+    for each in every:  # as 0.2.0 stored them
+        node.inner.world.disk.stage(Space.LOCAL, NOTED + patient + each.id, None)
     subjects = Subjects(logs, node.inner.world.disk)
     list(subjects.find_parts(patient))
     real, fetched = logs.entry, []
@@ -68,6 +71,20 @@ async def test_parts_are_read_once_to_find_a_patients_entries(
     assert len(others) < len(fetched) < len(every) - AT_ONCE // 2
     fetched.clear()
     assert list(subjects.about(patient)) == others == fetched
+
+
+async def test_after_a_start_one_part_is_read_to_find_all(
+    opened: Any, ask: Any, monkeypatch: Any
+) -> None:
+    """They were noted on the disk as they came."""
+    node = await opened("Mu clinic", "clinic")
+    patient = bytes.fromhex((await ask(node, "patient.register", family="Wang"))["patient"])
+    await node.patients.add(scan_of(1_000_000), patient=patient)
+    logs, others = node.desk.logs, list(node.desk.about(patient))
+    real, fetched = logs.entry, []
+    monkeypatch.setattr(logs, "entry", lambda *at: fetched.append(real(*at)) or fetched[-1])
+    assert list(Subjects(logs, node.inner.world.disk).about(patient)) == others
+    assert len(fetched) == len(others) + 1
 
 
 def scan_of(size: int) -> bytes:
