@@ -23,6 +23,7 @@ from typing import Final
 from aiohttp import web
 
 from p2pmed.aio.gate import AcceptGate
+from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.aio.interfaces import spell_host
 from p2pmed.discovery.records import format_address
 from p2pmed.errors import ConfigError
@@ -124,7 +125,9 @@ class Listener:
         app.router.add_get(PATH, self._accept)
         app.router.add_get(PAIRING_PATH, self._accept)
         app.router.add_get(RELAY_PATH, self._accept)
-        self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=CLOSE_S)
+        self._runner = web.AppRunner(
+            app, access_log=None, logger=HTTP_LOG, shutdown_timeout=CLOSE_S
+        )
         await self._runner.setup()
         try:
             for family, name in await _names_of(host, port):

@@ -16,6 +16,7 @@ from typing import Final
 
 from aiohttp import web
 
+from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.errors import ConfigError
 from p2pmed.node.node import Node
 from p2pmed.sentences import say
@@ -42,7 +43,7 @@ async def serve_metrics(node: Node, home: Path, port: int) -> AsyncIterator[int]
 
     app = web.Application(client_max_size=1_024)
     app.router.add_get("/metrics", answer)
-    runner = web.AppRunner(app, access_log=None, shutdown_timeout=1)
+    runner = web.AppRunner(app, access_log=None, logger=HTTP_LOG, shutdown_timeout=1)
     await runner.setup()
     try:
         site = web.TCPSite(runner, HOST, port)
