@@ -86,6 +86,8 @@ class Follower:
         self.watching: list[set[bytes]] = []
         """Each set is told the patients whose rows or queue change, for a reading in progress."""
         self.closed_places = frozenset[str]()
+        self.deletions = object()
+        """Replaced whenever a patient's rows are deleted, as they are when a right ends."""
         self._seen: object = None
         self._until = 0
         rows = self.store.sql.execute("SELECT * FROM followed").fetchall()
@@ -192,6 +194,7 @@ class Follower:
             self.store.note(b"closed places", msgspec.msgpack.encode(sorted(self.closed_places)))
 
     def _begin_again(self) -> None:
+        self.deletions = object()
         queued = "SELECT DISTINCT patient FROM queued"
         for (patient,) in self.store.sql.execute(queued) if self.watching else ():
             self._touch(patient)
@@ -365,6 +368,7 @@ class Follower:
 
     def delete(self, patient: bytes) -> None:
         """Delete all rows of a patient."""
+        self.deletions = object()
         self._touch(patient)
         for name in self.store.shapes:
             self.store.delete(name, "patient = ?", (patient,))

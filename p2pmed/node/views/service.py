@@ -156,6 +156,13 @@ class Views:
             follower.follow()
             return follower.store.sql
 
+    def deletions(self) -> object:
+        """Internal: a mark that changes whenever a right to some patient's rows may have ended."""
+        with self._guarded():
+            follower = self._opened()
+            follower.follow()
+            return follower.deletions
+
     def read_again(self, patient: bytes) -> None:
         """Internal: delete a patient's rows from the views, and queue them to be rebuilt."""
         self._opened().reset([patient])

@@ -47,6 +47,9 @@ class Job(Mutable):
     began_ms: int
     work: asyncio.Task[None] | None = None
     found: dict[str, array[int]] = field(default_factory=dict)
+    """Numbers in the index by type; 0 for what has closed since."""
+    deletions: object = None
+    """The index's mark when they were last checked."""
 
 
 class Exports:
@@ -75,6 +78,7 @@ class Exports:
         if job.work:
             job.work.result()
         if len(rest) == 1:
+            await self._narrow(job)
             return self._manifest(job, f"{asked.base}{EXPORT}/{rest[0]}")
         if rest[1] not in job.found:
             raise RestError(404, f"{EXPORT}: it has no such file")
@@ -109,11 +113,20 @@ class Exports:
     async def _find(self, job: Job, kinds: Sequence[str], since: str) -> None:
         index = self._store.index
         await index.filled()
+        job.deletions = self._node.views.deletions()
         pairs = [("_lastUpdated", f"ge{since}")] if since else []
         for kind in kinds or types():
             search = read_search_asked(kind, pairs)
             if found := index.table.numbers(record(search, None, [kind], index.begins)):
                 job.found[kind] = array("q", found)
+
+    async def _narrow(self, job: Job) -> None:
+        """Count nothing to which the right has ended since it was found."""
+        index = self._store.index
+        if job.deletions is not (deletions := await index.deletions()):
+            await index.filled()
+            job.found = {kind: await index.remaining(found) for kind, found in job.found.items()}
+            job.deletions = deletions
 
     def _manifest(self, job: Job, where: str) -> Answer:
         told = {
@@ -121,8 +134,9 @@ class Exports:
             "request": job.asked,
             "requiresAccessToken": True,
             "output": [
-                {"type": kind, "url": f"{where}/{kind}", "count": len(found)}
+                {"type": kind, "url": f"{where}/{kind}", "count": count}
                 for kind, found in job.found.items()
+                if (count := len(found) - found.count(0))
             ],
             "error": [],
         }

@@ -2,8 +2,9 @@
 
 Rule of this file: what a search finds is settled with its first page, so that each match comes once
 whatever is written meanwhile; of very many, each page is looked for when it is asked for, after the
-last resource of the one before. Each page opens its own resources, as they are then. Whether
-records are withheld is told by the reader's keys alone, never by what was asked for. Implements
+last resource of the one before. Each page opens its own resources, as they are then. After a
+right has ended, only what the search would still find is given or counted. Whether records are
+withheld is told by the reader's keys alone, never by what was asked for. Implements
 ``spec/fhir-rest.md``, clauses 13 to 18.
 """
 
@@ -66,7 +67,7 @@ class Open(Discreet, kw_only=True):
     patients: Sequence[bytes] | None
     """To whose records it is limited, if it is."""
     found: array[int] | Question
-    """The numbers of all matches, or what finds a page of them."""
+    """The numbers of all matches (0: it has closed since), or what finds a page of them."""
     total: int | None
     redacted: bool
     warning: str = ""
@@ -75,6 +76,8 @@ class Open(Discreet, kw_only=True):
     """What was asked for, where that is no search."""
     roles: tuple[StaffRole, ...] = ()
     """Of its reader when it began; it ends when they change."""
+    deletions: object = None
+    """The index's mark when the matches were last checked."""
 
 
 class Searching:
@@ -125,6 +128,7 @@ class Searching:
             if not lenient or error.status != BUSY:
                 raise
             warning = str(error)
+        deletions = self._node.views.deletions()
         table, question = self._store.index.table, self._question(search, base)
         found = table.find(question)
         total = None if found is None else len(found)
@@ -145,6 +149,7 @@ class Searching:
             total=None if warning else total,
             redacted=self._store.index.is_lacking(_patients(search)),
             warning=warning,
+            deletions=deletions,
         )
         return await self._first(opened, base)
 
@@ -187,6 +192,8 @@ class Searching:
         patients = _patients(search)
         if patients is not None:
             await index.whole(patients)
+        elif any(map(_looks_back, search.conditions)):
+            await index.everybody()
         elif search.type == PATIENT and not any(each.then for each in search.conditions):
             await index.people()
         elif {"patient", "subject"}.isdisjoint(parameters(search.type)):
@@ -203,7 +210,33 @@ class Searching:
         if found.roles != own_roles(self._node.sessions):
             raise _over()
         self._open.move_to_end(token)
+        if found.deletions is not await self._store.index.deletions():
+            found = await self._narrowed(found, base)
+            if token in self._open:
+                self._open[token] = found
         return await self._written(found, token, at, base)
+
+    async def _narrowed(self, opened: Open, base: str) -> Open:
+        """A search without what its reader would no longer find; the rest keep their places."""
+        index, search, found = self._store.index, opened.search, opened.found
+        deletions = self._node.views.deletions()
+        try:
+            await (index.whole(opened.patients or ()) if opened.address else self._ready(search))
+        except RestError as error:
+            if not opened.warning or error.status != BUSY:
+                raise
+        if isinstance(found, Question):
+            total = None if opened.total is None else index.table.count(found)
+        else:
+            now = None if opened.address else index.table.find(self._question(search, base))
+            if now is None and not opened.address:
+                raise _over()
+            found = await index.remaining(found, None if now is None else set(now))
+            has_skipped = OFFSET in dict(search.used)
+            left = len(now or ()) if has_skipped else len(found) - found.count(0)
+            total = None if opened.total is None else left
+        redacted = index.is_lacking(opened.patients)
+        return replace(opened, found=found, total=total, redacted=redacted, deletions=deletions)
 
     # --- one page -----------------------------------------------------------------------------
 
@@ -242,8 +275,8 @@ class Searching:
             if numbers is None:
                 raise _over()
             return numbers[:count], [("next", numbers[count - 1])] if numbers[count:] else []
-        beside = [("previous", at - count)] if at >= count else []
-        return found[at : at + count], beside + [("next", at + count)] * (at + count < len(found))
+        beside = [("previous", at - count)] if at >= count and any(found[:at]) else []
+        return found[at : at + count], beside + [("next", at + count)] * any(found[at + count :])
 
     async def _beside(self, search: Search, matches: Sequence[Given]) -> list[Given]:
         """What the search includes beside its matches, each once."""
@@ -329,6 +362,11 @@ def _patients(search: Search) -> list[bytes] | None:
         if all(len(name) == 32 and set(name) <= set("0123456789abcdef") for name in names):
             return [bytes.fromhex(name) for name in names]
     return None
+
+
+def _looks_back(asked: Condition) -> bool:
+    """Whether a condition has ``_has``: what refers to a match may stand in anybody's record."""
+    return bool(asked.of) or (asked.then is not None and _looks_back(asked.then))
 
 
 def _leads_to_patients(asked: Condition) -> bool:

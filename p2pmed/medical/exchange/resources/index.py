@@ -7,7 +7,8 @@ requester.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from array import array
+from collections.abc import Iterable, Sequence, Set
 from functools import lru_cache
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 WAIT_S: Final = 5.0
 """For everybody's records, before a client is asked to come again."""
+A_SLICE: Final = 512
 VERSION: Final = int.from_bytes(blake2b(f"7 {table_text()}".encode(), digest_size=4).digest())
 """Raise the number in it when terms are made otherwise, or the tables change."""
 
@@ -92,6 +94,19 @@ class Index:
         await self._prepare()
         table = self.table
         await self.whole([each for each in patients if (table.looked(each) or (True,))[0]])
+
+    async def deletions(self) -> object:
+        """A mark that changes whenever a right to something in the index may have ended."""
+        await self._prepare()
+        return self._node.views.deletions()
+
+    async def remaining(self, found: Sequence[int], among: Set[int] | None = None) -> array[int]:
+        """``found`` with 0 for each resource that is gone, or not ``among`` these numbers."""
+        left = array("q")
+        async for number in self._node.desk.paced(found, A_SLICE):
+            now = number if among and number in among else self.table.number_now(number)
+            left.append(now if among is None or now in among else 0)
+        return left
 
     async def people(self) -> None:
         """Index all patients' demographics.

@@ -140,6 +140,11 @@ class IndexTable:
         for number in numbers:
             yield from self.sql.execute(sql, (number,)).fetchall()
 
+    def number_now(self, number: int) -> int:
+        """The number of the resource that had this one once; 0 if it is gone."""
+        sql = "SELECT n FROM resource WHERE type = ? AND id = ?"
+        return next((n for name in self.names([number]) for n in self.numbers((sql, [*name]))), 0)
+
     def row(self, kind: str, name: str) -> Row | None:
         """Where a resource is kept, if it can be read here."""
         sql = (

@@ -13,6 +13,7 @@ import pytest
 from p2pmed.medical.exchange.fhir_server.searching import Searching
 from p2pmed.medical.exchange.fhir_server.store import Store
 from p2pmed.medical.exchange.fhir_server.writing import Writing
+from p2pmed.medical.exchange.resources import index_table
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import record_row
 from p2pmed.node.node import Node
@@ -119,8 +120,57 @@ async def test_leave_that_ends_closes_what_was_found(county: Any) -> None:
     after = told["link"][1]["url"].partition("/fhir/")[2]
     page = await ask("GET", after)
     assert [each["search"]["mode"] for each in page.get("entry", [])] == []
+    assert (page["total"], len(page["link"])) == (0, 1)
+    assert page["meta"]["security"][0]["code"] == "REDACTED"
     told = await ask("GET", f"Observation?patient={patient.hex()}")
     assert told["total"] == 0
+
+
+async def test_a_later_page_does_not_match_by_what_has_closed(county: Any) -> None:
+    """The patients stay open, but no longer the test by which they were found."""
+    clinic, node, ask = county
+    grants = {}
+    for _ in range(2):
+        patient, _ = await _shared(clinic, node, HIV)
+        wider = await clinic.patients.grant(patient, node.keys.box_public, categories=[*Category])
+        await until(lambda: node.find(wider.id) is not None, "the grant")
+        grants[patient] = wider.id
+    told = await ask("GET", "Patient?_has:Observation:patient:code=7917-8&_count=1")
+    assert told["total"] == 2
+    (other,) = (each for each in grants if each.hex() != told["entry"][0]["resource"]["id"])
+    await clinic.patients.revoke(other, grants[other])
+    await until(lambda: grants[other] not in node.opener.leave(other)[0], "the revocation")
+    page = await ask("GET", told["link"][1]["url"].partition("/fhir/")[2])
+    assert (page["total"], "entry" in page) == (1, False)
+
+
+@pytest.mark.parametrize("many", [False, True])
+async def test_an_erased_patient_is_counted_by_no_old_link(
+    fhir: Any, ask: Any, monkeypatch: pytest.MonkeyPatch, many: bool
+) -> None:
+    """Neither by a page of a search, of few or very many, nor by the list of an export."""
+    if many:
+        monkeypatch.setattr(index_table, "MANY", 0)
+        monkeypatch.setattr(index_table, "A_PAGE", 0)
+    gone = await ask(fhir.node, "card.enrol", family="Aye", birth_date="2001-03-12")
+    for _ in range(2):
+        await fhir.patient()
+    told = await fhir.ask("GET", "Patient?_count=1&_total=accurate")
+    begin = fhir.client.get(f"{fhir.url}$export?_type=Patient", headers={"Prefer": "respond-async"})
+    async with begin as answer:
+        export = answer.headers["Content-Location"]
+
+    async def exported() -> int:
+        while True:
+            async with fhir.client.get(export) as answer:
+                if answer.status != 202:
+                    return int((await answer.json())["output"][0]["count"])
+
+    assert (told["total"], await exported()) == (3, 3)
+    reason = {"reason": "patient-wish", "for_good": True, "card": gone["printed"]["text"]}
+    await ask(fhir.node, "erase.patient", patient=gone["patient"], **reason)
+    page = await fhir.ask("GET", told["link"][1]["url"].removeprefix(fhir.url))
+    assert (page["total"], await exported()) == (2, 2)
 
 
 async def test_nobody_is_told_anything_while_the_node_is_locked(county: Any) -> None:
