@@ -28,6 +28,12 @@ def add(commands: Any) -> None:
     )
     restore.add_argument("file", type=Path, help="the backup")
     restore.add_argument("folder", type=Path, help="the new home")
+    add_end_tokens(restore)
+
+
+def add_end_tokens(restore: argparse.ArgumentParser) -> None:
+    """``--end-tokens``."""
+    add_flag(restore, "--end-tokens", "end all tokens of the backup: some may have been revoked")
 
 
 def _backup(parsed: argparse.Namespace) -> int:
@@ -57,7 +63,7 @@ def _restore(parsed: argparse.Namespace) -> int:
     """Restore a data directory from a backup; it does not vote until `mesh resume`."""
     from p2pmed.node.home.backup import restore_home
 
-    answer = restore_home(parsed.file, parsed.folder)
+    answer = restore_home(parsed.file, parsed.folder, end_tokens=parsed.end_tokens)
     return show(parsed, answer, lines=restore_lines)
 
 
@@ -75,8 +81,11 @@ def restore_lines(answer: Mapping[str, Any]) -> list[str]:
     return [
         f"restored to {answer['home']}",
         *lacking,
-        "staff, roles, passphrases and tokens are as they were at the backup: look at `p2pmed "
-        "staff list` and `p2pmed token list`, and end again what was ended since",
+        *(f"token ended: {name}" for name in answer["ended_tokens"]),
+        *(f"removed since the backup, and again now: {name}" for name in answer["ended_staff"]),
+        "other staff, roles, passphrases and tokens are as they were at the backup: look at "
+        "`p2pmed staff list` and `p2pmed token list`, and end again what was ended since; "
+        "a restore with --end-tokens ends all tokens",
         "it starts a new author log and does not vote; when you are sure that no other copy of "
         "it runs: p2pmed mesh resume --help",
     ]

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from p2pmed.cli.backup import restore_lines
+from p2pmed.cli.backup import add_end_tokens, restore_lines
 from p2pmed.cli.session import (
     add_flag,
     add_home,
@@ -41,6 +41,7 @@ def add(commands: Any) -> None:
     for each in (restore, forget):
         each.add_argument("seat", help="its home's name or its device, as `store list` shows")
     restore.add_argument("folder", type=Path, help="the new home")
+    add_end_tokens(restore)
     restore.add_argument(
         "--older", type=int, choices=(1, 2), default=0, help="go back by so many backups"
     )
@@ -114,7 +115,8 @@ def _restore(parsed: argparse.Namespace) -> int:
     store = _store(parsed)
     from p2pmed.county.store_backups import find_seat, restore
 
-    answer = restore(store, find_seat(store, parsed.seat), parsed.folder, older=parsed.older)
+    seat = find_seat(store, parsed.seat)
+    answer = restore(store, seat, parsed.folder, older=parsed.older, end_tokens=parsed.end_tokens)
     return show(parsed, answer, lines=lambda it: [f"backup of {it['made']}", *restore_lines(it)])
 
 

@@ -228,7 +228,9 @@ def find_seat(store: Store, text: str) -> str:
     return f"seats/{found[0]}"
 
 
-def restore(store: Store, seat: str, home: Path, *, older: int = 0) -> dict[str, Any]:
+def restore(
+    store: Store, seat: str, home: Path, *, older: int = 0, end_tokens: bool = False
+) -> dict[str, Any]:
     """Make the new folder ``home`` from a seat's newest backup, or from one ``older`` by so many.
 
     Raises ``StoreError``, and as ``restore_home``.
@@ -246,7 +248,7 @@ def restore(store: Store, seat: str, home: Path, *, older: int = 0) -> dict[str,
             for piece in store.opened(backup.name(seat)):
                 file.write(piece)
             file.keep()
-        answer = restore_home(file.path, home)
+        answer = restore_home(file.path, home, end_tokens=end_tokens)
     except Unreadable:  # the key has opened something when the seat was found
         raise Unreadable(
             say("the backup of {0} is damaged", backup.made),

@@ -1,7 +1,8 @@
 """Keeps revoked tokens and removed staff ended after a restore from an older backup.
 
 Each ending leaves a nameless mark in the device's log. A restored device gets that log back from
-its neighbours, and ends what it finds marked.
+its neighbours, and ends what it finds marked. The marks also stand in a file of the home, where a
+restore into a folder beside it finds them at once.
 """
 
 from __future__ import annotations
@@ -9,13 +10,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable, Iterable, Set
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, P2pmedError
 from p2pmed.ledger.drafts import Draft
 from p2pmed.node.home import staff_files
 from p2pmed.node.staff_roles import keep_roles, must_keep_one
+from p2pmed.node.tokens import drop_tokens
+from p2pmed.storage.files import read_file, replace_file
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
@@ -23,6 +27,10 @@ if TYPE_CHECKING:
 log = logging.getLogger("p2pmed.node")
 
 LOOK_S: Final = 1.0
+FILE: Final = "ended"
+MARK_BYTES: Final = 32
+MARKS_MAX: Final = 65_536
+"""The newest so many are in the file."""
 
 
 class Endings:
@@ -34,8 +42,13 @@ class Endings:
         self._applied: set[bytes] = set()
 
     def note(self, right: bytes) -> None:
-        """Mark a token's digest or a person's key as ended, at the next ``settle``."""
+        """Mark a token's digest or a person's key as ended; in the log at the next ``settle``."""
+        from p2pmed.medical.record.ended_rights import mark_of
+
         self._unwritten.append(right)
+        home = self._node.sessions.folder
+        with contextlib.suppress(P2pmedError):  # the right has ended, also on a full disk
+            _keep_marks(home, [mark_of(staff_files.pepper_of(home), right)])
 
     @contextlib.asynccontextmanager
     async def running(self, *, medicine: bool) -> AsyncIterator[None]:
@@ -72,7 +85,7 @@ class Endings:
             self._unwritten = [each for each in self._unwritten if each != right]
 
     async def _apply(self) -> None:
-        from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding, mark_of
+        from p2pmed.medical.record.ended_rights import ENDINGS, AuditEnding
 
         node, desk = self._node, self._node.desk
         if len(desk.logs.of_author(node.key)) < 2 and desk.logs.next_seq(desk.own_log):
@@ -82,19 +95,55 @@ class Endings:
         marks = {each.mark for each in bodies if isinstance(each, AuditEnding)}
         if marks <= self._applied:
             return
-        pepper = staff_files.pepper_of(node.sessions.folder)
-        people = [e for e in node.sessions.staff() if mark_of(pepper, e.person) in marks]
-        for file in people:
-            self._remove(file.name, file.person)
-        node.tokens.drop(lambda right: mark_of(pepper, right) in marks)
+        _end_marked(node.sessions.folder, marks, node.sessions.expel)
         self._applied = marks
 
-    def _remove(self, name: str, person: bytes) -> None:
-        home = self._node.sessions.folder
+
+def carry_over(home: Path) -> tuple[list[str], list[str]]:
+    """End in a restored home what has ended in this device's homes in the same parent folder.
+
+    Returns the names of the tokens and of the staff. Folders that cannot be read are passed over.
+    """
+    pepper, marks, beside = staff_files.pepper_of(home), set[bytes](), list[Path]()
+    with contextlib.suppress(OSError):
+        beside = list(home.absolute().parent.iterdir())
+    for other in beside:
+        with contextlib.suppress(P2pmedError, OSError):
+            files = other / FILE, other / staff_files.FOLDER / staff_files.PEPPER
+            if all(each.is_file() for each in files) and staff_files.pepper_of(other) == pepper:
+                marks.update(_marks_at(other))
+    if not marks:
+        return [], []
+    return _end_marked(home, marks, lambda person: staff_files.remove_staff(home, person))
+
+
+def _end_marked(
+    home: Path, marks: Set[bytes], expel: Callable[[bytes], None]
+) -> tuple[list[str], list[str]]:
+    from p2pmed.medical.record.ended_rights import mark_of
+
+    pepper, people = staff_files.pepper_of(home), []
+    for file, _ in staff_files.every_staff(home):
+        if mark_of(pepper, file.person) not in marks:
+            continue
         try:
-            must_keep_one(home, name)
+            must_keep_one(home, file.name)
         except ConfigError:  # nobody could open or manage this home
             log.warning("a removed person is the backup's last administrator, and stays")
-            return
-        self._node.sessions.expel(person)
-        keep_roles(home, name, ())
+            continue
+        expel(file.person)
+        keep_roles(home, file.name, ())
+        people.append(file.name)
+    tokens = drop_tokens(home, lambda right: mark_of(pepper, right) in marks)
+    _keep_marks(home, sorted(marks))
+    return tokens, people
+
+
+def _marks_at(home: Path) -> list[bytes]:
+    raw = read_file(home / FILE) or b""
+    return [raw[at : at + MARK_BYTES] for at in range(0, len(raw) - MARK_BYTES + 1, MARK_BYTES)]
+
+
+def _keep_marks(home: Path, marks: Iterable[bytes]) -> None:
+    every = list(dict.fromkeys((*_marks_at(home), *marks)))
+    replace_file(home / FILE, b"".join(every[-MARKS_MAX:]))

@@ -230,14 +230,6 @@ class Tokens:
                 self._node.sessions.endings.note(bytes.fromhex(row.digest))
         return self.list()
 
-    def drop(self, has_ended: Callable[[bytes], bool]) -> None:
-        """Delete the tokens whose digest, person or maker ``has_ended``: after a restore."""
-        kept = self._kept()
-        rights = ((row, filter(None, (row.digest, row.person, row.maker_key))) for row in kept)
-        rest = [row for row, own in rights if not any(has_ended(bytes.fromhex(e)) for e in own)]
-        if len(rest) < len(kept):
-            self._keep(rest)
-
     @property
     def asking(self) -> str:
         """The ``id`` of the token for which this task works; empty if there is none."""
@@ -379,16 +371,30 @@ class Tokens:
         return self._node.sessions.folder
 
     def _kept(self) -> tuple[_Kept, ...]:
-        raw = read_file(self._home / FILE)
-        try:
-            return msgspec.json.decode(raw, type=tuple[_Kept, ...]) if raw else ()
-        except msgspec.DecodeError:
-            raise StorageError(
-                say("{0} is damaged", FILE), hint="delete it, and make new tokens"
-            ) from None
+        return _kept_at(self._home)
 
     def _keep(self, rows: Iterable[_Kept]) -> None:
         replace_file(self._home / FILE, msgspec.json.encode(tuple(rows)))
+
+
+def _kept_at(home: Path) -> tuple[_Kept, ...]:
+    raw = read_file(home / FILE)
+    try:
+        return msgspec.json.decode(raw, type=tuple[_Kept, ...]) if raw else ()
+    except msgspec.DecodeError:
+        raise StorageError(
+            say("{0} is damaged", FILE), hint="delete it, and make new tokens"
+        ) from None
+
+
+def drop_tokens(home: Path, has_ended: Callable[[bytes], bool]) -> list[str]:
+    """Delete the tokens whose digest, person, maker or parent ``has_ended``; their names."""
+    kept = _kept_at(home)
+    rights = ((row, (row.digest, row.person, row.maker_key, *row.parents)) for row in kept)
+    gone = [row for row, own in rights if any(has_ended(bytes.fromhex(e)) for e in own if e)]
+    if gone:
+        replace_file(home / FILE, msgspec.json.encode([row for row in kept if row not in gone]))
+    return [row.name for row in gone]
 
 
 def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:

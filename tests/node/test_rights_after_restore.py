@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from p2pmed.cli.backup import restore_lines
 from p2pmed.medical.record.ended_rights import ENDINGS
 from p2pmed.node.home.backup import copy_home, restore_home
 from p2pmed.node.node import open_node
@@ -46,3 +47,29 @@ async def test_rights_end_again_when_the_log_is_back(tmp_path: Path, is_last: bo
         assert [bool(restored.tokens.of(each)) for each in made] == [False, False, True]
         names = [each.name for each in restored.sessions.staff()]
         assert names == (["Aye", "keeper"] if is_last else ["keeper"])
+
+
+async def test_a_lone_device_ends_them_at_the_restore(tmp_path: Path) -> None:
+    """By the old home beside the new one, even without its database; elsewhere by one flag."""
+    async with local_network() as network:
+        home = network.home("clinic", name="first")
+        async with open_node(home, passphrase=PASSPHRASE, network=False) as node:
+            await Staff(node).add("Aye", words=PASSPHRASE, roles=(StaffRole.NURSE,))
+            people = {"lab": "", "hers": "Aye", "kept": ""}
+            made = [node.tokens.create(name, staff=who).secret for name, who in people.items()]
+            copy_home(home, tmp_path / "backup")
+            node.tokens.revoke("lab")
+            Staff(node).remove("Aye")
+        (home / "node.db").unlink()
+        for name in ("second", "third"):  # the second passes on what it was told
+            told = restore_home(tmp_path / "backup", home.with_name(name))
+            async with open_node(home.with_name(name), passphrase=PASSPHRASE, network=False) as new:
+                assert [bool(new.tokens.of(each)) for each in made] == [False, False, True]
+                assert [each.name for each in new.sessions.staff()] == ["keeper"]
+            assert (told["ended_tokens"], told["ended_staff"]) == (["lab", "hers"], ["Aye"])
+            (home / "ended").unlink(missing_ok=True)
+    assert "--end-tokens" in restore_lines(restore_home(tmp_path / "backup", tmp_path / "a"))[-2]
+    told = restore_home(tmp_path / "backup", tmp_path / "b", end_tokens=True)
+    assert (told["ended_tokens"], told["ended_staff"]) == (["lab", "hers", "kept"], [])
+    async with open_node(tmp_path / "b", passphrase=PASSPHRASE, network=False) as new:
+        assert not new.tokens.list().tokens

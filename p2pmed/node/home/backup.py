@@ -48,12 +48,14 @@ from typing import Any, Final
 
 from p2pmed.errors import ConfigError, DiskFull, StorageError
 from p2pmed.node.backup_files import TABLE, Choice, add_files, choose_files, put_files
+from p2pmed.node.endings import carry_over
 from p2pmed.node.home.kinds import has_medicine
 from p2pmed.node.home.setup import RETIRED_FILE
 from p2pmed.node.home.staff_files import ENVELOPE, pack_staff, unpack_staff
 from p2pmed.node.recovery import TOLD
 from p2pmed.node.staff_roles import FILE as ROLES
 from p2pmed.node.tokens import FILE as TOKENS
+from p2pmed.node.tokens import drop_tokens
 from p2pmed.sentences import say
 from p2pmed.storage.files import (
     FILE_BYTES_MAX,
@@ -316,12 +318,15 @@ def _refuse_damaged(connection: sqlite3.Connection) -> None:
 # --- restoring ------------------------------------------------------------------------------
 
 
-def restore_home(source: Path, home: Path) -> dict[str, Any]:
+def restore_home(source: Path, home: Path, *, end_tokens: bool = False) -> dict[str, Any]:
     """Make the new folder ``home`` from the backup at ``source``.
 
     The home is a restored one: its node starts a new incarnation of its log, and votes when the
     operator says so. Raises ``ConfigError`` (no backup, ``home`` is there already), ``DiskFull``
     or ``StorageError`` (damaged, newer); nothing of ``home`` is then left.
+
+    Tokens and staff that have ended in a home of this device beside ``home`` end here too; with
+    ``end_tokens``, all tokens do.
     """
     from p2pmed.node.home.backup_works import unpack_works
 
@@ -343,6 +348,7 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
             if name != STAFF:
                 replace_file(home / name, content)
         unpack_staff(home, files[STAFF])
+        ended = _end_rights(home, end_tokens=end_tokens)
         database = home / DATABASE
         _make_private(database)
         with _sqlite("restoring the database"):
@@ -364,7 +370,20 @@ def restore_home(source: Path, home: Path) -> dict[str, Any]:
         "loaded": len(packed.whole),
         "load_again": list(packed.again) if loaded else None,
         "damaged_rows": damaged,
+        **ended,
     }
+
+
+def _end_rights(home: Path, *, end_tokens: bool) -> dict[str, list[str]]:
+    tokens: list[str] = []
+    try:
+        tokens = drop_tokens(home, lambda _: end_tokens)
+    except DiskFull:
+        raise
+    except StorageError:  # no token of a damaged file holds, and the rest is worth restoring
+        (home / TOKENS).unlink()
+    carried, staff = carry_over(home)
+    return {"ended_tokens": tokens + carried, "ended_staff": staff}
 
 
 def _library_of(source: Path) -> str:
