@@ -36,6 +36,7 @@ from p2pmed.county import relay as wire
 from p2pmed.county.database import Database, DatabaseError, Sql
 from p2pmed.county.entries import Place
 from p2pmed.county.relay import Ended, Party, Relay
+from p2pmed.county.tokens import TokenChecks
 from p2pmed.discovery.records import format_address, parse_address
 from p2pmed.errors import (
     ConfigError,
@@ -115,6 +116,9 @@ class Gateway:
         self._villages: dict[bytes, _Village] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._calls = {seat: asyncio.Semaphore(CALLS_MAX) for seat in self._seats}
+        self.tokens = TokenChecks(
+            partial(wire.call, self._party, session, seat, wire.Tokens()) for seat in self._seats
+        )
         self.links = Links(
             network_id=self.network,
             identity=self._party.identity,
@@ -131,6 +135,7 @@ class Gateway:
     async def close(self) -> None:
         """End every channel."""
         await self.links.close()
+        await self.tokens.close()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     # --- channels -----------------------------------------------------------------------------

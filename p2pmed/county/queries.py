@@ -1,10 +1,9 @@
-"""Reads the analysts' views for a gateway's pages and interface, and the tokens that allow it."""
+"""Reads the analysts' views for a gateway's pages and interface."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import date
-from hashlib import sha256
 from typing import Any, Final
 
 import psycopg
@@ -34,17 +33,6 @@ ROWS: Final = 100
 ROWS_MAX: Final = 10_000
 _BYTEA: Final = 17
 _TEXTS: Final = 1009
-
-
-async def allowed(sql: Sql, secret: str) -> list[str] | None:
-    """What the token with this secret may do; ``None`` if there is none, or it has ended."""
-    rows = await fetch(
-        sql,
-        """SELECT may FROM p2pmed.token
-        WHERE digest = %s AND (until_ms = 0 OR county.moment(until_ms) > now())""",
-        (sha256(secret.encode("utf-8", "replace")).hexdigest(),),
-    )
-    return list(rows[0][0]) if rows else None
 
 
 async def read_view(sql: Sql, view: str, asked: Mapping[str, str]) -> dict[str, Any]:

@@ -65,7 +65,11 @@ class Probe(Wire, tag=3):
     """Nothing follows: the gateway asks whether the seat is there."""
 
 
-Purpose: TypeAlias = Visit | Upload | Probe
+class Tokens(Wire, tag=4):
+    """Questions about tokens follow."""
+
+
+Purpose: TypeAlias = Visit | Upload | Probe | Tokens
 PURPOSES: Final = codec.Tagged[Purpose](Purpose)
 
 

@@ -80,7 +80,10 @@ CREATE TABLE p2pmed.facts (
 );
 INSERT INTO p2pmed.facts DEFAULT VALUES;
 
-CREATE TABLE p2pmed.token (digest text, seat bytea, may text[] NOT NULL, until_ms bigint NOT NULL);
+CREATE TABLE p2pmed.token (
+    digest text, seat bytea, may text[] NOT NULL, until_ms bigint NOT NULL,
+    server text NOT NULL  -- names the running server and the table that the seat wrote it to
+);
 
 -- Gateways write no log, so no ledger knows them: seats note each that they have served.
 CREATE TABLE p2pmed.gateway (

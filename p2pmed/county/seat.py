@@ -13,6 +13,7 @@ import logging
 import shutil
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import TYPE_CHECKING, Any, Final
@@ -28,6 +29,7 @@ from p2pmed.county.database import Database, DatabaseError, Sql, as_trouble, fet
 from p2pmed.county.facts import Facts
 from p2pmed.county.feeder import LOOK_S, Feeder
 from p2pmed.county.relay import Party, Relay, Visit
+from p2pmed.county.tokens import answer_gateway, write_tokens
 from p2pmed.errors import CredentialError, DiskFull, P2pmedError, RemoteProtocolError, from_system
 from p2pmed.limits import (
     FRAME_BYTES_MAX,
@@ -37,7 +39,6 @@ from p2pmed.limits import (
     VALIDATORS_MAX,
 )
 from p2pmed.mesh.membership import is_withdrawn
-from p2pmed.node.tokens import COUNTY
 from p2pmed.transport.proof import make_identity
 
 if TYPE_CHECKING:
@@ -145,7 +146,7 @@ class Seat:
                 self._review(*gateway)
             try:
                 if self.feeder.is_ready:
-                    await self._database.run(self._write_tokens)
+                    await self._database.run(partial(write_tokens, self._node))
                     await self._database.run(self._write_gateways)
                     while await self._facts.step():
                         pass
@@ -161,24 +162,6 @@ class Seat:
         except CredentialError as error:
             for relay in [each for each in self.relays if each.peer == gateway]:
                 relay.close(str(error))
-
-    async def _write_tokens(self, sql: Sql) -> None:
-        """Gateways know a token by its digest, if it names what they offer: ``*`` does not."""
-        tokens = self._node.tokens.list().tokens if self._node.has_medicine else ()
-        rows = sorted(
-            (token.id, [name for name in COUNTY if token.allows(name)], token.until_ms)
-            for token in tokens
-            if not token.ended and any(name.startswith("county.") for name in token.may)
-        )
-        seat = self._node.key
-        query = "SELECT digest, may, until_ms FROM p2pmed.token WHERE seat = %s"
-        if sorted(await fetch(sql, query, (seat,))) != rows:
-            await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (seat,))
-            query = "INSERT INTO p2pmed.token (digest, may, until_ms, seat) VALUES (%s, %s, %s, %s)"
-            await sql.cursor().executemany(query, [(*row, seat) for row in rows])
-        for (other,) in await fetch(sql, "SELECT DISTINCT seat FROM p2pmed.token"):
-            if other != seat and self._node.inner.replica.trust.is_revoked(other):
-                await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (other,))
 
     async def _write_gateways(self, sql: Sql) -> None:
         """Name the gateways, so that a stolen one can be revoked, and show when that holds."""
@@ -216,6 +199,8 @@ class Seat:
                         await self._visit(relay, purpose)
                     elif isinstance(purpose, wire.Upload):
                         await self._upload(relay)
+                    elif isinstance(purpose, wire.Tokens):
+                        await answer_gateway(self._node, relay)
                     else:
                         await relay.send(wire.AGREED)
                         await _until_read(relay)

@@ -13,8 +13,9 @@ a proxy on the same machine adds TLS. Opened records are served by seats only.
 
 from __future__ import annotations
 
+import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from datetime import datetime
 from functools import partial
@@ -27,10 +28,11 @@ from p2pmed.aio.http_log import HTTP_LOG
 from p2pmed.county import schema
 from p2pmed.county.database import UNCONFIRMED, Database, DatabaseError, waits_for_standby
 from p2pmed.county.gateway import BUNDLE_BYTES_MAX, PIECE, Gateway, NoSeat, too_large
-from p2pmed.county.queries import ROWS_MAX, VIEWS, allowed, read_view
+from p2pmed.county.queries import ROWS_MAX, VIEWS, read_view
+from p2pmed.county.tokens import Unconfirmed
 from p2pmed.errors import ConfigError, Denied, P2pmedError, places_of
 from p2pmed.extras import Extra
-from p2pmed.node.tokens import COUNTY
+from p2pmed.node.tokens import COUNTY, LOOK_S
 from p2pmed.sentences import say
 from p2pmed.web.guard import HOST, bearer
 from p2pmed.web.problems import problem, refused
@@ -61,7 +63,7 @@ class _Server:
             return await handler(request)
         except P2pmedError as error:
             answer = refused(error)
-            if isinstance(error, DatabaseError | NoSeat | _NoToken):
+            if isinstance(error, DatabaseError | NoSeat | Unconfirmed | _NoToken):
                 answer = problem(
                     401 if isinstance(error, _NoToken) else 503, str(error), error.hint
                 )
@@ -78,12 +80,27 @@ class _Server:
 
     async def _must(self, secret: str, *wanted: str) -> list[str]:
         """What the token may do, if that includes one of ``wanted``."""
-        may = await self._database.run(partial(allowed, secret=secret)) if secret else None
+        may = await self._gateway.tokens.allowed(self._database, secret) if secret else None
         if may is None:
             raise _NoToken("this needs a token that holds", hint="see `p2pmed token create`")
         if set(may).isdisjoint(wanted):
             raise Denied(say("this token does not allow {0}", wanted[0]))
         return may
+
+    async def _take(self, secret: str, chunks: AsyncIterable[bytes]) -> dict[str, Any]:
+        """Take in a bundle; the seat imports nothing of it if the token ends before its end."""
+
+        async def checked() -> AsyncIterator[bytes]:
+            now = asyncio.get_running_loop().time
+            due = now() + LOOK_S
+            async for chunk in chunks:
+                if now() > due:
+                    await self._must(secret, BUNDLES)
+                    due = now() + LOOK_S
+                yield chunk
+            await self._must(secret, BUNDLES)
+
+        return await self._gateway.take_bundle(checked())
 
     async def _must_commit(self) -> None:
         """Raises ``DatabaseError`` at once where a write would hang until its time limit."""
@@ -119,7 +136,7 @@ class _Server:
         if (request.content_length or 0) > BUNDLE_BYTES_MAX:
             raise too_large()
         await self._must_commit()
-        told = await self._gateway.take_bundle(request.content.iter_any())
+        told = await self._take(bearer(request), request.content.iter_any())
         return web.json_response(told, status=200 if told["whole"] else 422)
 
     # --- people -------------------------------------------------------------------------------
@@ -155,7 +172,7 @@ class _Server:
             while chunk := await part.read_chunk(PIECE):
                 yield chunk
 
-        return await self.front(request, await self._gateway.take_bundle(chunks()))
+        return await self.front(request, await self._take(request.cookies[COOKIE], chunks()))
 
     async def sign_in(self, request: web.Request) -> web.StreamResponse:
         form, answer = await request.post(), web.HTTPSeeOther("/")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable
+from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -180,6 +181,16 @@ def _medical_rules(
         lambda patient: all(erase(patient) for erase in views),
         partial(forget, functions) if any(each.erase for each in functions) else None,
     )
+
+
+def ending_tokens(node: Node, operation: str) -> AbstractAsyncContextManager[None]:
+    """At a county's seat, an act that ends a token is done when the database knows it too."""
+    ends = operation in ("token.revoke", "staff.remove", "staff.reset")
+    if not (ends and node.desk.settings.database and Extra.POSTGRES.is_installed):
+        return nullcontext()
+    from p2pmed.county.tokens import telling_database
+
+    return telling_database(node)
 
 
 def database_chores(node: Node, folder: Path) -> list[Callable[[], Coroutine[Any, Any, None]]]:

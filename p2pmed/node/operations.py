@@ -20,6 +20,7 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.answers import Written, plain
 from p2pmed.functions.arguments import Arguments
 from p2pmed.functions.function import Act, Function
+from p2pmed.node.assembling import ending_tokens
 from p2pmed.node.functions import all_functions, no_medicine
 from p2pmed.node.node import Node
 from p2pmed.node.staff_roles import allowed_for, require_role
@@ -73,7 +74,8 @@ async def carry_out(
     with telling as found, node.reads.unnamed() if node.has_medicine else nullcontext():
         closes = node.has_medicine and any(each.name == "leave_open" for each in act.parameters)
         about = node.visits.as_closed if closes else None
-        answer = await act.call(service, node.desk, arguments, report, about)
+        async with ending_tokens(node, act.operation):
+            answer = await act.call(service, node.desk, arguments, report, about)
     if node.has_medicine:
         await node.reads.settled()
     if isinstance(answer, Written) and (seconds := arguments.number("wait_s", 0, high=86_400)):

@@ -1,0 +1,193 @@
+"""Tokens at gateways: seats copy theirs to the database, and a gateway asks the seat as well.
+
+Rule: the database's copy alone allows a request only while the token's seat does not answer, and
+only if that seat wrote it to the server that runs now. A failover or a restored dump may have
+brought a deleted row back. Implements ``spec/gateway.md``, section 6.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
+from hashlib import sha256
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+from p2pmed.county import relay as wire
+from p2pmed.county import schema
+from p2pmed.county.database import Database, DatabaseError, Sql, fetch
+from p2pmed.county.feeder import county_line
+from p2pmed.county.relay import Ended, Relay
+from p2pmed.errors import StorageError
+from p2pmed.node.tokens import COUNTY
+from p2pmed.sentences import say, sentence_of
+
+if TYPE_CHECKING:
+    from p2pmed.node.node import Node
+
+ASK_S: Final = 3.0
+"""How long a gateway waits for a seat's answer."""
+TELL_S: Final = 10.0
+"""How long whoever ends a token waits for the database."""
+HOLDS, OVER, UNKNOWN = b"\x00", b"\x01", b"\x02"
+"""A seat's answer about a token."""
+KEY_BYTES: Final = 32
+_SERVER: Final = "pg_postmaster_start_time()::text || ' ' || 'p2pmed.token'::regclass::oid"
+"""Changes with a restart, a failover and a restored dump."""
+_OWN: Final = f"""SELECT digest, may, until_ms, server = {_SERVER} FROM p2pmed.token
+    WHERE seat = %s"""
+_ADD: Final = f"INSERT INTO p2pmed.token VALUES (%s, %s, %s, %s, {_SERVER})"
+_FIND: Final = f"""SELECT seat, may, server = {_SERVER} FROM p2pmed.token
+    WHERE digest = %s AND (until_ms = 0 OR county.moment(until_ms) > now())"""
+
+Call: TypeAlias = Callable[[], AbstractAsyncContextManager[Relay]]
+
+
+# --- at a seat ----------------------------------------------------------------------------------
+
+
+def _rows(node: Node) -> list[tuple[Any, ...]]:
+    """Gateways know a token by its digest, if it names what they offer: ``*`` does not."""
+    return sorted(
+        (token.id, [name for name in COUNTY if token.allows(name)], token.until_ms, True)
+        for token in (node.tokens.list().tokens if node.has_medicine else ())
+        if not token.ended and any(name.startswith("county.") for name in token.may)
+    )
+
+
+async def write_tokens(node: Node, sql: Sql) -> None:
+    """Make the database's copy equal to this seat's tokens, and delete those of revoked seats."""
+    seat = node.key
+    # The tokens are read under the lock, so that an older list never replaces a newer one.
+    await sql.execute("SELECT pg_advisory_xact_lock(%s)", (int.from_bytes(seat[:7]),))
+    there = sorted(await fetch(sql, _OWN, (seat,)))
+    if there != (rows := _rows(node)):
+        await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (seat,))
+        added = [(digest, seat, may, until_ms) for digest, may, until_ms, _ in rows]
+        await sql.cursor().executemany(_ADD, added)
+    for (other,) in await fetch(sql, "SELECT DISTINCT seat FROM p2pmed.token"):
+        if other != seat and node.inner.replica.trust.is_revoked(other):
+            await sql.execute("DELETE FROM p2pmed.token WHERE seat = %s", (other,))
+
+
+@asynccontextmanager
+async def telling_database(node: Node) -> AsyncIterator[None]:
+    """If a gateways' token ends in the block, delete its copy. Raises ``DatabaseError``."""
+
+    async def write(sql: Sql) -> None:
+        await schema.check(sql, node.network, county_line(node))
+        await write_tokens(node, sql)
+
+    try:
+        before = _rows(node)
+    except StorageError:  # none holds, and that keeps nobody from being removed
+        before = []
+    yield
+    if all(node.tokens.holds(digest) for digest, *_ in before):
+        return
+    try:
+        async with Database(node.desk.settings.database) as database, asyncio.timeout(TELL_S):
+            await database.run(write)
+    except (DatabaseError, TimeoutError) as error:
+        cause = sentence_of(error) if isinstance(error, DatabaseError) else "it does not answer"
+        raise DatabaseError(
+            say("the token has ended here, but the database still has it: {0}", cause),
+            hint="gateways refuse it only while this seat answers them: keep the seat running "
+            "until `p2pmed doctor` finds the database in order",
+        ) from None
+
+
+async def answer_gateway(node: Node, relay: Relay) -> None:
+    """Answer a gateway's questions about tokens. Raises ``Ended`` when it has no more."""
+    await relay.send(wire.AGREED)
+    while True:
+        asked = await relay.receive()
+        seat, digest = asked[:KEY_BYTES], asked[KEY_BYTES:]
+        if seat == node.key:
+            holds = node.has_medicine and node.tokens.holds(digest.hex())
+            await relay.send(HOLDS if holds else OVER)
+        else:
+            await relay.send(OVER if node.inner.replica.trust.is_revoked(seat) else UNKNOWN)
+
+
+# --- at a gateway -------------------------------------------------------------------------------
+
+
+class _Line:
+    """One lasting relay to a seat, for one question at a time."""
+
+    def __init__(self, call: Call) -> None:
+        self._call = call
+        self._stack = AsyncExitStack()
+        self._relay: Relay | None = None
+        self._turn = asyncio.Lock()
+        self._silences = 0
+        self.seat = b""
+        """Its key, once it has answered."""
+
+    async def ask(self, question: bytes) -> bytes:
+        """The seat's answer; ``UNKNOWN`` if it gives none."""
+        silences = self._silences
+        async with self._turn:
+            if silences != self._silences:  # else each who waits would wait as long again
+                return UNKNOWN
+            try:
+                async with asyncio.timeout(ASK_S):
+                    if self._relay is not None:
+                        with suppress(Ended):  # the seat may have been restarted
+                            return await self._put(question)
+                    return await self._put(question)
+            except TimeoutError:
+                self._silences += 1
+            except Ended:
+                pass
+            return UNKNOWN
+
+    async def _put(self, question: bytes) -> bytes:
+        relay, self._relay = self._relay, None  # it is not used again with an answer outstanding
+        if relay is None:
+            await self.close()
+            relay = await self._stack.enter_async_context(self._call())
+            self.seat = relay.peer
+        await relay.send(question)
+        answer = await relay.receive()
+        self._relay = relay
+        return answer
+
+    async def close(self) -> None:
+        await self._stack.aclose()
+
+
+class Unconfirmed(StorageError):
+    """Nobody can say now whether a token holds; the request can be repeated."""
+
+
+class TokenChecks:
+    """Decides for a gateway whether a token holds; ``calls`` open a relay to each seat."""
+
+    def __init__(self, calls: Iterable[Call]) -> None:
+        self._lines = [_Line(call) for call in calls]
+
+    async def allowed(self, database: Database, secret: str) -> list[str] | None:
+        """What the token with this secret may do; ``None`` if there is none, or it has ended.
+
+        Raises ``DatabaseError`` or ``Unconfirmed``.
+        """
+        digest = sha256(secret.encode("utf-8", "replace")).digest()
+        if not (rows := await database.rows(_FIND, (digest.hex(),))):
+            return None
+        seat, may, is_current = rows[0]
+        for line in sorted(self._lines, key=lambda each: each.seat != seat):
+            if (answer := await line.ask(seat + digest)) != UNKNOWN:
+                return list(may) if answer == HOLDS else None
+        if not is_current:
+            raise Unconfirmed(
+                "this token's seat does not answer, and the database has restarted since",
+                hint="start that seat, or use a token of another",
+            )
+        return list(may)
+
+    async def close(self) -> None:
+        """End the relays."""
+        for line in self._lines:
+            await line.close()

@@ -1,0 +1,78 @@
+"""A token that has ended is served by no gateway, whatever the database's copy says."""
+
+from __future__ import annotations
+
+import aiohttp
+import pytest
+from counties import ask, eventually
+
+from p2pmed.county.database import DatabaseError
+from p2pmed.node.node import open_node
+from p2pmed.testing.homes import PASSPHRASE
+
+FROZEN = """
+CREATE FUNCTION frozen() RETURNS trigger LANGUAGE plpgsql
+    AS $$ BEGIN RAISE 'read-only' USING ERRCODE = 'read_only_sql_transaction'; END $$;
+CREATE TRIGGER frozen BEFORE DELETE ON p2pmed.token EXECUTE FUNCTION frozen()"""
+"""Holds the moment after an outage: gateways read again, and the seat has not written yet."""
+
+
+async def _tokens(county, seat, **people: str) -> dict[str, str]:
+    made = {
+        name: seat.tokens.create(name, may=("county.*",), staff=staff).secret
+        for name, staff in people.items()
+    }
+    known = f"SELECT 1 FROM p2pmed.token OFFSET {len(made) - 1}"
+    await eventually(lambda: county.database.rows(known), "the tokens in the database")
+    return made
+
+
+async def _status(county, gateway, secret: str, path: str = "/v1/views/packs", data=None) -> int:
+    method, headers = "POST" if data else "GET", {"Authorization": f"Bearer {secret}"}
+    async with aiohttp.request(
+        method, county.pages[gateway] + path, headers=headers, data=data
+    ) as got:
+        return got.status
+
+
+async def test_the_seat_decides_while_the_database_is_behind(county):
+    """For a revoked token and a removed person's; whoever ends them hears of the database."""
+    seat = await county.seat()
+    gateway = await county.gateway(seat)
+    await seat.sessions.add("Aye", PASSPHRASE)
+    made = await _tokens(county, seat, revoked="", hers="Aye", kept="", sending="")
+    await county.database.run(lambda sql: sql.execute(FROZEN))
+    seat.tokens.revoke("revoked")
+    assert await _status(county, gateway, made["revoked"]) == 401
+    with pytest.raises(DatabaseError, match=r"has ended here, but .* takes no writes"):
+        await ask(seat, "staff.remove", name="Aye")
+    assert await _status(county, gateway, made["hers"]) == 401
+    assert await _status(county, gateway, made["kept"]) == 200
+    seat.tokens.create("not for gateways")
+    await ask(seat, "token.revoke", name="not for gateways")
+
+    take = gateway.take_bundle
+
+    async def revoked_meanwhile(chunks):
+        seat.tokens.revoke("sending")
+        return await take(chunks)
+
+    gateway.take_bundle = revoked_meanwhile
+    assert await _status(county, gateway, made["sending"], "/v1/bundles", b"a bundle") == 401
+
+
+async def test_without_its_seat_the_copy_counts_unless_it_may_be_old(county):
+    """A revocation at a stopped seat is written at once; another server's copy is not believed."""
+    seat = await county.seat()
+    gateway = await county.gateway(seat)
+    made = await _tokens(county, seat, revoked="", kept="")
+    assert await _status(county, gateway, made["kept"]) == 200
+    await county.close(seat)
+    async with open_node(county.homes[seat], passphrase=PASSPHRASE, network=False) as stopped:
+        await ask(stopped, "token.revoke", name="revoked")
+    assert await _status(county, gateway, made["revoked"]) == 401
+    assert await _status(county, gateway, made["kept"]) == 200
+    restored = """CREATE TABLE p2pmed.copy AS TABLE p2pmed.token; DROP TABLE p2pmed.token;
+        ALTER TABLE p2pmed.copy RENAME TO token"""
+    await county.database.run(lambda sql: sql.execute(restored))
+    assert await _status(county, gateway, made["kept"]) == 503
