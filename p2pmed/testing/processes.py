@@ -111,6 +111,9 @@ class RealNode:
         except (TimeoutError, ValueError):
             await self.kill()
             raise P2pmedError(f"{self.name} did not start: {self.last_words()}") from None
+        if "device" not in ready:
+            await self.kill()
+            raise P2pmedError(f"{self.name} did not start: {ready}")
         self.device, self.port, self.web = ready["device"], ready["port"], ready.get("web", 0)
 
     async def _begin(self) -> asyncio.subprocess.Process | Forked:
