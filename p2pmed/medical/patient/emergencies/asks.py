@@ -170,6 +170,7 @@ class EmergencyAsks:
                 categories=asked.row.categories,
                 purpose=Purpose.EMERGENCY,
                 period=(0, asked.row.until),
+                answers=asked.ask,
             )
         ]
 

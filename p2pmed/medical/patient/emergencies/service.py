@@ -49,6 +49,7 @@ from p2pmed.medical.patient.emergencies.answers import Emergencies as Found
 from p2pmed.medical.patient.emergencies.asks import Asked, EmergencyAsks
 from p2pmed.medical.patient.emergencies.event import EmergencyEvent
 from p2pmed.medical.patient.emergencies.words import asked, holder, key, listed, opened, seconded
+from p2pmed.medical.record.access.open_emergencies import loans
 from p2pmed.medical.record.consent import EPOCH_KEYS, Purpose, readers
 from p2pmed.medical.record.emergency import (
     EMERGENCIES,
@@ -288,7 +289,7 @@ class Emergencies:
 
         Raises ``Denied`` if a rule says no, or if nothing would open, before anything is written.
         """
-        self._must_open_something(patient, keys)
+        self._must_open_something(patient, keys, body.until)
         refs = self._node.consent.refs(patient)
         draft = Draft(body=body, subject=patient, refs=refs, actor=body.first.signer)
         receipt = (await self._node.submit_drafts([draft]))[-1]  # durable before any share is used
@@ -306,14 +307,14 @@ class Emergencies:
             raise
         return EmergencyEvent(opening=receipt.id, patient=patient, row=row)
 
-    def _must_open_something(self, patient: bytes, keys: Iterable[bytes]) -> None:
+    def _must_open_something(self, patient: bytes, keys: Iterable[bytes], until: int) -> None:
         """Raises ``Denied`` if the patient's keys were wrapped to none of ``keys``, and to nobody
         here: the patient was registered elsewhere, or before this place had an emergency key.
         """
         if any(next(self.asks.wraps(patient, name), None) for name in keys):
             return
         state = self._node.state()
-        if self._node.opener.grants(patient):
+        if self._node.opener.grants(patient) or loans(state, patient, self._node.key, until):
             return
         registered = patient_row(state, patient)
         home = member(state, registered.author) if registered else None
@@ -377,20 +378,18 @@ class Emergencies:
             await self.turn_keys(event.patient)
             raise LocalProtocolError("that emergency is over already")
         self._node.opener.glass.mend(event.patient, opening)
-        await self._give_back(event.patient)
+        await self._give_back(event)
         refs = self._node.consent.refs(event.patient, opening)
         draft = Draft(body=EmergencyClose(opening=opening), subject=event.patient, refs=refs)
         receipt = (await self._node.submit_drafts([draft]))[-1]
         await self.turn_keys(event.patient)
         return receipt
 
-    async def _give_back(self, patient: bytes) -> None:
-        """End what another place lent this device for the emergency (``asks.second``)."""
-        own = sealing.box_id(self._node.keys.box_public)
-        for grant in readers(self._node.state(), patient, self._node.opener.now_ms()):
-            if grant.row.purpose == Purpose.EMERGENCY and grant.row.grantee == own:
-                with contextlib.suppress(Denied):
-                    await self._node.consent.revoke(patient, grant.id)
+    async def _give_back(self, event: EmergencyEvent) -> None:
+        """End what was lent for an emergency (``asks.second``), if this device may."""
+        for grant in loans(self._node.state(), event.patient, event.row.author, event.row.until):
+            with contextlib.suppress(Denied):
+                await self._node.consent.revoke(event.patient, grant.id)
 
     async def review(self, opening: bytes, finding: Finding, reviewer: persons.Signer) -> Receipt:
         """Record the review of an emergency access; refused from a person who took part in it.
@@ -425,17 +424,29 @@ class Emergencies:
         return [event for event in self.known() if event.is_overdue(now)]
 
     def due(self) -> list[bytes]:
-        """Patients whose emergency access has ended, and whose keys are not yet rotated."""
-        state, now, found = self._node.state(), self._node.opener.now_ms(), {}
-        for event in self.known():
-            if not event.row.is_open(now) and not self._turned_since(event):
-                found[event.patient] = PATIENTS.get(state, event.patient) is not None
-        return [patient for patient, known in found.items() if known]
+        """Patients whose emergency access has ended, and whose keys are not yet rotated.
 
-    def _turned_since(self, event: EmergencyEvent) -> bool:
-        for name, row in EPOCH_KEYS.scan(self._node.state(), event.patient):
+        Keys that were lent for a request count too, even if nobody opened the record.
+        """
+        state, now = self._node.state(), self._node.opener.now_ms()
+        ended = dict.fromkeys(patient for patient, end in self._unturned() if end <= now)
+        return [patient for patient in ended if PATIENTS.get(state, patient) is not None]
+
+    def _unturned(self) -> Iterator[tuple[bytes, int]]:
+        """Patients whose keys must rotate for an emergency or a loan, and from when."""
+        state, now = self._node.state(), self._node.opener.now_ms()
+        for event in self.known():
+            if not self._turned_since(event.patient, event.row.opened):
+                yield event.patient, event.row.until if event.row.is_open(now) else 0
+        for name, row in ASKS.scan(state):
+            is_lent = row.second and loans(state, name[:16], row.author, row.until)
+            if is_lent and not self._turned_since(name[:16], row.until):
+                yield name[:16], row.until
+
+    def _turned_since(self, patient: bytes, at_ms: int) -> bool:
+        for name, row in EPOCH_KEYS.scan(self._node.state(), patient):
             entry = self._node.find(name)
-            if row.epoch and entry is not None and entry.envelope.hlc >> 16 >= event.row.opened:
+            if row.epoch and entry is not None and entry.envelope.hlc >> 16 >= at_ms:
                 return True
         return False
 
@@ -457,7 +468,7 @@ class Emergencies:
         May be cancelled at any time.
         """
         async for _ in self.upkeep.turns(pause_s):
-            if not all(map(self._turned_since, self.known())):
+            if any(self._unturned()):
                 self.upkeep.stir()  # one is still open, or its keys are others' to turn
             for patient in self.due():
                 # A full disk, a locked session: the next news is another chance.

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 from p2pmed.errors import Locked
 from p2pmed.functions.finding import own_place
 from p2pmed.identity.sealing import box_id
+from p2pmed.medical.record.access.open_emergencies import is_loan
 from p2pmed.medical.record.consent import EPOCHS, grants, readers
+from p2pmed.medical.record.emergency import EMERGENCIES
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.shredding import is_erased
 from p2pmed.mesh.membership import member
@@ -33,8 +35,18 @@ def has_ended(desk: Desk, patient: bytes) -> bool:
     own = {box_id(each) for each in public if each}
     with suppress(Locked):
         own |= desk.secrets().keys()
-    holding = {each.row.grantee for each in readers(state, patient, desk.now_ms())}
+    holding = {
+        each.row.grantee
+        for each in readers(state, patient, desk.now_ms())
+        if not is_loan(state, patient, each, desk.key) or _is_open(desk, patient, each.row.until)
+    }
     return not own.isdisjoint(revoked) and own.isdisjoint(holding)
+
+
+def _is_open(desk: Desk, patient: bytes, until: int) -> bool:
+    """Whether this device's emergency that ends at ``until`` is recorded and open."""
+    rows = (row for _, row in EMERGENCIES.scan(desk.state(), patient))
+    return any((e.author, e.until) == (desk.key, until) and e.is_open(desk.now_ms()) for e in rows)
 
 
 def revoking(desk: Desk) -> list[bytes]:

@@ -2,7 +2,8 @@
 
 Rule of this file: nothing is kept but in memory, and nothing counts that the ledger does not say is
 open *now*. The keys are joint ones (``identity/joint.py``), opened in the vault: the emergency key
-itself is nowhere, and what it opens never leaves the vault.
+itself is nowhere, and what it opens never leaves the vault. Keys that another place lent for
+a request are in the ledger, as a grant: they count only while its opening is open.
 """
 
 from __future__ import annotations
@@ -14,14 +15,38 @@ from typing import Final
 
 from p2pmed.errors import Locked
 from p2pmed.functions.desk import Desk
+from p2pmed.identity.sealing import box_id
+from p2pmed.ledger.state import Readable
 from p2pmed.medical.record.category_keys import Category
-from p2pmed.medical.record.emergency import EmergencyRow, emergency_row
+from p2pmed.medical.record.consent import Grant, Purpose, readers
+from p2pmed.medical.record.emergency import EMERGENCIES, EmergencyRow, emergency_row
+from p2pmed.medical.record.emergency_asks import ASKS
 from p2pmed.medical.record.vault.face import KeptTogether, Vault
+from p2pmed.mesh.membership import member
 
 _Broken = tuple[bytes, dict[bytes, KeptTogether], tuple[bytes, ...]]
 
 LASTING: Final = ContextVar("lasting", default=False)
 """Set by ``Opener.lasting``: this task does not use cards, emergencies and passphrases."""
+
+
+def is_loan(state: Readable, patient: bytes, grant: Grant, device: bytes) -> bool:
+    """Whether a grant to ``device`` answers its emergency request: both end at the same moment."""
+    if grant.row.purpose != Purpose.EMERGENCY or not grant.row.until:
+        return False
+    asks = (row for _, row in ASKS.scan(state, patient))
+    return any((row.author, row.until) == (device, grant.row.until) for row in asks)
+
+
+def loans(state: Readable, patient: bytes, device: bytes, until: int) -> list[Grant]:
+    """The unrevoked grants that were lent to ``device`` for its request that ends at ``until``."""
+    asker = member(state, device)
+    return [
+        grant
+        for grant in readers(state, patient)
+        if asker and (grant.row.grantee, grant.row.until) == (box_id(asker.box_key), until)
+        if is_loan(state, patient, grant, device)
+    ]
 
 
 class Glass:
@@ -30,10 +55,23 @@ class Glass:
     def __init__(self, desk: Desk, vault: Callable[[], Vault]) -> None:
         self._desk = desk
         self._vault = vault
-        self._broken: dict[bytes, _Broken] = {}
+        self._held: dict[bytes, _Broken] | None = None
 
     def __repr__(self) -> str:
-        return f"<Glass broken for {len(self._broken)}>"
+        return f"<Glass broken for {len(self._held or ())}>"
+
+    @property
+    def _broken(self) -> dict[bytes, _Broken]:
+        """A session begins with this device's open emergencies that need no shares."""
+        if self._held is None:
+            state, own, now = self._desk.state(), self._desk.key, self._desk.now_ms()
+            self._held = {
+                name[:16]: (name[16:], {}, ())
+                for name, row in sorted(EMERGENCIES.scan(state), key=lambda each: each[1].opened)
+                if row.author == own and row.is_open(now)
+                if loans(state, name[:16], own, row.until)
+            }
+        return self._held
 
     def smash(
         self,
@@ -59,10 +97,10 @@ class Glass:
 
     def clear(self) -> None:
         """Forget all: the session is over, and the vault with it."""
-        self._broken.clear()
+        self._held = None
 
     def patients(self) -> list[bytes]:
-        """Those for whom shares are here."""
+        """Those for whom shares, or lent keys, are here."""
         return list(self._broken)
 
     def opening(self, patient: bytes) -> bytes:
@@ -75,6 +113,14 @@ class Glass:
         opening = b"" if LASTING.get() else self.opening(patient)
         row = emergency_row(self._desk.state(), patient, opening) if opening else None
         return row if row is not None and row.is_open(self._desk.now_ms()) else None
+
+    def allows(self, patient: bytes, grant: Grant) -> bool:
+        """Whether one of this device's grants may be used: a loan only within its emergency."""
+        if grant.row.purpose != Purpose.EMERGENCY:
+            return True
+        if (row := self.row(patient)) is not None and row.until == grant.row.until:
+            return True
+        return not is_loan(self._desk.state(), patient, grant, self._desk.key)
 
     def keys(self, patient: bytes) -> dict[bytes, KeptTogether]:
         """Joint keys by ``box_id`` while an emergency is open; else none."""

@@ -278,7 +278,7 @@ class Opener:
         """The grants in force by which this device, or a card that is here, may read."""
         mine = {*self.secrets(patient), *self.glass.keys(patient)}
         found = readers(self._node.state(), patient, self.now_ms())
-        return [grant for grant in found if grant.row.grantee in mine]
+        return [e for e in found if e.row.grantee in mine and self.glass.allows(patient, e)]
 
     def ring(self, patient: bytes) -> KeyRing:
         """The patient's keys that may be used here now. Raises ``Denied`` if there is none."""

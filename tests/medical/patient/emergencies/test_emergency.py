@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from typing import Any
 
 import pytest
+from homes import PASSPHRASE
 from raw_copy import RawCopy
 
 from p2pmed.errors import Denied, DiskFull, InvalidTransaction, LocalProtocolError
@@ -427,3 +429,65 @@ async def test_who_holds_no_share_opens_what_the_home_clinic_lends(
     await hospital.emergency.close(event.opening)
     with pytest.raises(Denied):
         hospital.opener.ring(patient)
+
+
+@pytest.fixture
+async def agreed(ward: Any, opened_at: Any, meet: Any) -> Any:
+    """The village has agreed to a hospital's request, which has opened nothing yet."""
+    desk, _, staff, patient, _, _ = ward
+    hospital = await opened_at("hospital", "hospital", "shan/county")
+    [asker] = people(hospital, 1)
+    await meet(desk, hospital)
+    asked = await hospital.emergency.asks.ask(patient, reason=Reason.UNCONSCIOUS, by=asker)
+    await meet(desk, hospital)
+    await desk.emergency.asks.second(asked.id, by=staff[0])
+    await meet(desk, hospital)
+    return desk, hospital, patient, partial(hospital.emergency.asks.open, asked.id, by=asker)
+
+
+async def is_shown(node: Node, patient: bytes) -> list[bool]:
+    """In the timeline, and in a search by name."""
+    items = await node.patients.timeline(patient)
+    return [any(each.resource for each in items), patient in await node.search.called("Wang")]
+
+
+async def test_lent_keys_open_only_while_a_recorded_emergency_is_open(
+    agreed: Any, meet: Any
+) -> None:
+    """A new session reads under the same opening; a close at the village ends the loan."""
+    desk, hospital, patient, take = agreed
+    assert await is_shown(hospital, patient) == [False, False]
+    event = await take()
+    assert await is_shown(hospital, patient) == [True, True]
+    hospital.sessions.lock()
+    await hospital.sessions.unlock_default(PASSPHRASE)
+    assert await is_shown(hospital, patient) == [True, True]
+    told = [each for each in hospital.reads.of(patient) if each.author == hospital.key]
+    assert [(each.purpose, each.grants) for each in told] == [("ETREAT", (event.opening,))] * 2
+    await meet(desk, hospital)
+    await desk.emergency.close(event.opening)
+    await meet(desk, hospital)
+    assert await is_shown(hospital, patient) == [False, False]
+    assert "hospital" not in [each.name for each in desk.consent.overview(patient).readers]
+
+
+async def test_the_keys_turn_after_an_agreement_that_nobody_used(
+    agreed: Any, monkeypatch: Any
+) -> None:
+    """The hospital was sent them, so they must seal nothing that is written later."""
+    desk, _, patient, _ = agreed
+    assert desk.emergency.due() == []
+    later = desk.desk.clock.wall_ms() + EMERGENCY_MS_MAX
+    monkeypatch.setattr(type(desk.desk.clock), "wall_ms", lambda _: later)
+    assert await desk.emergency.turn_keys(patient)
+    assert desk.emergency.due() == []
+
+
+async def test_a_grant_by_hand_for_emergencies_needs_no_opening(agreed: Any, meet: Any) -> None:
+    """Only what was lent for a request does."""
+    desk, hospital, patient, _ = agreed
+    until = desk.desk.now_ms() + 60_000
+    reader = hospital.keys.box_public
+    await desk.consent.grant(patient, reader, purpose=Purpose.EMERGENCY, until_ms=until)
+    await meet(desk, hospital)
+    assert await is_shown(hospital, patient) == [True, True]
