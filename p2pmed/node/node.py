@@ -939,11 +939,8 @@ async def _ready(node: Node, folder: Path, *, commands: bool) -> AsyncIterator[N
             from p2pmed.web.control import serve_embedded
 
             await stack.enter_async_context(serve_embedded(node, folder))
-        try:
-            yield
-        finally:
-            if "reads" in vars(node):  # the service is made on first use
-                await node.reads.settled()
+        await stack.enter_async_context(node.sessions.owed.running())
+        yield
 
 
 def _shut(node: Node, folder: Path) -> None:

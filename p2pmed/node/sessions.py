@@ -34,6 +34,7 @@ from p2pmed.identity.stretching import USUAL, Cost
 from p2pmed.node.endings import Endings
 from p2pmed.node.home import staff_files as files
 from p2pmed.node.home.backup import backed_up
+from p2pmed.node.owed_audits import OwedAudits
 from p2pmed.node.recovery import were_told
 from p2pmed.sentences import say, say_count, sentence_of
 
@@ -104,6 +105,8 @@ class Sessions:
         """The node has ended, and nobody can unlock it."""
         self.endings = Endings(node)
         """What keeps removed staff and revoked tokens ended after a restore."""
+        self.owed = OwedAudits(node, home)
+        """Readings of synchronous methods whose audit entries are not durable yet."""
         self.idle_s = idle_s
         """Seconds without a request after which the session ends; ``None``: never."""
 
@@ -349,6 +352,7 @@ class Sessions:
         if self._first is None:
             self._first = self._terminal = who
             self.number += 1
+        self.owed.pay_soon()
         return who
 
     def sign_out(self, who: SignedIn, why: str = "", *, heir: SignedIn | None = None) -> None:

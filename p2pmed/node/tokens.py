@@ -397,10 +397,14 @@ def drop_tokens(home: Path, has_ended: Callable[[bytes], bool]) -> list[str]:
     return [row.name for row in gone]
 
 
+def asking_program() -> bytes:
+    """Name and maker of the token for which this task works, as JSON; empty if there is none."""
+    return msgspec.json.encode((token.name, token.maker)) if (token := _asking.get()) else b""
+
+
 def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:
     """``local``, with the token that asks beside each announcement of a reading."""
-    token = _asking.get()
-    if token is None:
+    if not (told := asking_program()):
         return local
     from p2pmed.medical.record.reads import BY_PROGRAM, AuditRead
     from p2pmed.medical.record.searches import AuditSearch
@@ -410,7 +414,6 @@ def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRow
     ]
     if not places:
         return local
-    told = msgspec.json.encode((token.name, token.maker))
     return lambda ids: [
         *(local(ids) if local else ()),
         *((BY_PROGRAM + ids[at], told) for at in places),

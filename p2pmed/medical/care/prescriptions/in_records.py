@@ -79,21 +79,32 @@ async def patient_of(node: Records, found: Found) -> bytes | None:
 
 async def audit(node: Records, shown: Iterable[Found]) -> None:
     """Audit that these prescriptions are shown, for the patients whose keys are here."""
+    if node.reads.reader() is not None and (lines := await audit_lines(node, shown)):
+        await node.reads.listed(lines)
+
+
+async def audit_lines(
+    node: Records, shown: Iterable[Found], unopened: Iterable[bytes] = ()
+) -> list[tuple[bytes, Category]]:
+    """Patient and categories that showing these prescriptions tells of.
+
+    The ids ``unopened`` are looked for in every record: their sheets' keys are not here.
+    """
     readable = [each async for each in node.desk.paced(shown, 20) if each.prescribed is not None]
-    if not readable or node.reads.reader() is None:
-        return
     owners, corrected = list[bytes](), list[Found]()
     async for found in node.desk.paced(readable, 10):
         assert found.prescribed is not None
         called = await node.search.called(found.prescribed.patient)
         owners += (own := [each for each in called if _has(node, each, {found.id})])
         corrected += [] if own else [found]
-    if wanted := {each.id for each in corrected if is_ours(node.desk, each)}:
+    wanted, anybodys = {e.id for e in corrected if is_ours(node.desk, e)}, set(unopened)
+    if wanted or anybodys:
         # The sheet has the name of its day; the view of names has today's.
         async for patient in node.desk.paced([key for key, _ in PATIENTS.scan(node.state())], 50):
-            if len(node.people.versions(patient)) > 1 and _has(node, patient, wanted):
+            sought = wanted | anybodys if len(node.people.versions(patient)) > 1 else anybodys
+            if sought and _has(node, patient, sought):
                 owners.append(patient)
-    await node.reads.listed((patient, each) for patient in owners for each in TOLD)
+    return [(patient, each) for patient in owners for each in TOLD]
 
 
 def _has(node: Records, patient: bytes, prescriptions: Container[bytes]) -> bool:

@@ -7,7 +7,7 @@ against it. The pharmacy sees the prescription, with what was looked for and wha
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from fractions import Fraction
 from functools import partial
@@ -66,6 +66,7 @@ from p2pmed.medical.care.prescriptions.finding import (
 from p2pmed.medical.care.prescriptions.in_records import (
     TOLD,
     audit,
+    audit_lines,
     patient_of,
     prescriptions_of,
     revoked,
@@ -99,7 +100,7 @@ from p2pmed.medical.record.access.medicine_names import (
     sealing_key,
     with_card,
 )
-from p2pmed.medical.record.keyring import Wrapped
+from p2pmed.medical.record.keyring import Category, Wrapped
 from p2pmed.medical.record.sealed import Place
 from p2pmed.medical.supply.drugs import typed_code
 from p2pmed.medical.supply.medicines.booking import NUMBER_BYTES
@@ -154,8 +155,17 @@ class Prescriptions:
     def show(self, prescription: str) -> Shown:
         """As ``look_up``; the audit entry is written on the loop's next turn."""
         found = self._to_show(prescription)
-        self._node.reads.soon(lambda: audit(self._node, [found]))
+        self._audit_soon([found], [found.id] if found.prescribed else [])
         return shown(self._desk, found)
+
+    def _audit_soon(self, found: Iterable[Found], ids: Sequence[bytes]) -> None:
+        work = partial(audit, self._node, found)
+        self._node.reads.soon(work, service="prescriptions", shown=ids)
+
+    async def audit_lines(self, shown: Sequence[bytes]) -> list[tuple[bytes, Category]]:
+        """Internal: what to audit for prescriptions that were shown before the node stopped."""
+        found = [opened(self._desk, each) async for each in self._desk.paced(shown, 20)]
+        return await audit_lines(self._node, found, (e.id for e in found if not e.prescribed))
 
     def _to_show(self, prescription: str) -> Found:
         """After a revocation it takes the patient's sheet to read what this place prescribed."""
@@ -615,7 +625,7 @@ class Prescriptions:
     def sheet(self, prescription: str) -> OnPaper:
         """As ``print_out``; the audit entry is written on the loop's next turn."""
         found = self._to_show(prescription)
-        self._node.reads.soon(lambda: audit(self._node, [found]))
+        self._audit_soon([found], [found.id] if found.prescribed else [])
         return self._on_paper(found)
 
     def _on_paper(self, found: Found) -> OnPaper:
@@ -701,7 +711,7 @@ class Prescriptions:
         if patient is None:
             waiting = unfinished(self._desk, revoked(self._node))
             read = [each.prescription for each in waiting.prescriptions if each.patient]
-            self._node.reads.soon(lambda: audit(self._node, (opened(self._desk, e) for e in read)))
+            self._audit_soon((opened(self._desk, each) for each in read), read)
             return waiting
         with with_card(self._node, card):
             found = prescriptions_of(self._node, patient)
@@ -759,8 +769,8 @@ class Prescriptions:
         entries, ended = list(self._node.desk.logs.about(name)), revoked(self._node)
         for entry in entries:
             if entry.id not in ended and (handed := handed_of(self._desk, entry.id)):
-                issued = (opened(self._desk, e.id) for e in entries if e.kind == KIND)
-                self._node.reads.soon(partial(audit, self._node, issued))
+                issued = [each.id for each in entries if each.kind == KIND]
+                self._audit_soon((opened(self._desk, each) for each in issued), issued)
                 told = {"name": handed.patient, "birth_date": handed.birth}
                 return {**told, "phone": handed.reach}
         return {}

@@ -638,13 +638,17 @@ class Scheme:
             return
 
         async def several() -> None:
-            found = [self.book.patient_of(each) async for each in self._desk.paced(shown, 16)]
-            await reads.listed((each, Category.INSURANCE) for each in found if each)
+            await reads.listed(await self.audit_lines(shown))
 
         if len(shown) > 1:
-            reads.soon(several)
+            reads.soon(several, service="scheme", shown=shown)
         elif shown and (patient := self.book.patient_of(shown[0])):
             reads.listed_soon([(patient, Category.INSURANCE)])
+
+    async def audit_lines(self, shown: Sequence[bytes]) -> list[tuple[bytes, Category]]:
+        """Internal: patient and category that showing these claims tells of."""
+        found = [self.book.patient_of(each) async for each in self._desk.paced(shown, 16)]
+        return [(each, Category.INSURANCE) for each in found if each]
 
     @act(example="c4c4", words=words.shown)
     def show(self, claim: ClaimId | None = None) -> Judged | Listed:

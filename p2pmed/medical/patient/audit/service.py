@@ -280,22 +280,39 @@ class Audit:
             async with self._open({}, list(self._search_drafts(batch, {}, Purpose.TREATMENT))):
                 self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
 
-    def soon(self, audit: Callable[[], Awaitable[None]]) -> None:
+    def soon(
+        self,
+        audit: Callable[[], Awaitable[None]],
+        *,
+        searches: Sequence[AuditSearch] = (),
+        service: str = "",
+        shown: Sequence[bytes] = (),
+    ) -> None:
         """Run ``audit`` for the current reader on the loop's next turn: for synchronous methods.
 
-        Commands, routes, ``all_of`` and the closing of the node wait for it (``settled``).
+        Commands, routes, ``all_of`` and the closing of the node wait for it (``settled``). If it
+        never ends, the next start or sign-in writes ``searches``, and the lines that the method
+        ``audit_lines`` of ``service`` finds for the nameless transactions ``shown``.
         """
-        if self.reader() is None or not self._node.sessions.unlocked:
+        sessions = self._node.sessions
+        if self.reader() is None or not sessions.unlocked:
             return
+        loop, session = asyncio.get_running_loop(), sessions.number
+        note = sessions.owed.keep(searches, service, shown) if searches or shown else None
 
         async def run() -> None:
+            is_audited = False
             try:
                 with self.unnamed():
                     await audit()
+                # A locked node finds no patient, and may not raise.
+                is_audited = not shown or (sessions.unlocked and sessions.number == session)
             except P2pmedError as error:
                 log.warning("a reading could not be audited: %s", type(error).__name__)
+            finally:
+                sessions.owed.release(note, is_audited=is_audited)
 
-        task = asyncio.get_running_loop().create_task(run())
+        task = loop.create_task(run())
         self._pending.add(task)
         task.add_done_callback(self._pending.discard)
 
@@ -306,22 +323,30 @@ class Audit:
         """
         if (reader := self.reader()) is None or not self._node.sessions.unlocked:
             return
-        new, batch = dict.fromkeys((reader, *line) for line in lines), Batch()
-        for _, patient, category in (line for line in new if line not in self._listed):
-            if self._key(patient, category):
-                batch.setdefault(patient, []).append((category, b""))
-        made = self._search_drafts(batch, {}, Purpose.TREATMENT)
-        drafts = [replace(each, actor=self._node.sessions.actor) for each in made]
+        new = [
+            e for e in dict.fromkeys(lines) if (reader, *e) not in self._listed and self._key(*e)
+        ]
+        searches, actor = self.searches_of(new), self._node.sessions.actor
+        drafts = [Draft(body=each, subject=SEARCHES, actor=actor) for each in searches]
 
         async def write() -> None:
             async with self._open({}, drafts):
-                self._listed |= {(reader, who, e): None for who in batch for e, _ in batch[who]}
+                self._listed |= {(reader, *line): None for line in new}
 
         if drafts:
-            self.soon(write)
+            self.soon(write, searches=searches)
+
+    def searches_of(self, lines: Iterable[tuple[bytes, Category]]) -> list[AuditSearch]:
+        """The audit entries for a list's ``lines``, as far as this device has their keys."""
+        batch = Batch()
+        for patient, category in dict.fromkeys(lines):
+            batch.setdefault(patient, []).append((category, b""))
+        drafts = self._search_drafts(batch, {}, Purpose.TREATMENT)
+        return [each.body for each in drafts if isinstance(each.body, AuditSearch)]
 
     async def settled(self) -> None:
         """Wait until the audit entries of synchronous methods are durable."""
+        await self._node.sessions.owed.settled()
         if self._pending:
             await asyncio.wait(self._pending)
 
