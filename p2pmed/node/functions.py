@@ -67,6 +67,7 @@ OWN: Final = (
         service="p2pmed.medical.exchange.fhir_files.exchange:Imports",
         attribute="imports",
         context="records",
+        needs=("closing",),
         erase="p2pmed.medical.patient.importing.journal:erase",
     ),
     Function(

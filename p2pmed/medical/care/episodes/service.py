@@ -173,9 +173,8 @@ class Episodes:
         _check_end((await self._mother(mother, day))[1], day)
         written = Together(self._node, mother)
         written.add(fhir.outcome(mother, day_text(day), str(today(self._node)), how))
-        receipt, category = (await written.write())[0], written.filed[0].category
-        if category in SENSITIVE:
-            await self._node.closing.close_pregnancy(mother, written.resources[0], category)
+        receipt = (await written.write())[0]
+        await self._node.closing.close_pregnancies(mother, written.filed)
         return EpisodeEnded(receipt=receipt, ended=("Pregnancy",))
 
     def _moment(self, at_ms: int | None) -> str:

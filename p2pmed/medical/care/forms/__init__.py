@@ -22,6 +22,6 @@ FUNCTION: Final = Function(
     attribute="forms",
     places=CLINICS,
     context="records",
-    needs=("codes", "medicines", "vaccines"),
+    needs=("closing", "codes", "medicines", "vaccines"),
     pages=("p2pmed.medical.care.forms.pages:add_forms",),
 )

@@ -268,6 +268,7 @@ class Forms:
             types.append(resource["resourceType"])
         warned = await self._given(together, patient, response)
         receipts = await together.write()
+        await self._node.closing.close_pregnancies(patient, together.filed)
         *receipts, last = receipts[: len(types)]
         warned += await self._vaccinated(patient, response)
         made = zip(types, receipts, strict=False)

@@ -24,6 +24,7 @@ FUNCTION: Final = Function(
     context="records",
     needs=(
         "charts",
+        "closing",
         "drugs",
         "erasure",
         "linking",

@@ -126,6 +126,7 @@ class WholeVisits:
         async with node.drugs.undoing(_members(opened, whole), to=patient) as rows:
             written.local += [*rows, *void.rows]
             moved = self._undone((await written.write())[-1], opened, whole)
+        await node.closing.close_pregnancies(patient, written.filed)
         rewrite = _lines(opened, whole.prescriptions)
         return replace(moved, moved_to=patient, danger=danger, against=against, rewrite=rewrite)
 

@@ -47,6 +47,7 @@ class VisitRecords(Together):
             return self.add(raw)
         except Denied:
             self._closed.append(raw)
+            del self.filed[len(self) :]
             return None
 
     def offer_words(
@@ -62,6 +63,12 @@ class VisitRecords(Together):
         return _described(self._patient, self._closed)
 
     async def write(self) -> list[Receipt]:
+        """As ``Together.write``; a closed end of a pregnancy closes that pregnancy."""
+        receipts = await self._write()
+        await self._node.closing.close_pregnancies(self._patient, self.filed)
+        return receipts
+
+    async def _write(self) -> list[Receipt]:
         """What is withheld is durable first: a power cut in between loses no result."""
         if not self._closed:
             return await super().write()
@@ -111,6 +118,7 @@ class WithheldEntries:
                     written.add(raw)
             if written:
                 await written.write()
+                await self._node.closing.close_pregnancies(patient, written.filed)
         for form in forms:
             await self.unfinished.drop(patient, form)
         return AllWithheld(entries=_described(patient, raws))

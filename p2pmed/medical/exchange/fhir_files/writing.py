@@ -26,6 +26,7 @@ from p2pmed.medical.patient.importing.plan import Plan, Planner
 from p2pmed.medical.patient.importing.things import Things
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import Place, RecordDraft, RecordRetract, seal_record
 from p2pmed.values import Mutable
 
@@ -108,6 +109,11 @@ class Writer:
             if step.like >= 0:
                 plan.ids[index] = plan.ids[step.like]
         await self._finish(plan, file)
+        secrets: dict[bytes, list[Resource]] = {}
+        for index in (each for each in left if resources[each].category in SENSITIVE):
+            secrets.setdefault(plan.subjects[index], []).append(resources[index])
+        for patient, written in secrets.items():
+            await self._node.closing.close_pregnancies(patient, written, only_recent=True)
 
     async def _retract(self, plan: Plan) -> None:
         """Take out what was entered in error, or deleted, where it is from."""

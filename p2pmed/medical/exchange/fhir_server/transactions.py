@@ -118,6 +118,7 @@ class Transactions:
         written.pop(directory_of(self._node) or b"", None)
         for patient, resources in written.items():
             await self._node.medicines.review_stored(patient, resources, records)
+            await self._node.closing.close_pregnancies(patient, resources)
 
     # --- looking ------------------------------------------------------------------------------
 

@@ -97,6 +97,14 @@ WORDS: Final = (
         r"|流产|分娩|fausse couche|accouchement|aborto|parto|إجهاض|ولادة)$",
         Says.ENDED,
     ),
+    (  # a threatened or planned one is no end
+        r"(?:(?:spontaneous|induced|medical|surgical|complete|incomplete|missed|septic|early) )?"
+        r"(?:abortion|miscarriage)$|termination of pregnancy$|pregnancy termination$"
+        r"|(?:自然|人工|药物|完全|不全|稽留)流产$|(?:堕胎|小产|ivg)$"
+        r"|avortement(?: (?:spontané|provoqué|complet|incomplet))?$"
+        r"|aborto (?:espontáneo|inducido|provocado|completo|incompleto|retenido)$",
+        Says.ENDED,
+    ),
     (
         rf"{_WEEKS} ?(?:pregnan(?:t|cy)|antenatal|prenatal|anc|怀孕|妊娠|产检|孕检|grossesse"
         rf"|enceinte|embarazo|embarazada|حامل|حمل){_VISIT}{_WEEKS}$",

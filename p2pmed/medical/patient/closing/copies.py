@@ -68,9 +68,14 @@ class Source:
         return [*map(_words, objects(self._members.get("reasonCode")))] if is_its else []
 
 
+def end_days(members: Members) -> list[int]:
+    """The days on which an entry says that a pregnancy ended."""
+    return [clue.day for clue in clues_in(b"", members) if clue.says is Says.ENDED and clue.day]
+
+
 def pregnancy_ended_by(end: Members, others: Mapping[bytes, Members]) -> set[bytes]:
     """The entries that speak for the pregnancy which ``end`` ends, and for no other."""
-    days = [clue.day for clue in clues_in(b"", end) if clue.says is Says.ENDED and clue.day]
+    days = end_days(end)
     if not days:
         return set()
     clues = [clue for record, members in others.items() for clue in clues_in(record, members)]

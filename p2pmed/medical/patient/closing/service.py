@@ -8,7 +8,7 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 from p2pmed.errors import ConfigError, Denied
@@ -16,12 +16,13 @@ from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.asked import CategoryName
+from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
-from p2pmed.medical.fhir.resources import reread_resource
+from p2pmed.medical.fhir.resources import Resource, reread_resource
 from p2pmed.medical.fhir.secrecy import also_closing, choosing, hints_at, secret_in, secret_of
-from p2pmed.medical.patient.chart import TOLD_IN
+from p2pmed.medical.patient.chart import LONGEST_DAYS, TOLD_IN
 from p2pmed.medical.patient.closing import words
 from p2pmed.medical.patient.closing.answers import (
     Audiences,
@@ -36,6 +37,7 @@ from p2pmed.medical.patient.closing.copies import (
     OF_THE_CHART,
     VISITS,
     Source,
+    end_days,
     pregnancy_ended_by,
     sent_to,
     without_pregnancy,
@@ -315,15 +317,23 @@ class Closing:
                     found.setdefault(item.id, (item, steps))
         return list(found.values())
 
-    async def close_pregnancy(self, patient: bytes, end: bytes, to: Category) -> None:
-        """Close the entries that speak for the pregnancy which the closed FHIR resource ``end``
-        ended, as far as this device may. Whoever cannot read the end would take it to go on.
+    async def close_pregnancies(
+        self, patient: bytes, written: Iterable[Resource], *, only_recent: bool = False
+    ) -> None:
+        """Close the entries that speak for a pregnancy which one of the resources just ``written``
+        ended in a closed category, as far as this device may. Whoever cannot read the end would
+        take the pregnancy to go on. ``only_recent`` leaves those that are over by time alone.
         """
-        with self._node.reads.unseen():
-            items = await self._node.timelines.of(patient, person=True)
-        for item, steps in await self._of_pregnancy(items, end, to):
-            await self._refile_copy(patient, item, steps)
-        await self._node.visits.agenda.read_person(patient)
+        node = self._node
+        since = today(node).toordinal() - LONGEST_DAYS if only_recent else 0
+        for end in (e for e in written if e.category in SENSITIVE and e.type in TOLD_IN):
+            if await node.desk.by_size(len(end.raw), _end_day, end.raw) <= since:
+                continue
+            with node.reads.unseen():
+                items = await node.timelines.of(patient, person=True)
+            for item, steps in await self._of_pregnancy(items, end.raw, end.category):
+                await self._refile_copy(patient, item, steps)
+            await node.visits.agenda.read_person(patient)
 
     async def _of_pregnancy(
         self, items: list[TimelineItem], end: bytes, to: Category
@@ -403,3 +413,7 @@ class Closing:
         drafts = amendment(self._node, record, resource, owner, reason=REFILED, refiled=True)
         receipt = (await self._node.submit_drafts(drafts))[-1]
         return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))
+
+
+def _end_day(raw: bytes) -> int:
+    return max(end_days(parse(raw, "record")), default=0)

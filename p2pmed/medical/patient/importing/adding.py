@@ -64,6 +64,7 @@ async def add_bundle(
         await _name(node, skeleton, patient)
     else:  # by itself the file does not say whose it is: an export puts the Patient to its results
         await node.submit_drafts(_drafts(node, skeleton, patient))
+    await node.closing.close_pregnancies(patient, resources, only_recent=True)
     return receipts
 
 

@@ -244,7 +244,9 @@ class Registration:
             if category is not None or len(referrals) != 1:
                 raise
             return await self._node.referrals.return_result(referrals[0], resource.raw, **sure)
-        return (await self._node.submit_drafts(drafts))[-1]
+        receipt = (await self._node.submit_drafts(drafts))[-1]
+        await self._node.closing.close_pregnancies(subject, [resource])
+        return receipt
 
     async def add_bundle(
         self,
@@ -322,7 +324,9 @@ class Registration:
         drafts = amendment(
             self._node, target, resource, patient, reason=reason, answers=answers, sealed=sealed
         )
-        return (await self._node.submit_drafts(drafts))[-1]
+        receipt = (await self._node.submit_drafts(drafts))[-1]
+        await self._node.closing.close_pregnancies(patient, [resource])
+        return receipt
 
     async def retract(self, target: bytes, *, reason: str, answers: bytes = b"") -> Receipt:
         """Mark the record ``target`` as entered in error; it stays in the timeline.

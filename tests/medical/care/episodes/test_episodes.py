@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from datetime import timedelta
 
 import pytest
@@ -208,8 +209,50 @@ async def test_a_secret_reason_does_not_hide_the_stop(opened_at, meet, prescribe
         assert any(b"HIV" in (each.resource or b"") for each in items) is reads
 
 
-@pytest.mark.parametrize("typed", [False, True])
-async def test_a_closed_end_leaves_no_pregnancy_at_other_devices(opened_at, meet, typed):
+def miscarriage(node):
+    code = {"coding": [{"system": "http://hl7.org/fhir/sid/icd-10", "code": "O03.9"}]}
+    members = {"resourceType": "Condition", "subject": {"display": "x"}, "code": code}
+    return members | {"onsetDateTime": str(today(node))}
+
+
+def as_bundle(members):
+    return {"resourceType": "Bundle", "type": "collection", "entry": [{"resource": members}]}
+
+
+async def imported(node, patient):
+    path = node.sessions.folder.parent / "end.json"
+    end = miscarriage(node) | {"subject": {"reference": "Patient/m"}}
+    path.write_text(json.dumps(as_bundle(end)))
+    told = await node.imports.fhir((path,), patient=patient)
+    assert (told.refused, told.left_out, told.patients, told.about_nobody) == ((), (), 0, 0)
+
+
+ENDS = {
+    "import": imported,
+    "loss": lambda n, p: n.episodes.loss(p, n.desk.days.this_day(), Loss.TERMINATION),
+    "diagnosis": lambda n, p: n.visits.record(p, diagnoses=("Miscarriage",)),
+    "other words": lambda n, p: n.visits.record(p, diagnoses=("Induced abortion",)),
+    "reason": lambda n, p: n.visits.arrive(p, reasons=("自然流产",)),
+    "resource": lambda n, p: n.patients.add(json.dumps(miscarriage(n)).encode(), patient=p),
+    "bundle": lambda n, p: n.patients.add(
+        json.dumps(as_bundle(miscarriage(n))).encode(), patient=p
+    ),
+}
+
+
+async def test_a_threatened_abortion_closes_no_pregnancy(opened_at):
+    """It is a secret, and no end."""
+    node = await opened_at("clinic")
+    patient = await woman(node)
+    await node.visits.record(patient, last_period=node.desk.days.this_day() - 60)
+    await node.visits.record(patient, diagnoses=("Threatened abortion",))
+    pregnancy = (await node.charts.read(patient)).pregnancy
+    assert pregnancy.weeks == 8
+    assert not any(map(node.closing.is_closed, pregnancy.records))
+
+
+@pytest.mark.parametrize("way", ENDS)
+async def test_a_closed_end_leaves_no_pregnancy_at_other_devices(opened_at, meet, way):
     """They keep the visit with its other reason, and an earlier pregnancy."""
     node, other = await opened_at("clinic"), await opened_at("other")
     await meet(node, other)
@@ -221,13 +264,7 @@ async def test_a_closed_end_leaves_no_pregnancy_at_other_devices(opened_at, meet
     await node.visits.record(patient, reasons=reasons, pregnant=True, last_period=day - 60)
     await meet(node, other)
     assert (await other.charts.read(patient)).pregnancy.weeks == 8
-    if typed:
-        await node.visits.record(patient, diagnoses=("Miscarriage",))
-        items = await node.patients.timeline(patient)
-        [end] = [e.id for e in items if e.kind == "Condition" and b"Miscarriage" in e.resource]
-        await node.closing.close(patient, end)
-    else:
-        await node.episodes.loss(patient, day, Loss.TERMINATION)
+    await ENDS[way](node, patient)
     await meet(node, other)
     here, there = [(await each.charts.read(patient)).pregnancy for each in (node, other)]
     assert (here.state, here.after, there.state, there.weeks) == ("none", True, "closed", None)
