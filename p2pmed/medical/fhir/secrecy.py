@@ -67,7 +67,12 @@ _NAMING: Final = frozenset(
     | {"actor", "agent", "provider", "serviceProvider", "custodian", "facility", "location"}
 )
 """Members that name people and places: Ms Sida has no illness."""
-_CODE_SYSTEMS: Final = re.compile("icd-?10|loinc|snomed|^$", re.IGNORECASE)
+_CODE_SYSTEMS: Final = re.compile(
+    r"icd[-_ ]?10|icd/release/10|loinc|snomed|^sct$|^ln$|^i10$|^$"
+    r"|2\.16\.840\.1\.113883\.6\.(?:1|3|90|96)(?!\d)",
+    re.IGNORECASE,
+)
+"""ICD-10, LOINC and SNOMED CT by address, by HL7 version 2's short name, or by OID."""
 
 
 class _Choices:

@@ -90,3 +90,22 @@ def test_a_text_file_is_judged_in_any_usual_charset(text: str, charset: str) -> 
         data = base64.b64encode(words.encode(charset)).decode()
         form = [{"contentType": "text/plain", "data": data}]
         assert secret_in({"resourceType": "DiagnosticReport", "presentedForm": form}) is category
+
+
+@pytest.mark.parametrize(
+    ("system", "code", "secret"),
+    [
+        ("urn:oid:2.16.840.1.113883.6.3", "B24", Category.HIV_STI),
+        ("urn:oid:2.16.840.1.113883.6.90", "F32.A", Category.MENTAL_HEALTH),
+        ("urn:oid:2.16.840.1.113883.6.96", "86406008", Category.HIV_STI),
+        ("urn:oid:2.16.840.1.113883.6.1", "25836-8", Category.HIV_STI),
+        ("http://id.who.int/icd/release/10", "B24", Category.HIV_STI),
+        ("LN", "25836-8", Category.HIV_STI),
+        ("urn:oid:2.16.840.1.113883.6.3", "I10", None),
+        ("urn:oid:2.16.840.1.113883.6.139", "F10", None),
+    ],
+)
+def test_a_code_system_has_several_names(system, code, secret):
+    """The last is another system, whose OID only begins like LOINC's."""
+    coded = {"coding": [{"system": system, "code": code}]}
+    assert secret_in({"resourceType": "Condition", "code": coded}) == secret
