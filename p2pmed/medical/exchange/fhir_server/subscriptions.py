@@ -2,7 +2,8 @@
 
 Rule of this file: each subscription searches what arrives in the name of its person, while that
 person has the node unlocked, and catches up afterwards, also after the node was started again.
-It ends with its token, and is silent while its person has no role that reads records.
+It ends with its token or at its ``end``, and is silent while its person has no role that reads
+records.
 Implements ``spec/fhir-rest.md``, clause 25.
 """
 
@@ -155,6 +156,7 @@ class Subscriptions:
 
     async def answer(self, asked: Asked) -> Answer:
         """Make a subscription, tell of it, stream what it is told, or end it."""
+        await self._drop_ended()
         match asked.method, asked.path[1:]:
             case "POST", ():
                 return await self._create(asked)
@@ -190,10 +192,12 @@ class Subscriptions:
 
     async def _create(self, asked: Asked) -> Answer:
         wanted = read_subscription(asked.body, self._hosts)
-        await self._drop_ended()
         if len(self._known) >= SUBSCRIPTIONS_MAX:
             raise RestError(429, f"{SUBSCRIPTION}: there are {SUBSCRIPTIONS_MAX}", code="throttled")
         name = self._node.inner.world.entropy.token(16).hex()
+        where = {"Location": f"{asked.base}{SUBSCRIPTION}/{name}"}
+        if wanted.is_over(self._node.desk.clock.wall_ms()):
+            return json_answer(as_resource(name, wanted, "off"), status=201, headers=where)
         made = self._known[name] = Subscription(
             id=name,
             resource=asked.body,
@@ -205,8 +209,7 @@ class Subscriptions:
         await self._kept.keep(name, made.kept())
         if self._work is None or self._work.done():
             self._work = asyncio.create_task(self._follow())
-        where = {"Location": f"{asked.base}{SUBSCRIPTION}/{name}"}
-        return json_answer(self._told(name), status=201, headers=where)
+        return json_answer(as_resource(name, wanted, "active"), status=201, headers=where)
 
     async def close(self, app: web.Application) -> None:
         """End all streams; the home keeps the subscriptions."""
@@ -234,10 +237,12 @@ class Subscriptions:
                 await asyncio.sleep(TOGETHER_S)
 
     def _goes_on(self, subscription: Subscription) -> bool:
+        if subscription.wanted.is_over(self._node.desk.clock.wall_ms()):
+            return False
         return subscription.id in self._known and self._node.tokens.holds(subscription.reader)
 
     async def _drop_ended(self) -> None:
-        """Forget those whose token has ended."""
+        """Forget those whose token has ended, or whose ``end`` has come."""
         over = [name for name, each in self._known.items() if not self._goes_on(each)]
         for name in over:
             self._known.pop(name).news.set()

@@ -13,6 +13,7 @@ import msgspec
 
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.json import typed
+from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.medical.fhir.rest.asking import Search, read_search_asked
 from p2pmed.medical.fhir.rest.parameters import types
 from p2pmed.medical.fhir.schema import check_resource
@@ -32,6 +33,13 @@ class Wanted(Discreet, kw_only=True):
     endpoint: str
     """Where a POST without a body is sent; empty: the client reads a stream."""
     headers: dict[str, str]
+    end: str = ""
+    """When it ends, as its client wrote it; empty: with its token."""
+    end_ms: int | None = None
+
+    def is_over(self, now_ms: int) -> bool:
+        """Whether its ``end`` has come."""
+        return self.end_ms is not None and now_ms >= self.end_ms
 
 
 class _Channel(Discreet):
@@ -44,6 +52,7 @@ class _Channel(Discreet):
 class _Subscription(Discreet):
     resourceType: str = ""  # noqa: N815 (FHIR's own name)
     criteria: str = ""
+    end: str = ""
     channel: _Channel = field(default_factory=_Channel)
 
 
@@ -72,7 +81,14 @@ def read_subscription(raw: bytes, hosts: frozenset[str]) -> Wanted:
     if channel.endpoint:
         check_endpoint(channel.endpoint, hosts, "channel.endpoint")
     headers = dict(_header(line) for line in channel.header)
-    return Wanted(criteria=told.criteria, search=search, endpoint=channel.endpoint, headers=headers)
+    return Wanted(
+        criteria=told.criteria,
+        search=search,
+        endpoint=channel.endpoint,
+        headers=headers,
+        end=told.end,
+        end_ms=occurred_ms(told.end, "end") if told.end else None,
+    )
 
 
 def check_endpoint(address: str, hosts: frozenset[str], at: str) -> None:
@@ -108,5 +124,6 @@ def as_resource(name: str, wanted: Wanted, status: str, error: str = "") -> byte
         "reason": "asked for by a program",
         "criteria": wanted.criteria,
         "channel": channel,
+        **({"end": wanted.end} if wanted.end else {}),
     }
     return msgspec.json.encode({**told, "error": error} if error else told)

@@ -10,6 +10,7 @@ import pytest
 from aiohttp import web
 
 from p2pmed.errors import InvalidTransaction, Locked
+from p2pmed.medical.clinic_time import local_time
 from p2pmed.medical.exchange.fhir_server import subscriptions
 from p2pmed.medical.fhir.rest.subscribing import read_subscription
 from p2pmed.web.server import serve_http
@@ -198,3 +199,17 @@ async def test_a_waiting_name_ends_with_an_erasure(fhir: Any, ask: Any) -> None:
     await ask(fhir.node, "erase.patient", patient=first["patient"], **reason)
     second = await fhir.patient()
     assert [name for _, name in await _names(fhir, where, 1)] == [f"Patient/{second}"]
+
+
+async def test_a_subscription_ends_at_its_end(fhir: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The clock is set forward, since a test cannot wait for an hour."""
+    clock = fhir.node.desk.clock
+    later = clock.wall_ms() + 3_600_000
+    asked = {**wanted("Patient?name=htun"), "end": local_time(later - 1_000)}
+    made = await fhir.ask("POST", "Subscription", 201, json=asked)
+    assert (made["status"], made["end"]) == ("active", asked["end"])
+    await fhir.ask("GET", f"Subscription/{made['id']}/$events")
+    monkeypatch.setattr(type(clock), "wall_ms", lambda _: later)
+    await fhir.ask("GET", f"Subscription/{made['id']}/$events", 404)
+    assert (await fhir.ask("POST", "Subscription", 201, json=asked))["status"] == "off"
+    assert (await fhir.ask("GET", "Subscription"))["total"] == 0
