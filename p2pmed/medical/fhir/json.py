@@ -13,6 +13,7 @@ import json
 import math
 import re
 import zlib
+from decimal import Decimal, InvalidOperation
 from json.encoder import encode_basestring
 from typing import Any, Final, NoReturn, TypeVar
 
@@ -24,6 +25,8 @@ from p2pmed.sentences import say
 T = TypeVar("T")
 
 _GZIP_WBITS: Final = 31
+DIGITS_MAX: Final = 400
+"""Of a number that is calculated with, written without an exponent; every float has fewer."""
 _PACKED: Final = (
     (b"\x1f\x8b", "it is packed: name it .json.gz"),
     (b"PK\x03\x04", "it is a ZIP file: name it .zip"),
@@ -42,6 +45,21 @@ class Number(str):
     """A JSON number as it was written: 6.50 is not 6.5."""
 
     __slots__ = ()
+
+
+def decimal_of(value: object) -> Decimal | None:
+    """The value of a number; ``None`` if it is none, or has more than ``DIGITS_MAX`` digits.
+
+    ``1e-999999999`` is valid JSON of twelve characters, and a fraction of a billion digits.
+    """
+    text = str(value)
+    try:
+        number = Decimal(text) if len(text) <= DIGITS_MAX else None
+    except InvalidOperation:
+        return None
+    if number is None or not number.is_finite() or abs(number.adjusted()) > DIGITS_MAX:
+        return None
+    return number
 
 
 class _TwiceError(ValueError):

@@ -33,7 +33,7 @@ from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import choice_text, quantity_text
-from p2pmed.medical.fhir.json import Number, spelled
+from p2pmed.medical.fhir.json import Number, decimal_of, spelled
 from p2pmed.medical.fhir.resources import occurred_ms, shown_day
 from p2pmed.medical.patient.chart.pregnancy_clues import Clue, clues_in
 from p2pmed.values import Discreet
@@ -270,7 +270,9 @@ def _value(name: str, part: Members) -> tuple[Decimal | None, str]:
         absent = concept_text(part.get("dataAbsentReason")).removeprefix("typed: ")
         return None, choice_text(part, "value") or absent
     unit = plain(_inner(quantity, "code") or _inner(quantity, "unit")).casefold()
-    unit, value = _UCUM.get(unit, re.sub(r"^(?:\{[^}]*\}|1)/", "/", unit)), Decimal(str(number))
+    unit, value = _UCUM.get(unit, re.sub(r"^(?:\{[^}]*\}|1)/", "/", unit)), decimal_of(number)
+    if value is None:
+        return None, quantity_text(quantity)
     if unit not in OURS[name] or not 0 <= value < 100_000:
         other = in_our_unit(name, f"{number} {unit}")
         value = Decimal(-1) if other is None else round(other, 2 if name == "weight" else 1)

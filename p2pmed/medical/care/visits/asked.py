@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import date
 from enum import StrEnum
 from typing import Annotated, Final, TypeAlias
 
@@ -10,11 +11,13 @@ from p2pmed.errors import ConfigError
 from p2pmed.functions.desk import Desk
 from p2pmed.functions.finding import calendar_day
 from p2pmed.functions.function import Says
-from p2pmed.sentences import sentence_of
+from p2pmed.sentences import say, sentence_of
 from p2pmed.values import replace
 
 _AFTER: Final = re.compile(r"(\d{1,3}) ?(d|days?|w|weeks?|m|months?)?", re.IGNORECASE)
 _DAYS: Final = {"d": 1, "w": 7, "m": 28}
+_NEVER: Final = (date(9999, 1, 1) - date(1970, 1, 1)).days
+"""Other programs write the year 9999 for "no date", and the end of its last day overflows."""
 
 
 class CallResult(StrEnum):
@@ -72,7 +75,10 @@ def _later(desk: Desk, text: str) -> int:
         days = int(match[1]) * _DAYS[(match[2] or "d")[0].lower()]
         return desk.days.this_day() + days
     try:
-        return calendar_day(desk.days, text, "date")
+        day = calendar_day(desk.days, text, "date")
+        if day >= _NEVER:
+            raise ConfigError(say("{0}: not a date", "date"))
+        return day
     except ConfigError as error:
         raise ConfigError(sentence_of(error), hint="write 4w, 28, or 2027-03-31") from None
 

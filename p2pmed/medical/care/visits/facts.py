@@ -25,7 +25,7 @@ from p2pmed.medical.fhir.display.sections import is_from_home
 from p2pmed.medical.fhir.display.standing import is_of_another
 from p2pmed.medical.fhir.display.stored import death_of
 from p2pmed.medical.fhir.display.values import quantity_text
-from p2pmed.medical.fhir.json import Number, parse
+from p2pmed.medical.fhir.json import Number, decimal_of, parse
 from p2pmed.medical.fhir.labels import labelled_category, labels_in
 from p2pmed.medical.fhir.resources import occurred_day, occurred_ms
 from p2pmed.medical.fhir.secrecy import secret_of
@@ -258,7 +258,7 @@ def _observation(members: Members) -> Read:
             if known is not None and text:
                 unit = _inner(quantity, "code") or _inner(quantity, "unit")
                 ours = exact and unit in (known.unit, known.shown)
-                number = Decimal(str(value)) if ours and isinstance(value, Number) else None
+                number = decimal_of(value) if ours and isinstance(value, Number) else None
                 told = {"at": at, "code": known.name, "text": text, "value": number}
                 yield What.MEASURED, told | {"doubted": members.get("status") == "preliminary"}
     if any(LABORATORY in codes_in(each) for each in objects(members.get("category"))):

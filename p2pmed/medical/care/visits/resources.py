@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from decimal import Decimal
 from typing import Any, Final
 
 from p2pmed.medical.care.visits.danger import Danger
@@ -20,7 +19,7 @@ from p2pmed.medical.care.visits.typed_words import is_suspected, test_and_result
 from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.parts import objects, plain
-from p2pmed.medical.fhir.json import Number
+from p2pmed.medical.fhir.json import Number, decimal_of
 from p2pmed.medical.fhir.secrecy import secret_of
 from p2pmed.medical.patient.chart import PERIOD_WORDS
 from p2pmed.medical.record.typed_fields import (
@@ -199,7 +198,7 @@ def readings_of(members: Mapping[str, Any]) -> list[Reading]:
         unit = quantity.get("code") if isinstance(quantity, dict) else None
         for code in codes_in(part.get("code")):
             if code in by_code and (value is None or unit == by_code[code].unit):
-                number = Decimal(str(value)) if isinstance(value, Number) else None
+                number = decimal_of(value) if isinstance(value, Number) else None
                 word = plain(part.get("valueString"))
                 typed = concept_text(part.get("dataAbsentReason")).partition("typed: ")[2]
                 name = by_code[code].name

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from p2pmed.medical.fhir.display.codes import codes_in
 from p2pmed.medical.fhir.display.parts import plain
+from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart.age import Age
 from p2pmed.medical.patient.chart.sources import Source, State, first_day, moment_of
@@ -71,8 +72,5 @@ def _grams(members: Mapping[str, Any]) -> Fraction | None:
         return None
     units = (plain(quantity.get(each)).strip().lower() for each in ("code", "unit"))
     unit = next((GRAMS[each] for each in units if each in GRAMS), 0)
-    try:
-        grams = Fraction(str(quantity.get("value"))) * unit
-    except (ValueError, ZeroDivisionError):
-        return None
+    grams = Fraction(decimal_of(quantity.get("value")) or 0) * unit
     return grams if grams > 0 else None

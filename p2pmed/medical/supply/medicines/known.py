@@ -16,6 +16,7 @@ from p2pmed.medical.fhir.display.codes import codes_in, concept_text
 from p2pmed.medical.fhir.display.no_allergy import ALL, TO_MEDICINES, none_of
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.standing import is_of_another, stands_in_summary
+from p2pmed.medical.fhir.json import decimal_of
 from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.chart import ALLERGY, Age, Chart, Ended, Item, Source, State
 from p2pmed.medical.patient.chart.allergies import REACTION, suspects_of
@@ -232,11 +233,8 @@ def _each_once(taken: Iterable[Taken]) -> tuple[Taken, ...]:
 
 def _quantity(value: Any) -> Fraction | None:
     """The number of a FHIR Quantity, with all its digits."""
-    number = value.get("value") if isinstance(value, dict) else None
-    try:
-        return Fraction(str(number)) if number is not None else None
-    except ValueError:
-        return None
+    number = decimal_of(value.get("value")) if isinstance(value, dict) else None
+    return None if number is None else Fraction(number)
 
 
 def _filtration(members: Mapping[str, Any]) -> Fraction | None:

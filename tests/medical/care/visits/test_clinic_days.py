@@ -10,6 +10,7 @@ import pytest
 
 from p2pmed.errors import ConfigError
 from p2pmed.functions.finding import day_text, moment_ms
+from p2pmed.medical.care.visits.asked import _later
 from p2pmed.node.operations import Arguments, operations
 
 HOUR_MS = 3_600_000
@@ -43,6 +44,8 @@ async def test_a_day_is_the_village_s(opened_at: Any, hours_ahead: float) -> Non
         assert moment_ms(days, text, "at") == began + 8.5 * HOUR_MS
     with pytest.raises(ConfigError, match="not a date"):
         moment_ms(days, "24:00", "at")
+    with pytest.raises(ConfigError, match="not a date"):
+        _later(clinic.desk, "9999-12-31")
     ends = moment_ms(days, day_text(today), "until", end_of_day=True)
     assert ends == days.begins_ms(today + 1) - 1
     values = {"family": "Li", "birth_date": day_text(today)}

@@ -306,3 +306,9 @@ def test_any_order_of_arrival_gives_the_same_chart():
         first = chart_of(WOMAN, records, TODAY)
         dice.shuffle(records)
         assert chart_of(WOMAN, records, TODAY) == first
+
+
+@pytest.mark.parametrize("written", ["1e-999999", "1e-99999999999999999999999", "0." + "1" * 500])
+def test_a_number_with_too_many_digits_is_no_weight(written):
+    """As a fraction, one with a longer exponent held the event loop for minutes at least."""
+    assert chart([weighs(parse(written, "value"), 0)]).weight == chart([]).weight
