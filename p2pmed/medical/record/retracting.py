@@ -12,7 +12,12 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.category import Category
-from p2pmed.medical.record.access.sent_back import correction, sent_back, withdrawal
+from p2pmed.medical.record.access.sent_back import (
+    correction,
+    sealed_correction,
+    sent_back,
+    withdrawal,
+)
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.records import RecordDraft, RecordRetract, seal_record
 from p2pmed.sentences import say
@@ -43,35 +48,38 @@ def amendment(
     Raises ``InvalidTransaction`` if only one of the two says who the patient is.
     """
     if result := sent_back(node, target):
-        return correction(node, result, resource, reason, before=before)
+        ahead = sealed.sealed if sealed else None
+        return correction(node, result, resource, reason, before=before, ahead=ahead)
     standing: tuple[bytes, ...] = ()
     if node.people.is_about(node.find(target)):
         if resource.type != "Patient":
             raise InvalidTransaction(
                 say("a Patient is amended by a Patient, not {0}", resource.type)
             )
-        category = node.people.category(patient)
         standing = node.consent.standing(patient)  # it counts by the author's leave
-    elif refiled:
-        category = resource.category
-    else:
-        category = _category(node, target, resource)
+    category = _category(node, target, resource, patient, refiled=refiled)
     sealed = sealed or _sealing(node, replace(resource, category=category), patient)()
     refs = node.consent.refs(patient, target, answers, *standing)
     return record_drafts(sealed, patient, refs, before=before, supersedes=target, reason=reason)
 
 
 async def sealed_ahead(
-    node: Records, target: bytes, resource: Resource, patient: bytes
-) -> RecordDraft | None:
-    """For ``amendment``: an ordinary record's new version, sealed in a thread if it is long."""
-    if sent_back(node, target) or node.people.is_about(node.find(target)):
-        return None
-    filed = replace(resource, category=_category(node, target, resource))
+    node: Records, target: bytes, resource: Resource, patient: bytes, *, refiled: bool = False
+) -> RecordDraft:
+    """For ``amendment``: the new version, sealed in a thread if it is long."""
+    if result := sent_back(node, target):
+        return RecordDraft(sealed=await sealed_correction(node, result, resource))
+    filed = replace(resource, category=_category(node, target, resource, patient, refiled=refiled))
     return await node.desk.by_size(len(resource.raw), _sealing(node, filed, patient))
 
 
-def _category(node: Records, target: bytes, resource: Resource) -> Category:
+def _category(
+    node: Records, target: bytes, resource: Resource, patient: bytes, *, refiled: bool
+) -> Category:
+    if node.people.is_about(node.find(target)):
+        return node.people.category(patient)
+    if refiled:
+        return resource.category
     return amended_category(node.patients.category_of(node.find(target)), resource.category)
 
 

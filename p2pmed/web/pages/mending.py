@@ -14,10 +14,10 @@ from p2pmed.errors import ConfigError
 from p2pmed.medical.care.visits.answers import Corrected
 from p2pmed.medical.care.visits.resources import readings_of
 from p2pmed.medical.care.visits.usual import Measurement, usual
-from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart import HANDED_OUT
 from p2pmed.medical.patient.disputes.service import Dispute
 from p2pmed.medical.patient.timelines.service import TimelineItem
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.node.node import Node
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.rights import may_write
@@ -57,7 +57,7 @@ async def take_back(node: Node, item: TimelineItem, reason: str) -> None:
     if item.kind == "Encounter":
         receipt = (await node.visits.withdraw(item.id, reason=reason)).receipt
     elif item.kind == HANDED_OUT and item.resource:
-        dispense = parse(item.resource, "record")
+        dispense = await parsed(item.resource)
         receipt = await node.medicines.withdraw(item.patient, item.id, dispense, reason=reason)
     else:
         receipt = await node.patients.take_back(item.patient, item.id, reason=reason)

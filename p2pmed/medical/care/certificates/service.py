@@ -37,8 +37,8 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.sections import CERTIFICATES
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import occurred_day
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.policy import SENSITIVE
@@ -257,7 +257,7 @@ class Certificates:
         certificate.
         """
         opened = await self._node.patients.opened(self._node.find(record))
-        members = parse(opened[1], "record") if opened and opened[0] == "DocumentReference" else {}
+        members = await parsed(opened[1]) if opened and opened[0] == "DocumentReference" else {}
         numbers = [each["value"] for each in members.get("identifier", ()) if _is_ours(each)]
         return f"{WITHDRAWN}{numbers[0]}" if numbers else ""
 
@@ -266,7 +266,7 @@ class Certificates:
         opened = await self._node.patients.opened(entry)
         if entry is None or opened is None or opened[0] != kind:
             raise ConfigError(say("that record is no {0}", kind), hint="`p2pmed patient timeline`")
-        return entry.envelope.subject, parse(opened[1], "record")
+        return entry.envelope.subject, await parsed(opened[1])
 
 
 def _is_ours(identifier: dict[str, Any]) -> bool:

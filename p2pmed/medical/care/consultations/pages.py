@@ -13,7 +13,7 @@ from typing import Final
 
 from aiohttp import web
 
-from p2pmed.aio.threads import in_thread
+from p2pmed.aio.threads import by_size, in_thread
 from p2pmed.errors import ConfigError, Denied, P2pmedError
 from p2pmed.kinds.roles import CARERS
 from p2pmed.medical.care.consultations.rules import Question
@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.files import FHIR_TYPE, SHORT_BYTES_MAX
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import MEMBERS
@@ -224,7 +225,7 @@ async def _one(
         return site.show(request, "sorry.html", 403, title=error.sentence, hint=error.hint)
     handle = site.handles.handle(found.patient)
     files = attachments_of(question, answers)
-    shown = [] if is_over else list(_pictures(files))
+    shown = [] if is_over else await _pictures(files)
     return site.show(
         request,
         "consultation.html",
@@ -241,7 +242,7 @@ async def _one(
         asked=node.consultations.specialists(found),
         outdated=node.consultations.warnings(found.id),
         specialists=_specialists(node),
-        copies=[describe(parse(e.content, "record")).line() for e in files if e.type == FHIR_TYPE],
+        copies=[describe(await parsed(e.content)).line() for e in files if e.type == FHIR_TYPE],
         by=node.desk.describe(found.row.author).name,
         is_ours=is_of_here(node, found.row.author),
         fault=fault,
@@ -255,14 +256,18 @@ async def _file(site: Site, request: web.Request) -> web.StreamResponse:
     question = await site.node.consultations.question(found.id)
     answers = await site.node.consultations.answers(found.id)
     files = attachments_of(question, answers)
-    number, shown = int(request.match_info["number"]), list(_pictures(files))
+    number, shown = int(request.match_info["number"]), await _pictures(files)
     if number >= len(shown):
         raise web.HTTPNotFound
     return await send_file(site, request, shown[number])
 
 
-def _pictures(files: Sequence[Attachment]) -> Iterator[Picture]:
+async def _pictures(files: Sequence[Attachment]) -> list[Picture]:
     """Photographs and X-rays, also those of records that came along."""
+    return await by_size(sum(len(each.content) for each in files), list, _pictures_in(files))
+
+
+def _pictures_in(files: Sequence[Attachment]) -> Iterator[Picture]:
     for each in files:
         if each.type == FHIR_TYPE:
             found = list(pictures(parse(each.content, "record")))

@@ -25,7 +25,6 @@ from p2pmed.identity.sealing import box_id
 from p2pmed.kinds.fields import DAY_MS, check_body
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.care.consultations.answers import (
     AllConsultations,
     AskedOf,
@@ -81,6 +80,7 @@ from p2pmed.medical.record.case_keys import Attachment, CaseKeys, new_case_key, 
 from p2pmed.medical.record.facilities import current_facility_key
 from p2pmed.medical.record.proofs import said
 from p2pmed.medical.record.records import record_row
+from p2pmed.medical.record.sealed import SealedDraft
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
 from p2pmed.storage.given import local_path
@@ -193,9 +193,7 @@ class Consultations:
             purpose=CONSULT_PURPOSE,
         )
         drafts = sealed_drafts(
-            self._island.seal(
-                codec.encode(asked), kind=QUESTION_TYPE, key=case.key, patient=patient
-            ),
+            await self._sealed(asked, QUESTION_TYPE, case, patient),
             lambda sealed: ConsultRequest(
                 to=box_id(specialist), deadline=deadline_ms, wraps=wraps, sealed=sealed
             ),
@@ -207,6 +205,13 @@ class Consultations:
         bodies = (partial(self._invitation, patient, case, each, last) for each in further)
         drafts += [replace(drafts[last], body=each) for each in bodies]
         return (await node.submit_drafts(drafts))[last]
+
+    async def _sealed(
+        self, text: Question | Reply, kind: str, case: CaseKeys, patient: bytes
+    ) -> SealedDraft:
+        seal = partial(self._island.seal, kind=kind, key=case.key, patient=patient)
+        size = sum(len(each.content) for each in text.attachments)
+        return await self._node.desk.by_size(size, lambda: seal(codec.encode(text)))
 
     @act(example='77c0 "Skin clinic"', does="Ask")
     async def invite(self, consult: ConsultationId, specialist: ReaderKey) -> Receipt:
@@ -319,7 +324,7 @@ class Consultations:
         patient, case = self._asked(consult)[0].envelope.subject, self._keys(consult)
         self._refuse_stranger(patient, consult)
         answer = Reply(words=words, attachments=await attached(self._node, patient, attachments))
-        drafts = self._replying(patient, consult, case, answer, actor)
+        drafts = await self._replying(patient, consult, case, answer, actor)
         return (await self._node.submit_drafts(drafts))[-1]
 
     @act(example='5be0 "the dose was wrong: give 50 mg"', does="Take back")
@@ -348,17 +353,17 @@ class Consultations:
             raise ConfigError("an answer has words", hint="write what you advise")
         node.desk.must_know([end := ConsultWithdraw(consult=consult, reply=answer)])
         told = Reply(words=words, attachments=())
-        drafts = self._replying(patient, consult, self._keys(consult), told, actor)
+        drafts = await self._replying(patient, consult, self._keys(consult), told, actor)
         refs = node.consent.refs(patient, consult, answer)
         drafts.append(Draft(body=end, subject=patient, refs=refs, actor=actor))
         return (await node.submit_drafts(drafts))[-1]
 
-    def _replying(
+    async def _replying(
         self, patient: bytes, consult: bytes, case: CaseKeys, answer: Reply, actor: bytes
     ) -> list[Draft]:
         check_body(answer)
         return sealed_drafts(
-            self._island.seal(codec.encode(answer), kind=REPLY_TYPE, key=case.key, patient=patient),
+            await self._sealed(answer, REPLY_TYPE, case, patient),
             lambda sealed: ConsultReply(consult=consult, sealed=sealed),
             patient=patient,
             refs=self._node.consent.refs(patient, consult),
@@ -508,8 +513,9 @@ class Consultations:
         case = self._keys(consult)
         await self._island.announce(patient, [entry], under=(consult,))
         self._refuse_stranger(patient, consult)
-        opened = self._island.open(entry, body.sealed, case.key)
-        return codec.decode(opened.resource, Question, limit=RECORD_BYTES_MAX)
+        question = await self._island.decoded(entry, body.sealed, case.key, Question)
+        self._refuse_stranger(patient, consult)  # it may have been closed meanwhile
+        return question
 
     async def answers(self, consult: bytes) -> list[Answered]:
         """Decrypt a consultation's replies; one that cannot be decrypted is left out.
@@ -529,17 +535,17 @@ class Consultations:
                 raise
             here = own  # who was asked reads what this place answered
         await self._island.announce(patient, here, under=(consult,))
+        opened = [await self._opened(at, case, entry.author) for at in here]
         if here is not own:
             self._refuse_stranger(patient, consult)  # it may have been closed meanwhile
-        return list(filter(None, (self._opened(at, case, entry.author) for at in here)))
+        return [e for e in opened if e and (at := self._node.find(e.id)) and not at.is_blank]
 
-    def _opened(self, entry: Entry, case: CaseKeys, asker: bytes) -> Answered | None:
+    async def _opened(self, entry: Entry, case: CaseKeys, asker: bytes) -> Answered | None:
         body = self._node.body(entry)
         if not isinstance(body, ConsultReply):
             return None
         try:
-            opened = self._island.open(entry, body.sealed, case.key)
-            reply = codec.decode(opened.resource, Reply, limit=RECORD_BYTES_MAX)
+            reply = await self._island.decoded(entry, body.sealed, case.key, Reply)
         except (Denied, DecodeError, LocalProtocolError):
             return None
         words = "; ".join([reply.words, *(each.name for each in reply.attachments)])
@@ -560,18 +566,20 @@ class Consultations:
 
     # --- teaching -----------------------------------------------------------------------------
 
-    def is_confidential(self, consult: bytes, question: Question) -> bool:
+    async def is_confidential(self, consult: bytes, question: Question) -> bool:
         """Whether a question names a secret, has a copy of a closed record, or was kept from the
         asker's colleagues.
         """
         state, (entry, body) = self._node.state(), self._asked(consult)
         asker, parties = member(state, entry.author), {each.grantee for each in body.wraps}
         shared = current_facility_key(state, asker.place) if asker else None
-        copies = (parse(e.content, "record") for e in question.attachments if e.type == FHIR_TYPE)
+        raws = [each.content for each in question.attachments if each.type == FHIR_TYPE]
+        copies = (parse(raw, "record") for raw in raws)
+        secrets = (secret_in(each) or labelled_category(labels_in(each)) for each in copies)
         words = "; ".join([question.words, *(each.name for each in question.attachments)])
         return (
             self._island.is_closed(words, entry.envelope.refs)
-            or any(secret_in(each) or labelled_category(labels_in(each)) for each in copies)
+            or await self._node.desk.by_size(sum(map(len, raws)), any, secrets)
             or (shared is not None and box_id(shared) not in parties)
         )
 
@@ -591,7 +599,9 @@ class Consultations:
             )
         if self.outdated(consult)[0]:  # it may have been another patient's
             raise Denied("a record that came with the question was withdrawn")
-        return without_identifiers(self._node.desk, await self.question(consult))
+        question, desk = await self.question(consult), self._node.desk
+        size = sum(len(each.content) for each in question.attachments)
+        return await desk.by_size(size, without_identifiers, desk, question)
 
     @act(example="77c0 lesson.json")
     async def copy(

@@ -53,6 +53,7 @@ from p2pmed.medical.clinic_time import today as clinic_day
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.by_hand import by_hand
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import record_row
@@ -242,11 +243,13 @@ class Monitoring:
         rows = ((each, record_row(state, each)) for each in node.timelines.names(patient))
         ids = {each for each, row in rows if row and (row.retracted or rivals_of(state, each))}
         items = await node.timelines.of(patient, person=True, only=ids) if ids else []
+        read = [
+            (e, await parsed(e.resource)) for e in items if e.kind == "Observation" and e.resource
+        ]
         facts = (
             fact
-            for e in items
-            if e.kind == "Observation" and e.resource
-            for fact in facts_of(e.id, parse(e.resource, "x"), written_ms=e.recorded_ms, mine=True)
+            for e, members in read
+            for fact in facts_of(e.id, members, written_ms=e.recorded_ms, mine=True)
         )
         return [each for each in facts if isinstance(each, Taken)]
 

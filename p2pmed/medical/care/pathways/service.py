@@ -46,6 +46,7 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.secrecy import hints_at
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed_fields import record_named, reference
@@ -264,7 +265,7 @@ class Pathways:
     async def followed(self, items: Iterable[TimelineItem]) -> tuple[Followed, ...]:
         """The care pathways that a patient is on, from a record that is already decrypted."""
         current = [each for each in items if not (each.retracted or each.superseded)]
-        records = [(each, parse(each.resource, each.kind)) for each in current if each.resource]
+        records = [(e, await parsed(e.resource, e.kind)) for e in current if e.resource]
         begun = list(_begun(records))
         if not begun:
             return ()

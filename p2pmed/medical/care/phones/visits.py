@@ -19,8 +19,8 @@ from p2pmed.medical.care.visits.usual import usual
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
-from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.search.namesakes import namesakes
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.typed import Demographics, PatientName
 from p2pmed.sentences import joined, say
 from p2pmed.values import Moment, replace
@@ -188,7 +188,7 @@ class PhoneVisits:
         note = f"{typed}: written down away from the clinic by {by} at {when}."
         for item in await self._node.timelines.of(patient):
             if item.kind == "Immunization" and item.resource is not None:
-                notes = objects(parse(item.resource, "record").get("note"))
+                notes = objects((await parsed(item.resource)).get("note"))
                 if any(note in plain(each.get("text")) for each in notes):
                     return ()  # before a power cut
         day = (moment.date() - EPOCH).days
@@ -218,7 +218,7 @@ class PhoneVisits:
         """Whether the record has a visit of this moment: no phone makes two."""
         for item in await self._node.timelines.of(patient):
             if item.kind == "Encounter" and item.resource is not None:
-                members = parse(item.resource, "record")
+                members = await parsed(item.resource)
                 times = (members.get("period") or {}).values()
                 if members.get("status") == "finished" and at_ms // 1_000 in map(_second, times):
                     return True

@@ -8,6 +8,7 @@ counted beside the answer: "none exists" is said only where all of the record is
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.functions.desk import Desk
@@ -80,11 +81,13 @@ async def examinations(
         if each.resource is not None and not each.retracted and not each.superseded
     ]
     wanted = tuple(dict.fromkeys(orders))
-    found = newest_results(
-        wanted, results, now_ms=node.opener.now_ms(), windows=windows, default_days=others
+    size = sum(len(each.resource) for each in results)
+    newest = partial(
+        newest_results, now_ms=node.opener.now_ms(), windows=windows, default_days=others
     )
+    found = await node.desk.by_size(size, newest, wanted, results)
     gaps = node.desk.gaps
-    undated = undated_codes(wanted, results)
+    undated = await node.desk.by_size(size, undated_codes, wanted, results)
     known = {*undated, *(each.code for each in found)}
     return Examinations(
         warnings=tuple(each for each in found if each.is_recent),

@@ -317,7 +317,8 @@ async def _one(
     handle = site.handles.handle(found.patient)
     person = await person_of(node, found.patient, handle, strip=True)
     case = await node.referrals.show(found.id)
-    along = describe_together([each.encode() for each in case.records])
+    raws = (each.encode() for each in case.records)
+    along = await node.desk.by_size(sum(map(len, case.records)), lambda: describe_together([*raws]))
     words_typed, in_words = _parted(case.text or "")
     return site.show(
         request,

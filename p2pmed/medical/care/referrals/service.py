@@ -594,7 +594,7 @@ class Referrals:
             orders=letter.orders if letter else (),
             records=tuple(each.resource.decode("utf-8", "replace") for each in records),
             returned=tuple(each.resource.decode("utf-8", "replace") for each in results),
-            described=Skimmed(records=_skimmed(records), returned=_skimmed(results)),
+            described=Skimmed(records=await _skimmed(records), returned=await _skimmed(results)),
         )
 
     async def _described(self, several: Sequence[Referral]) -> list[dict[str, Any]]:
@@ -622,9 +622,10 @@ class Referrals:
         ]
 
 
-def _skimmed(records: Sequence[Result]) -> tuple[str, ...]:
+async def _skimmed(records: Sequence[Result]) -> tuple[str, ...]:
     """Each record as a doctor skims it: the day and what it says."""
-    found = describe_together([each.resource for each in records])
+    raws = [each.resource for each in records]
+    found = await by_size(sum(map(len, raws)), describe_together, raws)
     return tuple(told.line(before=occurred_day(members)) or "no words" for told, members in found)
 
 

@@ -13,12 +13,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
 from p2pmed.aio.receipts import Receipt
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import (
     ConfigError,
     DecodeError,
@@ -80,10 +82,11 @@ from p2pmed.medical.fhir.resources import read_resource, reread_resource
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.case_texts import Islands, sealed_drafts
 from p2pmed.medical.record.access.medicine_names import sealing_key
+from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.sealed import OpenedBody, Sealed, commitment, open_body, seal_body
+from p2pmed.medical.record.sealed import OpenedBody, Sealed, body_key, commitment, seal_body
 from p2pmed.medical.record.typed_fields import DIED
 from p2pmed.mesh.membership import member
 from p2pmed.mesh.qualifications import qualified
@@ -271,15 +274,15 @@ class Surgery:
         here = [entry for entry, _ in sealed.values()]
         await self._island.announce(patient, here, under=opener.leave(patient)[0])
         ring = opener.ring(patient)  # leave may have ended while the disk was written
-        return {
-            name: open_body(
-                each,
-                key=ring.find(each.key_id),
-                place=opener.place(patient, entry.author),
-                parts=opener.parts(each.parts),
-            )
+        opened = {
+            name: await opener.open_by(each, entry, body_key(each, ring.find(each.key_id)))
             for name, (entry, each) in sealed.items()
         }
+        ring = opener.ring(patient)  # or while a long one was decrypted
+        for entry, each in sealed.values():
+            must_be_whole(self._node.find(entry.id) or entry)
+            ring.find(each.key_id)
+        return opened
 
     async def words(self, surgery: bytes) -> dict[bytes, OpenedBody]:
         """Decrypt an operation's plan and notes; none if this device has no key."""
@@ -305,13 +308,10 @@ class Surgery:
                 for entry, body in written
                 if isinstance(body, SurgeryNote) and entry.id in opened
             ]
-            resource = operation_report(
-                opened[plan.id].resource,
-                steps=steps,
-                notes=notes,
-                close=closes[0] if closes else None,
-            )
-            read = reread_resource(resource)
+            raw, close = opened[plan.id].resource, closes[0] if closes else None
+            report = partial(operation_report, raw, steps=steps, notes=notes, close=close)
+            resource = await by_size(len(raw), report)
+            read = await by_size(len(resource), reread_resource, resource)
             found.append(
                 Result(
                     id=plan.id,
@@ -348,7 +348,7 @@ class Surgery:
         category *surgery*).
         """
         raw = procedure if isinstance(procedure, bytes) else procedure.to_fhir()
-        kind = read_resource(raw).type
+        kind = (await by_size(len(raw), read_resource, raw)).type
         if kind not in PLANS:
             raise InvalidTransaction(
                 say("resourceType: {0} is no plan of an operation", kind),
@@ -604,17 +604,21 @@ class Surgery:
         refs: tuple[bytes, ...],
         actor: bytes,
     ) -> Receipt:
-        node, said = self._node, parse(content, "record")
-        secret = hints_at(said["text"]) if kind == NOTE_TYPE else read_resource(content).category
+        node = self._node
+        if kind == NOTE_TYPE:
+            secret = hints_at(parse(content, "record")["text"])
+        else:
+            secret = (await by_size(len(content), read_resource, content)).category
         # a theatre that lacks the key writes all the same: an operation does not wait for a card
         closing = sealing_key(node, patient, secret if secret in SENSITIVE else None, needed=False)
-        sealed = seal_body(
-            content,
+        seal = partial(
+            seal_body,
             kind=kind,
             key=closing or node.opener.ring(patient).current(Category.SURGERY),
             place=node.opener.place(patient),
             entropy=node.desk.entropy,
         )
+        sealed = await by_size(len(content), seal, content)
         drafts = sealed_drafts(sealed, make, patient=patient, refs=refs, actor=actor)
         return (await node.submit_drafts(drafts))[-1]
 

@@ -24,6 +24,7 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.attachments.xrays import BYTES_MAX
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.files import FHIR_TYPE
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.access.refiled import refilings
 from p2pmed.medical.record.attachments import Link, attached_in
 from p2pmed.medical.record.case_keys import Attachment
@@ -55,7 +56,7 @@ async def material_of(node: Records, found: Consultation) -> Material:
     question = await node.consultations.question(found.id)
     answers = await node.consultations.answers(found.id)
     sent = attachments_of(question, answers)
-    copies = [parse(each.content, "record") for each in sent if each.type == FHIR_TYPE]
+    copies = [await parsed(each.content) for each in sent if each.type == FHIR_TYPE]
     linked = sorted(node.linking.person(found.patient), key=lambda each: each != found.patient)
     known = [await node.people.known(each) for each in linked]
     people = [*(parse(raw, "Patient") for raw in known if raw), *copies]
@@ -81,14 +82,14 @@ async def material_of(node: Records, found: Consultation) -> Material:
     findings = (describe(e).line() for e in copies if e.get("resourceType") not in NO_FINDINGS)
     replies = [each.reply.words for each in answers if not each.withdrawn]
     parts = (who, question.words, "\n".join(findings), *replies)
-    is_closed = node.consultations.is_confidential(found.id, question) or any(
+    is_closed = await node.consultations.is_confidential(found.id, question) or any(
         node.patients.category_of(node.find(later_versions(node.state(), each.id)[-1]))
         in (None, *SENSITIVE)
         for each in refiled_in(node, found.id)
     )
     return Material(
         text="\n\n".join(filter(None, parts)),
-        files=tuple(_files(sent)),
+        files=await node.desk.by_size(sum(len(each.content) for each in sent), tuple, _files(sent)),
         names=Names(terms),
         is_confidential=is_closed or bool(hints_at("; ".join(replies))),
     )

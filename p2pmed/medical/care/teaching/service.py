@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
 
@@ -21,7 +22,6 @@ from p2pmed.functions.function import Says, act
 from p2pmed.functions.typed_numbers import whole_number
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
-from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.care.consultations.rules import teaching_leave, withdrawals
 from p2pmed.medical.care.consultations.service import Consultation, ConsultationId
 from p2pmed.medical.care.teaching import words
@@ -295,8 +295,9 @@ class Teaching:
         )
         head = self._island.seal(title.encode(), kind="p2pmed/title", key=key, patient=patient)
         lesson = codec.encode(Lesson(text=text, files=files))
+        seal = partial(self._island.seal, kind="p2pmed/lesson", key=key, patient=patient)
         drafts = sealed_drafts(
-            self._island.seal(lesson, kind="p2pmed/lesson", key=key, patient=patient),
+            await node.desk.by_size(len(lesson), seal, lesson),
             lambda sealed: TeachingCase(consult, terms.number, wraps, head.named(()), sealed),
             patient=patient,
             refs=node.consent.refs(patient, consult, *heeded),
@@ -374,8 +375,8 @@ class Teaching:
         entry = self._opened(case)[0]
         await self._island.announce(entry.envelope.subject, [entry], under=(case,))
         entry, body, keys = self._opened(case)  # it may have ended meanwhile
-        raw = self._island.open(entry, body.sealed, keys.key).resource
-        return self._title(case), codec.decode(raw, Lesson, limit=RECORD_BYTES_MAX)
+        lesson = await self._island.decoded(entry, body.sealed, keys.key, Lesson)
+        return self._title(case), lesson  # the title checks the permission again
 
     def _title(self, case: bytes) -> str:
         entry, body, keys = self._opened(case)

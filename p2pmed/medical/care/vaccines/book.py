@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator, Sequence
 from datetime import date, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -167,7 +168,8 @@ class VaccineBook:
             for entry in own:
                 if entry.id in opened:
                     raw, told = opened[entry.id][1], entry.envelope.hlc >> 16
-                    found.append(dose_of(raw, record=entry.id, by_device=entry.author, told=told))
+                    read = partial(dose_of, record=entry.id, by_device=entry.author, told=told)
+                    found.append(await self._node.desk.by_size(len(raw), read, raw))
         return tuple(filter(None, found))
 
     def _child(self, patient: bytes, raw: bytes, doses: tuple[Dose, ...]) -> Child:

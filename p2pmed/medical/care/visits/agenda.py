@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final
 
@@ -127,17 +128,12 @@ class Agenda:
             return self.facts([patient]).get(patient, ())
         with node.sessions.unattended():  # nobody asked to read these
             items = await node.timelines.of(patient, purpose=Purpose.UPKEEP)
-        facts = [
-            fact
-            for item in items
-            if item.resource and not (item.retracted or item.superseded or item.refusal)
-            for fact in facts_of(
-                item.resource,
-                record=item.id,
-                told=written_ms(node, item.id) or item.recorded_ms,
-                mine=self.is_ours(item.author),
-            )
-        ]
+        facts = list[Fact]()
+        for item in items:
+            if item.resource and not (item.retracted or item.superseded or item.refusal):
+                told = written_ms(node, item.id) or item.recorded_ms
+                read = partial(facts_of, record=item.id, told=told, mine=self.is_ours(item.author))
+                facts += await node.desk.by_size(len(item.resource), read, item.resource)
         return kept(facts, node.desk.days.this_day())
 
     async def read_person(self, patient: bytes) -> None:

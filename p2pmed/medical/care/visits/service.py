@@ -95,6 +95,7 @@ from p2pmed.medical.patient.chart import (
     could_bear,
 )
 from p2pmed.medical.record.access.by_hand import by_hand
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.gate import Judged
@@ -366,7 +367,7 @@ class Visits:
         opened = await self._node.patients.opened(entry)
         if entry is None or opened is None or opened[0] != "Observation":
             raise ConfigError("that is no number that was measured", hint="`p2pmed record show`")
-        return entry.envelope.subject, parse(opened[1], "record")
+        return entry.envelope.subject, await parsed(opened[1])
 
     async def _results(self, patient: bytes, record: bytes) -> list[bytes]:
         """All new results of a patient, where ``record`` is one: they are read together."""

@@ -26,7 +26,7 @@ from p2pmed.medical.patient.chart import GONE
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.record.access.sent_back import SENT_BACK
-from p2pmed.medical.record.access.writing import Together
+from p2pmed.medical.record.access.writing import Together, must_be_short
 from p2pmed.medical.supply.medicines.fhir import WARNED, unanswered
 from p2pmed.values import Discreet, replace
 
@@ -275,7 +275,7 @@ def _is_visit(opened: Opened, item: TimelineItem) -> bool:
 
 def _for_another(item: TimelineItem) -> bytes:
     """A part's resource, without what the gate found for the wrong patient."""
-    raw = item.resource or b""
+    must_be_short(raw := item.resource or b"")
     return spelled(unanswered(parse(raw, "record"))) if item.kind == "MedicationDispense" else raw
 
 

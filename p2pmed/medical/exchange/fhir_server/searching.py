@@ -17,7 +17,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from itertools import product
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
 import msgspec
@@ -291,10 +291,16 @@ class Searching:
             patients = {row.patient for each in latest if (row := self._row(each))} - {b""}
             await self._store.index.whole(sorted(patients))
             rows: list[Row] = []
-            for find, includes in ((self._referred, asked), (self._referring, back)):
-                for given, include in product(latest, includes):
-                    rows += find([include], [given])
+            for given in latest if asked else ():
+                members = await self._node.desk.by_size(
+                    len(given.raw), msgspec.json.decode, given.raw
+                )
+                for include in (each for each in asked if each.source in ("*", given.type)):
+                    rows += self._referred(include, given.type, members)
                     await asyncio.sleep(0)  # matches times includes: the loop goes on voting
+            for given, include in product(latest, back):
+                rows += self._referring([include], [given])
+                await asyncio.sleep(0)
             new = {(row.type, row.id): row for row in rows if (row.type, row.id) not in seen}
             seen |= new.keys()
             latest = await self._store.open(list(new.values())[: INCLUDED_MAX - len(every)])
@@ -304,20 +310,15 @@ class Searching:
     def _row(self, given: Given) -> Row | None:
         return self._store.index.table.row(given.type, given.id)
 
-    def _referred(self, asked: Sequence[Include], sources: Iterable[Given]) -> Iterable[Row]:
-        for source in sources:
-            members = msgspec.json.decode(source.raw)
-            for include in asked:
-                if include.source not in ("*", source.type):
-                    continue
-                for parameter in _references(source.type, include.parameter):
-                    for path in parameter.paths:
-                        for value in values_at(members, path):
-                            name = value.get("reference") if isinstance(value, dict) else value
-                            kind, _, to = str(name).partition("/")
-                            row = self._store.index.table.row(kind, to)
-                            if row and include.target in ("", kind):
-                                yield row
+    def _referred(self, include: Include, source: str, members: Any) -> Iterable[Row]:
+        for parameter in _references(source, include.parameter):
+            for path in parameter.paths:
+                for value in values_at(members, path):
+                    name = value.get("reference") if isinstance(value, dict) else value
+                    kind, _, to = str(name).partition("/")
+                    row = self._store.index.table.row(kind, to)
+                    if row and include.target in ("", kind):
+                        yield row
 
     def _referring(self, asked: Sequence[Include], targets: Iterable[Given]) -> Iterable[Row]:
         for target in targets:

@@ -34,7 +34,7 @@ from p2pmed.medical.patient.importing.subjects import check_days, check_entries
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft, seal_record
-from p2pmed.medical.record.retracting import amendment
+from p2pmed.medical.record.retracting import amendment, sealed_ahead
 from p2pmed.sentences import say
 from p2pmed.values import Discreet, Mutable, field, replace
 
@@ -311,6 +311,9 @@ class Transactions:
                     step.subject,
                     reason=CHANGED,
                     before=len(plan.drafts),
+                    sealed=await sealed_ahead(
+                        self._node, step.row.record, step.resource, step.subject
+                    ),
                 )
                 plan.ends[number] = len(plan.drafts) - 1
         plan.drafts += self._frames(plan)

@@ -37,7 +37,7 @@ from p2pmed.medical.fhir.versions import is_partial
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.patient.importing.plan import directory
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
-from p2pmed.medical.record.retracting import amendment
+from p2pmed.medical.record.retracting import amendment, sealed_ahead
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 
@@ -248,7 +248,10 @@ class Writing:
         if kind == PATIENT:
             return await self._node.patients.correct(row.patient, said.raw)
         if row.patient == directory_of(self._node):  # it is compared with no patient
-            drafts = amendment(self._node, row.record, said, row.patient, reason=CHANGED)
+            sealed = await sealed_ahead(self._node, row.record, said, row.patient)
+            drafts = amendment(
+                self._node, row.record, said, row.patient, reason=CHANGED, sealed=sealed
+            )
             return (await self._node.submit_drafts(drafts))[-1]
         receipt = await self._node.patients.amend(row.record, said.raw, reason=CHANGED)
         return await self._reviewed(receipt, row.patient, said)

@@ -77,7 +77,7 @@ class Summaries:
             made_ms=found.made_ms,
             maker=", ".join(filter(None, (made.maker.name, made.maker.place))),
             document=found.document.decode(),
-            faults=tuple(profile_faults(found.document)),
+            faults=tuple(await by_size(len(found.document), profile_faults, found.document)),
             headings=tuple(
                 HeadingSaid(
                     title=heading.section.title,

@@ -11,9 +11,11 @@ import logging
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import P2pmedError, places_of
 from p2pmed.functions.hooks import Result, TimelineSource, load
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import kept_as, without_secrecy
 from p2pmed.medical.functions import functions
@@ -70,15 +72,15 @@ class Apart:
                     name, where = type(error).__name__, places_of(error)
                     log.error("a timeline hook failed: %s at %s", name, where)
         by_id = {entry.id: entry for entry in entries}
-        return [self._as_filed(patient, by_id.get(each.id), each) for each in found]
+        return [await self._as_filed(patient, by_id.get(each.id), each) for each in found]
 
-    def _as_filed(self, patient: bytes, entry: Entry | None, result: Result) -> Result:
+    async def _as_filed(self, patient: bytes, entry: Entry | None, result: Result) -> Result:
         """With the label of what was closed since: what is made of it is then as closed."""
         filing = filing_of(self._node, patient, entry) if entry and result.resource else None
         if filing is None:
             return result
-        bare = without_secrecy(parse(result.resource or b"", "record"))
-        return replace(result, resource=spelled(kept_as(bare, filing.category)))
+        raw = result.resource or b""
+        return replace(result, resource=await by_size(len(raw), _labelled, raw, filing.category))
 
     def own_key(self, entry: Entry, key: CategoryKey) -> bytes | None:
         """The key of a nameless entry, if it was made from the patient's ``key``; else empty.
@@ -89,3 +91,7 @@ class Apart:
             if entry.kind in source.kinds and source.own_key:
                 return source.own_key(context, entry, key)
         return None
+
+
+def _labelled(raw: bytes, category: Category) -> bytes:
+    return spelled(kept_as(without_secrecy(parse(raw, "record")), category))

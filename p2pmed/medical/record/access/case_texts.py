@@ -9,13 +9,15 @@ handed out; what this device itself wrote since it was opened is not told again.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
 
 from p2pmed.errors import Denied, LocalProtocolError
 from p2pmed.functions.desk import Desk
 from p2pmed.kinds.roles import CARERS
 from p2pmed.ledger.drafts import Draft
 from p2pmed.ledger.transaction import Entry
+from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.pieces import must_be_whole
@@ -26,13 +28,23 @@ from p2pmed.medical.record.keyring import Category, CategoryKey, Wrapped
 from p2pmed.medical.record.patients import patient_keys
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.reads import READS_MAX, make_read
-from p2pmed.medical.record.sealed import OpenedBody, Sealed, SealedDraft, open_body, seal_body
+from p2pmed.medical.record.sealed import (
+    OpenedBody,
+    Sealed,
+    SealedDraft,
+    body_key,
+    open_body,
+    seal_body,
+)
 from p2pmed.mesh.membership import MEMBERS, member
 from p2pmed.sentences import say
+from p2pmed.wire import codec
 from p2pmed.wire.codec import Wire
 
 if TYPE_CHECKING:
     from p2pmed.medical.ports import Records
+
+W = TypeVar("W", bound=Wire)
 
 PARTIES_AT_A_PLACE_MAX = 4
 
@@ -157,6 +169,18 @@ class Islands:
         must_be_whole(entry)
         place = self._node.opener.place(entry.envelope.subject, entry.author)
         return open_body(sealed, key=key, place=place, parts=self._node.opener.parts(sealed.parts))
+
+    async def decoded(self, entry: Entry, sealed: Sealed, key: CategoryKey, kind: type[W]) -> W:
+        """As ``open``, decoded as ``kind``; a long text is decrypted and decoded in a thread.
+
+        The caller checks the permission afterwards, since it may end meanwhile.
+        """
+        must_be_whole(entry)
+        raw = (await self._node.opener.open_by(sealed, entry, body_key(sealed, key))).resource
+        decode = partial(codec.decode, raw, kind, limit=RECORD_BYTES_MAX)
+        text = await self._node.desk.by_size(len(raw), decode)
+        must_be_whole(self._node.find(entry.id) or entry)
+        return text
 
     async def announce(
         self,

@@ -7,7 +7,8 @@ is a withdrawal and a new result. Implements ``spec/care.md``, section 3.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from p2pmed.errors import ConfigError, Denied
@@ -20,6 +21,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.record.access.case_texts import Islands, is_of_this_place, sealed_drafts
 from p2pmed.medical.record.referrals import REFERRAL_PURPOSE, ResultReturn
+from p2pmed.medical.record.sealed import SealedDraft
 from p2pmed.medical.record.typed_fields import TERMINOLOGY, fhir_json
 from p2pmed.mesh.membership import member
 from p2pmed.values import replace
@@ -41,20 +43,42 @@ def sent_back(node: Records, record: bytes) -> Entry | None:
 
 
 def result_drafts(
-    node: Records, patient: bytes, referral: bytes, resource: Resource, *, before: int
+    node: Records,
+    patient: bytes,
+    referral: bytes,
+    resource: Resource,
+    *,
+    before: int,
+    ahead: SealedDraft | None = None,
 ) -> list[Draft]:
-    """The drafts that send a resource back, with ``before`` others before them in a submission."""
-    key = node.opener.lent_records.case_key(patient, referral)
-    if key is None:
-        raise Denied("no such referral counts here")
-    islands = Islands(node, REFERRAL_PURPOSE)
+    """The drafts that send a resource back, with ``before`` others before them in a submission.
+
+    ``ahead`` is the resource, if it is sealed already.
+    """
+    seal = _sealing(node, patient, referral, resource)  # the referral may have ended since
     return sealed_drafts(
-        islands.seal(resource.raw, kind=resource.type, key=key, patient=patient),
+        ahead or seal(),
         lambda sealed: ResultReturn(referral=referral, sealed=sealed),
         patient=patient,
         refs=node.consent.refs(patient, referral),
         before=before,
     )
+
+
+def _sealing(
+    node: Records, patient: bytes, referral: bytes, resource: Resource
+) -> Callable[[], SealedDraft]:
+    key = node.opener.lent_records.case_key(patient, referral)
+    if key is None:
+        raise Denied("no such referral counts here")
+    islands = Islands(node, REFERRAL_PURPOSE)
+    return partial(islands.seal, resource.raw, kind=resource.type, key=key, patient=patient)
+
+
+async def sealed_correction(node: Records, result: Entry, resource: Resource) -> SealedDraft:
+    """For ``correction``: the new result, sealed in a thread if it is long."""
+    seal = _sealing(node, result.envelope.subject, _own_referral(node, result), resource)
+    return await node.desk.by_size(len(resource.raw), seal)
 
 
 def withdrawal(node: Records, result: Entry, reason: str) -> Draft:
@@ -73,11 +97,17 @@ def withdrawal(node: Records, result: Entry, reason: str) -> Draft:
 
 
 def correction(
-    node: Records, result: Entry, resource: Resource, reason: str, *, before: int
+    node: Records,
+    result: Entry,
+    resource: Resource,
+    reason: str,
+    *,
+    before: int,
+    ahead: SealedDraft | None = None,
 ) -> list[Draft]:
     """The drafts by which ``resource`` takes the place of a result; it is the last."""
     patient, referral = result.envelope.subject, _own_referral(node, result)
-    new = result_drafts(node, patient, referral, resource, before=before + 1)
+    new = result_drafts(node, patient, referral, resource, before=before + 1, ahead=ahead)
     return [withdrawal(node, result, reason), *new]
 
 

@@ -7,9 +7,9 @@ patient was referred to this place and gave it no such key, it goes back with th
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from p2pmed.errors import Denied
+from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.resources import Resource, read_resource
@@ -18,11 +18,25 @@ from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import own_versions, seal_record
 from p2pmed.medical.record.retracting import retraction
+from p2pmed.sentences import say
 from p2pmed.values import replace
 
 if TYPE_CHECKING:
     from p2pmed.aio.receipts import Receipt
     from p2pmed.medical.ports import Records
+
+
+RESOURCE_BYTES_MAX: Final = 256 * 1024
+"""They are parsed and sealed on the event loop. ``node.patients.add`` takes longer ones."""
+
+
+def must_be_short(raw: bytes) -> None:
+    """Raises ``InvalidTransaction`` if a resource is too long to be written with others."""
+    if len(raw) > RESOURCE_BYTES_MAX:
+        raise InvalidTransaction(
+            say("a resource of {0} bytes where {1} are allowed", len(raw), RESOURCE_BYTES_MAX),
+            hint="store large binaries as attachments",
+        )
 
 
 class Together:
@@ -48,8 +62,9 @@ class Together:
         """Add a FHIR resource; its number among the receipts. ``instead`` of an earlier record, for
         a ``reason``; or ``about`` one, and as closed as that.
 
-        Raises ``InvalidTransaction`` or ``Denied``.
+        Raises ``InvalidTransaction``, also beyond ``RESOURCE_BYTES_MAX``, or ``Denied``.
         """
+        must_be_short(raw)
         node, patient, resource = self._node, self._patient, read_resource(raw)
         if instead or about:
             before = node.patients.category_of(node.find(instead or about))

@@ -30,6 +30,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import Resource, occurred_day
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.record.access.medicine_names import with_card
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
@@ -619,7 +620,7 @@ class Medicines:
         """Run the safety checks on FHIR resources that record a medicine or vaccine as given, such
         as a form's. Warnings are added to the batch ``written``, and returned.
         """
-        names = [fhir.given_in(parse(raw, "record")) for raw in resources]
+        names = [fhir.given_in(await parsed(raw)) for raw in resources]
         others = [raw for raw, name in zip(resources, names, strict=True) if name is None]
         told: list[str] = []
         for name, is_vaccine in filter(None, names):
@@ -640,17 +641,17 @@ class Medicines:
         """
         node, since = self._node, (today(self._node) - timedelta(days=1)).isoformat()
 
-        def is_recent(kind: str, raw: bytes) -> bool:
-            return kind in fhir.GIVEN and (occurred_day(parse(raw, "record")) or since) >= since
+        async def is_recent(kind: str, raw: bytes) -> bool:
+            return kind in fhir.GIVEN and (occurred_day(await parsed(raw)) or since) >= since
 
-        if not any(is_recent(each.type, each.raw) for each in resources):
+        if True not in [await is_recent(each.type, each.raw) for each in resources]:
             return
         written, at = Together(node, patient), local_time(node.desk.now_ms())
         # The program asked for no reading, and is not refused what is stored already.
         with suppress(Denied), node.sessions.unattended(), node.reads.unnamed():
             opened = await node.charts.open(patient)
-            for item in opened.items:
-                if item.id in records and item.resource and is_recent(item.kind, item.resource):
+            for item in (each for each in opened.items if each.id in records):
+                if item.resource and await is_recent(item.kind, item.resource):
                     rest = replace(opened, items=tuple(e for e in opened.items if e is not item))
                     await self.review(written, patient, [item.resource], at=at, opened=rest)
             if written:
@@ -684,7 +685,7 @@ class Medicines:
         opened = await self._node.patients.opened(entry) if entry is not None else None
         if entry is None or opened is None or opened[0] != "MedicationDispense":
             raise ConfigError("that record is no medicine that was given here")
-        patient, dispense = entry.envelope.subject, parse(opened[1], "record")
+        patient, dispense = entry.envelope.subject, await parsed(opened[1])
         return await self.withdraw(patient, record, dispense, reason="typing-error")
 
     async def withdraw(
