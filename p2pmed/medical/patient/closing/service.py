@@ -8,9 +8,11 @@ prescription, a booking or a pack has no versions: ``nameless.py``.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.functions.asked import Card, Patient, PatientRecord
 from p2pmed.functions.finding import own_place
@@ -46,13 +48,15 @@ from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
 from p2pmed.medical.record.access.opening import REFILED
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.access.patient_keys import at_hand
+from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import RecordAmend, all_versions, later_versions, record_row
 from p2pmed.medical.record.refiling import REFILE
-from p2pmed.medical.record.retracting import amendment
+from p2pmed.medical.record.retracting import amendment, sealed_ahead
 from p2pmed.mesh.membership import member
 from p2pmed.sentences import say
 from p2pmed.values import Moment, replace
@@ -132,7 +136,7 @@ class Closing:
             )
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
-            chosen = category or secret_in(parse(raw, "record")) or NARROWEST
+            chosen = category or await by_size(len(raw), _secret_of, raw) or NARROWEST
             return await self._with_copies(patient, record, raw, chosen)
 
     @act(example="3f2a 77c0", words=words.refiled, does="Open")
@@ -145,10 +149,7 @@ class Closing:
         """
         with at_hand(self._node, patient, card):
             raw = await self._resource(patient, record)
-            members = parse(raw, "record")
-            bare = without_secrecy(members)
-            usual = category_of(bare["resourceType"], bare, "", words=False)
-            raw = raw if bare == members else spelled(bare)
+            raw, usual = await by_size(len(raw), _unlabelled, raw)
             return await self._with_copies(patient, record, raw, usual)
 
     @act(example="--close", words=words.exposed, does="Look")
@@ -170,7 +171,7 @@ class Closing:
             only = {name for name in ours if self._is_open(name)}
             only |= self._nameless.left_open(each)
             items = await self._node.timelines.of(each, only=only, purpose=Purpose.UPKEEP)
-            for record, (item, secret) in dict(self._exposed(items)).items():
+            for record, (item, secret) in (await self._exposed(items)).items():
                 newest = later_versions(self._node.state(), record)[-1]  # it may be a copy
                 why_not = self._why_not(newest) or self._lacks_key(each, secret)
                 closed = close and not why_not
@@ -231,17 +232,17 @@ class Closing:
         bodies = map(self._node.body, versions)
         return not any(isinstance(each, RecordAmend) and each.reason == REFILED for each in bodies)
 
-    def _exposed(
+    async def _exposed(
         self, items: list[TimelineItem]
-    ) -> Iterator[tuple[bytes, tuple[TimelineItem, Category]]]:
+    ) -> dict[bytes, tuple[TimelineItem, Category]]:
         """By the newest version: closing that one closes those before it too."""
+        found = {}
         for item in items:
-            members: Any = parse(item.resource, "record") if item.resource else {}
-            if secret := secret_in(members):
-                if entry := self._nameless.entry(item.id):
-                    yield entry.id, (item, secret)
-                else:
-                    yield later_versions(self._node.state(), item.id)[-1], (item, secret)
+            if (raw := item.resource) and (secret := await by_size(len(raw), _secret_of, raw)):
+                entry = self._nameless.entry(item.id)
+                newest = entry.id if entry else later_versions(self._node.state(), item.id)[-1]
+                found[newest] = item, secret
+        return found
 
     def _lacks_key(self, patient: bytes, category: Category) -> str:
         held = any(open_keys(self._node, patient, category))
@@ -290,7 +291,7 @@ class Closing:
             return replace(done, copies=copies)
         left_open, stay = len(told), {each.record for each in told}
         closed = {record, *(item.id for item, _ in others)} - stay
-        sent = (self._sent(each) for each in items if each.id in closed)
+        sent = [await self._sent(each) for each in items if each.id in closed]
         told += filter(None, sent)
         return replace(done, copies=copies, left_open=left_open, still_read=tuple(told))
 
@@ -299,7 +300,7 @@ class Closing:
     ) -> list[tuple[TimelineItem, Steps]]:
         """The entries that repeat ``record``; of a prescription's entries only the first."""
         versions = all_versions(self._node.state(), record)
-        source, own = Source(parse(raw, "record"), versions), self._nameless.entry(record)
+        source, own = Source(await parsed(raw), versions), self._nameless.entry(record)
         found: dict[bytes, tuple[TimelineItem, Steps]] = {}
         async for item in self._node.desk.paced(items, 50):
             if item.resource is None or item.superseded or item.retracted or item.id in versions:
@@ -307,8 +308,12 @@ class Closing:
             first = self._nameless.entry(item.id)
             if own and first and own.envelope.subject == first.envelope.subject:
                 continue  # what stands under its name follows it by itself
+            is_closed = self.is_closed(item.id, item.patient)
+            judge = partial(_steps, is_closed=is_closed, is_nameless=first is not None)
             with choosing():  # by the words alone
-                steps = self._steps(source, item, item.resource, to)
+                steps = await by_size(
+                    len(item.resource), judge, source, item.kind, item.resource, to
+                )
             if steps:
                 found.setdefault(first.id if first else item.id, (item, steps))
         if to in SENSITIVE:
@@ -341,12 +346,13 @@ class Closing:
         told: dict[bytes, Any] = {}
         async for item in self._node.desk.paced(items, 50):
             if item.resource and item.kind in TOLD_IN and not (item.superseded or item.retracted):
-                told[item.id] = parse(item.resource, "record")
-        ended, found = pregnancy_ended_by(parse(end, "record"), told), []
+                told[item.id] = await parsed(item.resource)
+        ended, found = pregnancy_ended_by(await parsed(end), told), []
         for item in items:
             if item.resource and item.id in ended and not self.is_closed(item.id, item.patient):
                 rest = without_pregnancy(told[item.id])
-                stays: Steps = [] if rest is None else [(spelled(rest), Category.GENERAL)]
+                left = b"" if rest is None else await by_size(len(item.resource), spelled, rest)
+                stays: Steps = [(left, Category.GENERAL)] if left else []
                 found.append((item, [(item.resource, to), *stays]))
         return found
 
@@ -365,10 +371,10 @@ class Closing:
             return Remedy.CARD
         return None
 
-    def _sent(self, item: TimelineItem) -> StillRead | None:
+    async def _sent(self, item: TimelineItem) -> StillRead | None:
         """A prescription or booking, unless it was only for this place."""
         is_nameless = self._nameless.entry(item.id)
-        to = sent_to(parse(item.resource, "record")) if is_nameless and item.resource else None
+        to = sent_to(await parsed(item.resource)) if is_nameless and item.resource else None
         if to is None or to == own_place(self._node.desk):
             return None
         return replace(self._still_read(item, Remedy.CANCEL), place=to)
@@ -383,22 +389,6 @@ class Closing:
             remedy=remedy,
         )
 
-    def _steps(self, source: Source, item: TimelineItem, raw: bytes, to: Category) -> Steps:
-        """The new versions that another entry needs when ``source`` is moved."""
-        members, is_closed = parse(raw, "record"), self.is_closed(item.id, item.patient)
-        if to not in SENSITIVE:
-            is_end = is_closed and item.kind in OF_THE_CHART and source.is_repeated_by(members, raw)
-            bare = without_secrecy(members) if is_end else {}
-            usual = category_of(item.kind, bare, "") if is_end else NARROWEST
-            return [] if usual in SENSITIVE else [(spelled(bare), usual)]
-        if is_closed:
-            return []
-        if self._nameless.entry(item.id) and item.kind in VISITS:
-            return [(raw, to)] if source.is_in_booking(members) else []
-        if (rest := source.taken_out_of(members)) is not None:
-            return [(raw, to), (spelled(rest), Category.GENERAL)]  # the first hides those before it
-        return [(raw, to)] if source.is_repeated_by(members, raw) else []
-
     async def _refile(
         self, patient: bytes, record: bytes, raw: bytes, to: Category, *, beside_others: bool
     ) -> Refiled:
@@ -409,10 +399,46 @@ class Closing:
             return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))
         entry = self._node.find(record)
         assert entry is not None  # it was just read
-        owner, resource = entry.envelope.subject, replace(reread_resource(raw), category=to)
-        drafts = amendment(self._node, record, resource, owner, reason=REFILED, refiled=True)
-        receipt = (await self._node.submit_drafts(drafts))[-1]
+        node, owner = self._node, entry.envelope.subject
+        resource = replace(await by_size(len(raw), reread_resource, raw), category=to)
+        sealed = await sealed_ahead(node, record, resource, owner, refiled=True)
+        must_be_whole(node.find(record) or entry)  # an erasure meanwhile leaves no new copy
+        drafts = amendment(
+            node, record, resource, owner, reason=REFILED, refiled=True, sealed=sealed
+        )
+        receipt = (await node.submit_drafts(drafts))[-1]
         return Refiled(receipt=receipt, category=to, readers=self.readers(owner, to))
+
+
+def _secret_of(raw: bytes) -> Category | None:
+    return secret_in(parse(raw, "record"))
+
+
+def _unlabelled(raw: bytes) -> tuple[bytes, Category]:
+    """A resource without its labels of secrecy, and its usual category."""
+    members = parse(raw, "record")
+    bare = without_secrecy(members)
+    usual = category_of(bare["resourceType"], bare, "", words=False)
+    return raw if bare == members else spelled(bare), usual
+
+
+def _steps(
+    source: Source, kind: str, raw: bytes, to: Category, *, is_closed: bool, is_nameless: bool
+) -> Steps:
+    """The new versions that another entry needs when ``source`` is moved."""
+    members = parse(raw, "record")
+    if to not in SENSITIVE:
+        is_end = is_closed and kind in OF_THE_CHART and source.is_repeated_by(members, raw)
+        bare = without_secrecy(members) if is_end else {}
+        usual = category_of(kind, bare, "") if is_end else NARROWEST
+        return [] if usual in SENSITIVE else [(spelled(bare), usual)]
+    if is_closed:
+        return []
+    if is_nameless and kind in VISITS:
+        return [(raw, to)] if source.is_in_booking(members) else []
+    if (rest := source.taken_out_of(members)) is not None:
+        return [(raw, to), (spelled(rest), Category.GENERAL)]  # the first hides those before it
+    return [(raw, to)] if source.is_repeated_by(members, raw) else []
 
 
 def _end_day(raw: bytes) -> int:
