@@ -277,11 +277,12 @@ class Batch:
                 InvalidTransaction, AttributeError, TypeError, ValueError
             ):  # no Patient
                 versions = [(version, people.get(version.id)) for version, _ in plan.life]
-                who = put_together(versions)
+                size = sum(map(len, people.values()))
+                who = await by_size(size, put_together, versions)
                 earlier = [
                     (plan.life[count - 1][1].envelope.hlc >> 16, before)
                     for count in range(1, len(versions))[-EARLIER_MAX:]
-                    if (before := put_together(versions[:count]))
+                    if (before := await by_size(size, put_together, versions[:count]))
                 ]
             opened.pop(plan.standing[0].id, None)
             opened |= {plan.standing[0].id: ("Patient", who)} if who else {}

@@ -43,7 +43,7 @@ def add_finding(site: Site) -> None:
 async def _found(site: Site, request: web.Request, typed: str) -> web.StreamResponse:
     """The one whom ``typed`` names, or a list."""
     node, is_name = site.node, any(map(str.isalpha, typed))
-    people = [(one, await node.people.known(one)) for one in by_card(node, typed)]
+    people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     more, closed, unread = False, 0, 0
     is_sure = bool(people) or not is_name
     if not people:

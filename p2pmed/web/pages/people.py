@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from datetime import date
 from typing import Final
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import Denied, LocalProtocolError
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.names import is_former_name, name_text
@@ -17,6 +18,7 @@ from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.patient.search.service import FoundPatients
 from p2pmed.medical.record.blind_index import IndexUse
 from p2pmed.medical.record.cards import fallback_number
+from p2pmed.medical.record.person import without_files
 from p2pmed.node.node import Node
 from p2pmed.values import Discreet
 from p2pmed.web.pages.person import telephones
@@ -72,7 +74,8 @@ async def rows_of(site: Site, patients: Iterable[tuple[bytes, bytes | None]]) ->
     for patient, raw in patients:
         person = frozenset(site.node.linking.person(patient))
         if person not in rows:
-            rows[person] = await _row(site, patient, raw or b"{}")
+            brief = await by_size(len(raw), without_files, raw) if raw else b"{}"
+            rows[person] = await _row(site, patient, brief)
     return list(rows.values())
 
 

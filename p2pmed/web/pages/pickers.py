@@ -186,4 +186,4 @@ async def patients_for(site: Site, typed: str, chosen: str) -> list[Row]:
             found = tuple(error.patients)
     elif chosen in site.handles:
         found = (site.handles.patient(chosen),)
-    return await rows_of(site, [(each, await site.node.people.known(each)) for each in found])
+    return await rows_of(site, [(each, await site.node.people.details(each)) for each in found])

@@ -126,7 +126,7 @@ async def _page(
 async def _relatives(site: Site, person: Person) -> list[tuple[str, Row]]:
     """Mother and children who are known here, each with the role."""
     found = [e for e in person.chart.relatives if site.node.patients.is_known(e.patient)]
-    people = [(each.patient, await site.node.people.known(each.patient)) for each in found]
+    people = [(each.patient, await site.node.people.details(each.patient)) for each in found]
     return list(zip((each.role for each in found), await rows_of(site, people), strict=True))
 
 

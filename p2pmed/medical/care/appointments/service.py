@@ -485,7 +485,7 @@ class Appointments:
         )
 
     async def _visitor(self, patient: bytes, why: str) -> Visitor:
-        raw = await self._node.people.known(patient)
+        raw = await self._node.people.details(patient)
         if raw is None:
             raise Denied("who this patient is is closed to this device", hint="scan the card")
         person = describe_person(raw, today(self._node).isoformat())

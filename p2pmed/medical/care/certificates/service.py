@@ -147,7 +147,7 @@ class Certificates:
         """
         node, person = self._node, await self._person(patient)
         self._must_have_been(day)
-        known = describe_person(await node.people.known(patient) or b"{}")["died"]
+        known = describe_person(await node.people.details(patient) or b"{}")["died"]
         if known in ("", "yes"):
             died = Correction(died=day_text(day))
             await node.patients.correct(patient, died, reason="died")

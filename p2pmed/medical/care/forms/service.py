@@ -228,7 +228,7 @@ class Forms:
         clock = Clock(today, days.calendar, now.isoformat()[-6:], f"{now:%H:%M:%S}")
         person = {}
         if any("patient" in each for each in _expressions(form)):
-            person = json.loads(await self._node.people.known(patient) or b"{}")
+            person = json.loads(await self._node.people.details(patient) or b"{}")
         offers = await self._offers(form, answers)
         return await asyncio.to_thread(
             fill, form, answers, offers, clock, seen=seen, patient=person

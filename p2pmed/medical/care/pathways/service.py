@@ -247,7 +247,7 @@ class Pathways:
         """Adds to ``missing`` the patient's pathways that are not loaded."""
         timelines, people = self._node.timelines, self._node.people
         async with self._node.reads.searched(self._entries(patient)):
-            raw = people.read(people.versions(patient))
+            raw = await people.brief(people.versions(patient))
             followed = await self.followed(await timelines.of(patient, person=True, purpose=None))
         missing.update(each.title for each in followed if not each.loaded)
         return [

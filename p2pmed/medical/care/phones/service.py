@@ -153,7 +153,7 @@ class Phones:
         )
         chart = node.charts.of(replace(opened, items=tuple(kept)))
         before = await node.visits.known_before(patient, (), chart=chart)
-        known = parse(await self._node.people.known(patient) or b"{}", "Patient")
+        known = parse(await self._node.people.details(patient) or b"{}", "Patient")
         planned = [each for each in before.planned_for if each]
         return CarriedPerson(
             name=before.name,

@@ -534,7 +534,7 @@ class Prescriptions:
         return on_sheet, _fitting(whole.unchecked)
 
     async def _prescribed(self, patient: bytes, wanted: Wanted, dose: str) -> Prescribed:
-        raw = await self._node.people.known(patient)
+        raw = await self._node.people.details(patient)
         if raw is None:
             raise Denied(
                 "who this patient is is closed to this device", hint="scan the card (--card)"

@@ -117,7 +117,7 @@ async def _listed(site: Site, some: Iterable[Referral], *, came: bool) -> list[L
     node, some = site.node, list(some)
     lives = node.people.lives(each.patient for each in some)
     async with node.reads.searched(entries_in(lives)):
-        known = {patient: node.people.read(life) for patient, life in lives.items()}
+        known = {patient: await node.people.brief(life) for patient, life in lives.items()}
     found = []
     for each in some:
         (who,) = await rows_of(site, [(each.patient, known[each.patient])])

@@ -603,7 +603,9 @@ class Referrals:
         lives = node.people.lives(each.patient for each in several)
         told = node.reads.searched if len(lives) > 1 else node.reads.announced
         async with told(entries_in(lives)):
-            known = {patient: node.people.read(life) or b"{}" for patient, life in lives.items()}
+            known = {
+                patient: await node.people.brief(life) or b"{}" for patient, life in lives.items()
+            }
         day = today(node).isoformat()
         people = {patient: describe_person(raw, day) for patient, raw in known.items()}
         return [

@@ -58,7 +58,7 @@ async def material_of(node: Records, found: Consultation) -> Material:
     sent = attachments_of(question, answers)
     copies = [await parsed(each.content) for each in sent if each.type == FHIR_TYPE]
     linked = sorted(node.linking.person(found.patient), key=lambda each: each != found.patient)
-    known = [await node.people.known(each) for each in linked]
+    known = [await node.people.details(each) for each in linked]
     people = [*(parse(raw, "Patient") for raw in known if raw), *copies]
     people = [each for each in people if each.get("resourceType") in PEOPLE]
     patient = next((each for each in people if each["resourceType"] == "Patient"), None)

@@ -29,6 +29,7 @@ from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
+from p2pmed.medical.record.person import without_files
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.medical.record.terms import birth_as_written
@@ -49,7 +50,7 @@ _DOSE: Final = msgspec.msgpack.Decoder(Dose)
 def _rows(record: OpenedRecord) -> Iterator[Row]:
     told = record.written_ms
     if record.type == "Patient":
-        yield "vaccine_person", birth_as_written(record.raw) or None, record.raw
+        yield "vaccine_person", birth_as_written(record.raw) or None, without_files(record.raw)
     elif dose := dose_of(record.raw, record=record.id, by_device=record.author, told=told):
         first = EPOCH + timedelta(days=told // DAY_MS - NEW_DOSE_DAYS - 2)  # in any time zone
         is_new = dose.day is not None and dose.day >= first
@@ -133,7 +134,7 @@ class VaccineBook:
             await node.desk.find_parts(name)
         life, doses = node.people.versions(patient), self._doses_of(node.state(), patient)
         async with node.reads.announced([*(entry for _, entry in life), *doses]):
-            raw = node.people.read(life)
+            raw = await node.people.brief(life)
             if raw is None or is_directory(raw):
                 return None
             return self._child(patient, raw, await self._read(doses)).seen_on(today(node))

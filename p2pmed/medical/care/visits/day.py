@@ -137,7 +137,7 @@ class DayLists:
             today = self._today().isoformat()
             async with self._node.reads.searched(entries_in(lives)):
                 for patient, life in lives.items():
-                    raw = self._node.people.read(life)
+                    raw = await self._node.people.brief(life)
                     found[patient] = _person(patient, raw, today) if raw else None
                     self._people[patient] = leaves[patient], found[patient]
             reader = self._node.reads.reader()

@@ -39,7 +39,7 @@ def add_move(site: Site) -> None:
 
 async def _found(site: Site, typed: str) -> list[Row]:
     node = site.node
-    people = [(one, await node.people.known(one)) for one in by_card(node, typed)]
+    people = [(one, await node.people.details(one)) for one in by_card(node, typed)]
     if typed and not people:
         answer = await search(node, **{"name" if any(map(str.isalpha, typed)) else "number": typed})
         people = [(each.patient, each.demographics) for each in answer.patients]

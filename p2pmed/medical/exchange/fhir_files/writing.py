@@ -141,8 +141,9 @@ class Writer:
             subject, refs = plan.subjects[index], plan.refs[plan.subjects[index]]
             if index in plan.new:
                 resource, ring = plan.resources[index], plan.rings[subject]
+                ahead = await self._node.patients.sealed_person(resource, subject, ring)
                 drafts += self._node.patients.registration(
-                    resource, subject, ring=ring, before=len(drafts)
+                    resource, subject, ring=ring, before=len(drafts), ahead=ahead
                 )
                 await asyncio.sleep(0)  # each takes a millisecond or two
             else:

@@ -132,7 +132,7 @@ class Store:
                 if number % ROWS_A_SLICE == 0:
                     await asyncio.sleep(0)  # a long life must not hold the loop
                 if row.type == PATIENT:
-                    raw = self._node.people.read(lives[row.patient])
+                    raw = await self._node.people.whole(lives[row.patient])
                 elif not row.patient:
                     known = self.index.known.get((row.type, row.id))
                     raw = known.raw if known else None
@@ -211,7 +211,7 @@ class Store:
         name, found = patient.hex(), []
         async with self._node.reads.announced(entry for _, entry in life):
             for end, (each, entry) in enumerate(life, 1):
-                raw, updated = self._node.people.read(life[:end]), entry.envelope.hlc >> 16
+                raw, updated = await self._node.people.whole(life[:end]), entry.envelope.hlc >> 16
                 if raw is not None:
                     version = each.id.hex()
                     told = Version(type=PATIENT, id=name, version=version, updated_ms=updated)
@@ -221,7 +221,9 @@ class Store:
                             id=name,
                             version=version,
                             updated_ms=updated,
-                            raw=given(raw, told, self.index.table.led(PATIENT, name)),
+                            raw=await self._node.desk.by_size(
+                                len(raw), given, raw, told, self.index.table.led(PATIENT, name)
+                            ),
                         )
                     )
         return found[::-1]

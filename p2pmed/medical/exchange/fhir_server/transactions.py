@@ -289,8 +289,9 @@ class Transactions:
             step = plan.steps[number]
             assert step.resource is not None  # a new patient
             before, ring = len(plan.drafts), plan.rings[step.subject]
+            ahead = await patients.sealed_person(step.resource, step.subject, ring)
             plan.drafts += patients.registration(
-                step.resource, step.subject, ring=ring, before=before
+                step.resource, step.subject, ring=ring, before=before, ahead=ahead
             )
             plan.ends[number] = len(plan.drafts) - 1
         new = {n: s for n, s in plan.steps.items() if s.resource and not s.row and n not in people}

@@ -128,7 +128,7 @@ def _issuer_keys(text: str, name: str) -> Sequence[IssuerKey]:
 
 async def _check_holder(node: Records, pseudonym: bytes, card: ForeignCard) -> None:
     """Refuse a card that names another person, or no birth date where the record has one."""
-    known = await node.people.known(pseudonym) or b"{}"
+    known = await node.people.details(pseudonym) or b"{}"
     holder = subject_of(card.patient)
     assert holder is not None  # a Patient is its own subject
     found = differences(replace(holder, path="card"), known)

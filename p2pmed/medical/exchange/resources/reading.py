@@ -38,9 +38,11 @@ ROWS_A_SLICE: Final = 8
 async def read_person(node: Records, patient: bytes, queued: object, pause: Pause) -> None:
     """Take in who a patient is, unless the whole record was read."""
     table = node.resources.table
-    if table.looked(patient) is None:
+    if table.looked(patient) is not None:
+        return
+    raw = await node.people.brief(node.people.versions(patient))
+    if table.looked(patient) is None:  # the whole record may have been read meanwhile
         table.drop(patient)
-        raw = node.people.read(node.people.versions(patient))
         if raw and not is_directory(raw):
             table.add(patient, person(node, patient, raw))
         table.look(patient, whole=False, lacking=raw is None)
@@ -61,14 +63,11 @@ async def read_record(
 ) -> None:
     """Take in all of a patient that can be opened; without ``purpose`` it was announced."""
     items = await node.timelines.of(patient, bundles=True, purpose=purpose)
+    who = await node.people.assembled(patient, {e.id: e.resource for e in items}, brief=True)
     await pause()
     table = node.resources.table
     table.drop(patient)
     versions = {version.id for version, _ in node.people.versions(patient)}
-    opened = {item.id: item for item in items}
-    who = node.people.put_together(
-        patient, lambda entry: opened[entry.id].resource if entry.id in opened else None
-    )
     own = ""
     if who and not is_directory(who):
         own = f"Patient/{patient.hex()}"

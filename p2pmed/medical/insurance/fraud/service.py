@@ -114,7 +114,7 @@ class Fraud:
             with node.reads.unseen():
                 deaths = await node.charts.deaths(lives)
                 async with node.reads.searched(entries_in(lives)):
-                    people = {e: node.people.read(life) for e, life in lives.items()}
+                    people = {e: await node.people.brief(life) for e, life in lives.items()}
             read = {names[e]: raw for e, raw in people.items() if raw}
             for patient, died in deaths.items():
                 if (day := day_of(died)) is not None:

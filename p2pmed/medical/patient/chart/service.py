@@ -117,7 +117,7 @@ class Charts:
             if items is None:
                 items = await node.timelines.of(patient, person=True, bundles=True)
             return Opened(
-                registration=await node.people.known(patient) or b"{}",
+                registration=await node.people.details(patient) or b"{}",
                 died=await self.died(patient),
                 items=tuple(items),
                 said=Said(await read_together(node, items), items, today(node).isoformat()),
@@ -163,7 +163,7 @@ class Charts:
         for some in [lives] if unnamed else ({one: life} for one, life in lives.items()):
             async with (node.reads.searched if unnamed else node.reads.announced)(entries_in(some)):
                 for one, life in some.items():
-                    told[one] = describe_person(node.people.read(life) or b"{}")["died"]
+                    told[one] = describe_person(await node.people.brief(life) or b"{}")["died"]
         found = ((each, max((told[e] for e in some), key=len)) for each, some in linked.items())
         return {each: died for each, died in found if died}
 
@@ -177,7 +177,7 @@ class Charts:
             raise ConfigError("day: that is in the future")
         life = self._node.people.versions(patient)
         async with self._node.reads.searched(entry for _, entry in life):
-            born = describe_person(self._node.people.read(life) or b"{}")["birth_date"]
+            born = describe_person(await self._node.people.brief(life) or b"{}")["birth_date"]
         if day is not None and day_text(day) < born:
             raise ConfigError("day: that is before the patient's birth")
         last = now if or_last or not died else now - 1

@@ -605,7 +605,7 @@ class Emergencies:
         return Asks(tuple([await self._asking(each) for each in self.asks.waiting()]))
 
     async def _asking(self, each: Asked) -> AskRow:
-        known = await self._node.people.known(each.patient)
+        known = await self._node.people.details(each.patient)
         return AskRow(
             ask=each.ask,
             patient=each.patient,

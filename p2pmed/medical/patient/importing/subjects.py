@@ -55,6 +55,13 @@ def check_days(node: Records, resource: Resource, sure: Sure, path: str = "") ->
         check_lived(resource.raw, today=today(node), now_ms=now_ms, path=path)
 
 
+async def check_lived_days(node: Records, resource: Resource, sure: Sure) -> None:
+    """As ``check_days``, but a long resource is parsed in a thread."""
+    if not sure.get("clock_behind"):
+        check = partial(check_lived, today=today(node), now_ms=node.opener.now_ms())
+        await by_size(len(resource.raw), check, resource.raw)
+
+
 async def check_record(
     node: Records, patient: bytes, resource: Resource, sure: Sure, *, amends: bool = False
 ) -> None:
@@ -63,9 +70,7 @@ async def check_record(
     What is about no person at all is refused in any case. A Patient that ``amends`` one may say
     anything of that person. Raises ``InvalidTransaction`` that names the place in the resource.
     """
-    if not sure.get("clock_behind"):
-        check = partial(check_lived, today=today(node), now_ms=node.opener.now_ms())
-        await by_size(len(resource.raw), check, resource.raw)
+    await check_lived_days(node, resource, sure)
     is_person = amends and resource.type == "Patient"
     subject = None if is_person else await by_size(len(resource.raw), subject_of, resource.raw)
     await _check(node, patient, [subject] if subject else [], sure)
@@ -106,7 +111,7 @@ async def _check(node: Records, patient: bytes, subjects: Iterable[Subject], sur
         if other := _other(node, patient, subject.reference):
             raise _somebody_else(f"{subject.path}.reference", other)
         if any(subject.person.get(member) for member in COMPARED):
-            known = known or await node.people.known(patient)
+            known = known or await node.people.details(patient)
             if known and (found := differences(subject, known)):
                 raise InvalidTransaction(
                     say(

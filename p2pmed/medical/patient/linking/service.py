@@ -184,7 +184,7 @@ class Linking:
                 await asyncio.sleep(0)
             life = self._node.people.versions(patient)
             async with reads.announced((entry for _, entry in life), purpose=Purpose.UPKEEP):
-                raw = self._node.people.read(life)
+                raw = await self._node.people.brief(life)
             if raw is None:
                 continue
             encoding = encode_person(key, person_of_resource(raw))

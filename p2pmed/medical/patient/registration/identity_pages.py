@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 import segno
@@ -43,7 +44,8 @@ def add_identity(site: Site) -> None:
             if not change:
                 raise ConfigError("nothing would change", hint="correct a field, then save")
             raw = await site.node.people.known(person.patient) or b"{}"
-            raw = _corrected(site, raw, change, renamed="renamed" in form)
+            correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
+            raw = await site.node.desk.by_size(len(raw), correct)
             reason = "renamed" if "renamed" in form else "corrected"
             await site.node.patients.correct(person.patient, raw, reason=reason)
         except (ConfigError, InvalidTransaction) as error:

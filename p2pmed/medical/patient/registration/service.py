@@ -7,13 +7,13 @@ may read. Nothing is written in the clear. Results hold decrypted data: never lo
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypeVar, Unpack
 
 from p2pmed.aio.receipts import Receipt
-from p2pmed.aio.threads import by_size
+from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.errors import ConfigError, DecodeError, Denied, InvalidTransaction, LocalProtocolError
 from p2pmed.functions.asked import Resource as ResourceFile
 from p2pmed.functions.function import Says, act
@@ -33,7 +33,11 @@ from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.patient.disputes.service import DisputeId
 from p2pmed.medical.patient.importing.adding import add_bundle
-from p2pmed.medical.patient.importing.subjects import Sure, check_days, check_record
+from p2pmed.medical.patient.importing.subjects import (
+    Sure,
+    check_lived_days,
+    check_record,
+)
 from p2pmed.medical.patient.registration import words
 from p2pmed.medical.patient.registration.answers import (
     Added,
@@ -127,14 +131,17 @@ class Registration:
         of others who shall read from the start. A birth date that lies ahead is refused, unless
         ``clock_behind`` says that the machine's clock is wrong.
         """
-        resource = _resource(demographics)
-        check_days(self._node, resource, sure)
+        resource = await _read(demographics)
+        await check_lived_days(self._node, resource, sure)
         if resource.type != "Patient":
             raise InvalidTransaction(
                 say("a patient is registered by a Patient, not a {0}", resource.type)
             )
         pseudonym = getattr(demographics, "patient", None) or self.new_pseudonym()
-        drafts = self.registration(resource, pseudonym, catchment=catchment, readers=readers)
+        ahead = await self.sealed_person(resource, pseudonym)
+        drafts = self.registration(
+            resource, pseudonym, catchment=catchment, readers=readers, ahead=ahead
+        )
         receipts = await self._node.submit_drafts(drafts)
         return pseudonym, receipts[-1]
 
@@ -149,6 +156,19 @@ class Registration:
         vault = self._node.sessions.vault
         return KeyRing.generate(pseudonym, self._node.desk.entropy, keeper=vault)
 
+    async def sealed_person(
+        self, resource: Resource, pseudonym: bytes, ring: KeyRing | None = None
+    ) -> tuple[KeyRing, RecordDraft] | None:
+        """For ``registration``: a long Patient sealed in a thread, with its keys; else ``None``."""
+        if len(resource.raw) < LONG_BYTES:
+            return None
+        node, ring = self._node, ring or self.new_ring(pseudonym)
+        marked = partial(as_registered, resource, practice=node.is_practice)
+        seal = partial(
+            seal_record, ring=ring, place=self.place(pseudonym), entropy=node.desk.entropy
+        )
+        return ring, await by_size(len(resource.raw), lambda: seal(marked()))
+
     def registration(
         self,
         resource: Resource,
@@ -159,15 +179,19 @@ class Registration:
         ring: KeyRing | None = None,
         custody: Custody | None = None,
         before: int = 0,
+        ahead: tuple[KeyRing, RecordDraft] | None = None,
     ) -> list[Draft]:
         """The drafts that register a patient under a new pseudonym; the registration comes last.
 
         ``ring`` are the patient's new keys, if the caller needs them at once; ``custody`` the
         patient's own key (without it, this device alone holds it until a card is made);
-        ``before`` says how many drafts come first in the same submission.
+        ``before`` says how many drafts come first in the same submission; ``ahead`` is what
+        ``sealed_person`` gave.
         """
         entropy, network = self._node.desk.entropy, self._node.network
-        resource = as_registered(resource, practice=self._node.is_practice)
+        ring, sealed = ahead or (ring, None)
+        if sealed is None:
+            resource = as_registered(resource, practice=self._node.is_practice)
         consent = self._node.consent
         ring = ring or self.new_ring(pseudonym)
         if custody is None:
@@ -188,7 +212,9 @@ class Registration:
             patient=pseudonym,
             entropy=entropy,
         )
-        sealed = seal_record(resource, ring=ring, place=self.place(pseudonym), entropy=entropy)
+        sealed = sealed or seal_record(
+            resource, ring=ring, place=self.place(pseudonym), entropy=entropy
+        )
         drafts = part_drafts(sealed, pseudonym, ())
         patient_key, holding = custody.secrets.patient_key, custody.holding
 
@@ -288,8 +314,13 @@ class Registration:
             raise Denied(
                 "who this patient is is closed to this device", hint="ask the patient for a grant"
             )
-        raw = change.applied(known) if isinstance(change, Correction) else _resource(change).raw
-        if canonical_json(raw) == canonical_json(known):
+        if isinstance(change, Correction):
+            raw = await by_size(len(known), change.applied, known)
+        else:
+            raw = (await _read(change)).raw
+        if await by_size(
+            len(raw) + len(known), lambda: canonical_json(raw) == canonical_json(known)
+        ):
             raise LocalProtocolError("nothing would change: that is what is known already")
         if not people.can_be_corrected():
             raise LocalProtocolError(
@@ -573,7 +604,7 @@ class Registration:
         change = fhir or correction(typed, days, ahead=clock_behind, renamed=renamed)
         reason = "renamed" if renamed else "corrected"
         receipt = await self.correct(patient, change, reason=reason, clock_behind=clock_behind)
-        known = await self._node.people.known(patient) or b"{}"
+        known = await self._node.people.details(patient) or b"{}"
         who = describe_person(known, today(self._node).isoformat())
         return Corrected(receipt=receipt, patient=patient, **who)
 
@@ -595,7 +626,8 @@ class Registration:
             lives = node.people.lives(some)
             async with node.reads.searched(entries_in(lives)):
                 for at in range(0, len(some), SLICE):
-                    rows += self._rows({each: lives[each] for each in some[at : at + SLICE]})
+                    part = {each: lives[each] for each in some[at : at + SLICE]}
+                    rows += [row async for row in self._rows(part)]
                     await asyncio.sleep(0)
         linked = (
             [each for row in rows for each in node.linking.person(row.patient)]
@@ -623,13 +655,13 @@ class Registration:
         """
         lives = self._node.people.lives(patients)
         async with self._node.reads.searched(entries_in(lives)):
-            return Found(tuple(self._rows(lives)))
+            return Found(tuple([row async for row in self._rows(lives)]))
 
-    def _rows(self, lives: Mapping[bytes, Life]) -> Iterator[PatientRow]:
+    async def _rows(self, lives: Mapping[bytes, Life]) -> AsyncIterator[PatientRow]:
         state, now = self._node.state(), today(self._node).isoformat()
         for patient, life in lives.items():
             registered = patient_row(state, patient)
-            known = self._node.people.read(life)
+            known = await self._node.people.brief(life)
             if known and is_directory(known):
                 continue
             yield PatientRow(

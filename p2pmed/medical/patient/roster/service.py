@@ -209,7 +209,7 @@ class Roster:
         for at in range(0, len(known), AT_ONCE):
             lives = node.people.lives(known[at : at + AT_ONCE])
             async with node.reads.searched(entries_in(lives)):
-                raws = [node.people.read(life) for life in lives.values()]
+                raws = [await node.people.brief(life) for life in lives.values()]
             closed += len(known[at : at + AT_ONCE]) - sum(map(bool, raws))
             for cells in (lines.cells_of(raw) for raw in raws if raw and not is_directory(raw)):
                 cells |= {e: calendar_day(cells[e], calendar) for e in ("birth_date", "died")}

@@ -269,7 +269,7 @@ class Indexing:
         opened = await open_all(self._node.opener, patient, apart)
         for entry in entries:
             if entry.kind == REGISTRATION:
-                if known := self._node.people.read(life):
+                if known := await self._node.people.brief(life):
                     terms = person_terms(known)
                     person = self._tokens(index, Category.DEMOGRAPHICS, terms, person=True)
                     done[entry.id] = None

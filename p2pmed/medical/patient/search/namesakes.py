@@ -17,6 +17,7 @@ from p2pmed.medical.record.matching import (
     CANDIDATE_SCORE_MIN,
     likeness_of,
 )
+from p2pmed.medical.record.person import without_files
 from p2pmed.medical.record.terms import birth_as_written, person_of_resource
 from p2pmed.values import Discreet
 
@@ -45,6 +46,7 @@ class FoundPatient(Discreet, kw_only=True):
 async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
     """People here who may be the FHIR Patient ``raw``, the likeliest first."""
     unread = await node.views.refresh(NAMES, patience_s=PATIENCE_S)
+    raw = await node.desk.by_size(len(raw), without_files, raw)
     person = person_of_resource(raw)
     nearest = [*sharing_most(node.views, person)[:OPENED_MAX], *node.opener.beyond_views()]
     with node.reads.unseen():
@@ -54,8 +56,9 @@ async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
     with node.reads.unseen():
         async with node.reads.searched(entries_in(lives)):
             for patient, life in lives.items():
-                known = node.people.read(life)
-                score, why = likeness_of(person, person_of_resource(known)) if known else (0, ())
+                known = await node.people.whole(life)
+                other = known and await node.desk.by_size(len(known), person_of_resource, known)
+                score, why = likeness_of(person, other) if other else (0, ())
                 if known and score >= CANDIDATE_SCORE_MIN:
                     found.append(
                         FoundPatient(patient=patient, score=score, demographics=known, reasons=why)

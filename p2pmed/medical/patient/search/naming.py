@@ -150,8 +150,8 @@ async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[
     async with node.reads.searched(entries_in(lives)):
         for patient, life in lives.items():
             await asyncio.sleep(0)  # votes must not wait for a name
-            raw = node.people.read(life)
-            for name in names_in(raw):
+            raw = await node.people.whole(life)
+            for name in await node.desk.by_size(len(raw or b""), list, names_in(raw)):
                 whole = _is_whole(name, text)
                 if raw and has_words(name, text):
                     before = patient in found and found[patient].whole

@@ -193,11 +193,11 @@ class Search:
             for number, (patient, life) in enumerate(lives.items()):
                 if number % SLICE == SLICE - 1:
                     await asyncio.sleep(0)
-                raw = self._node.people.read(life)
+                raw = await self._node.people.whole(life)
                 if raw is None:
                     closed.add(patient)
                     continue
-                score, reasons = asked.score(raw)
+                score, reasons = await self._node.desk.by_size(len(raw), asked.score, raw)
                 if score:
                     found.append(
                         FoundPatient(
@@ -374,7 +374,8 @@ class Search:
         return tuple([await self._told(each) for each in await namesakes(self._node, raw)])
 
     async def _told(self, found: FoundPatient) -> PersonFound:
-        who = describe_person(found.demographics, today(self._node).isoformat())
+        raw, day = found.demographics, today(self._node).isoformat()
+        who = await self._node.desk.by_size(len(raw), describe_person, raw, day)
         linked = len(self._node.linking.person(found.patient)) - 1
         if linked and not who["died"]:
             who["died"] = await self._node.charts.died(found.patient)

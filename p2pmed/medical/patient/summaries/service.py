@@ -123,7 +123,7 @@ class Summaries:
         closed = sum(item.resource is None for item in items)
         opened = {item.id: item.resource for item in items}
         people = self._node.people
-        known = people.put_together(patient, lambda entry: opened.get(entry.id))
+        known = await people.assembled(patient, opened)
         who = people.newest(patient) if known else b""
         if known:
             opened[who] = known
@@ -154,9 +154,10 @@ class Summaries:
         ``items``: the person's whole timeline with bundles, if the caller has just opened it.
         """
         summary = await (self._assembled(patient, items) if items else self.assemble(patient))
-        person = describe_person(spelled(summary.patient), today(self._node).isoformat())
+        size, day = len(summary.document), today(self._node).isoformat()
+        person = await by_size(size, lambda: describe_person(spelled(summary.patient), day))
         work = partial(code_of, network=self._node.network, person=person)
-        code = await by_size(len(summary.document), work, summary)
+        code = await by_size(size, work, summary)
         text = print_code(code, seed=self._node.keys.signing_seed, signer=self._node.key)
         return PrintedSummary(summary=summary, code=text, person=person, maker=self.maker())
 

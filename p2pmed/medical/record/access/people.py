@@ -12,15 +12,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.naming import Names, surely_of
 from p2pmed.medical.record.patients import PATIENT_KEYS, patient_row
-from p2pmed.medical.record.person import Version, put_together, versions_of
+from p2pmed.medical.record.person import Version, put_together, versions_of, without_files
 from p2pmed.medical.record.records import first_version
 
 if TYPE_CHECKING:
@@ -31,6 +32,8 @@ Life = Sequence[tuple[Version, Entry]]
 
 Looked up once, told of, then read: what comes in between was not told of, and waits.
 """
+
+Opened = Sequence[tuple[Version, bytes | None]]
 
 NAMED_MAX: Final = 32
 """Corrections that a token or an encoding names as what it was made from: the newest."""
@@ -119,11 +122,35 @@ class People:
         """
         return put_together((each, self._opened(entry)) for each, entry in life)
 
+    async def whole(self, life: Life) -> bytes | None:
+        """As ``read``, but long details are decrypted and parsed in a thread."""
+        return await self._made(life, put_together)
+
+    async def brief(self, life: Life) -> bytes | None:
+        """As ``whole``, without long photographs: for lists and charts, never to be written."""
+        return await self._made(life, _briefly)
+
+    async def _made(self, life: Life, make: Callable[[Opened], bytes | None]) -> bytes | None:
+        async with self._node.opener.ahead(entry for _, entry in life):
+            opened = [(each, self._opened(entry)) for each, entry in life]
+            size = sum(len(raw or b"") for _, raw in opened)
+            made = await by_size(size, make, opened)
+            # The permission may have ended, or an erasure come, while the thread worked.
+            again = (self._node.find(each.id) for each, raw in opened if raw)
+            is_open = size < LONG_BYTES or all(each and self._opened(each) for each in again)
+        return made if is_open else None
+
     async def known(self, patient: bytes) -> bytes | None:
         """Write the audit entry, then return the patient's details as ``read`` does."""
         life = self.versions(patient)
         async with self._node.reads.announced(entry for _, entry in life):
-            return self.read(life)
+            return await self.whole(life)
+
+    async def details(self, patient: bytes) -> bytes | None:
+        """Write the audit entry, then return the patient's details as ``brief`` does."""
+        life = self.versions(patient)
+        async with self._node.reads.announced(entry for _, entry in life):
+            return await self.brief(life)
 
     async def ever(self, patient: bytes) -> list[dict[str, Any]]:
         """Write the audit entry, then return every version of the details, under all linked
@@ -131,8 +158,8 @@ class People:
         """
         linked = person_of(self._node.state(), patient)
         entries = [entry for each in linked for _, entry in self.versions(each)]
-        async with self._node.reads.announced(entries):
-            return [parse(raw, "Patient") for raw in map(self._opened, entries) if raw]
+        async with self._node.reads.announced(entries), self._node.opener.ahead(entries):
+            return [await parsed(raw, "Patient") for raw in map(self._opened, entries) if raw]
 
     async def with_guardians(self, patient: bytes) -> list[dict[str, Any]]:
         """As ``ever``, and the same of all who are or were guardians: their names name the patient.
@@ -159,6 +186,14 @@ class People:
         """
         return put_together((each, opened(entry)) for each, entry in self.versions(patient))
 
+    async def assembled(
+        self, patient: bytes, opened: Mapping[bytes, bytes | None], *, brief: bool = False
+    ) -> bytes | None:
+        """As ``whole`` or ``brief``, from records by their ids that the caller has ``opened``."""
+        versions = [(each, opened.get(each.id)) for each, _ in self.versions(patient)]
+        size = sum(len(raw or b"") for _, raw in versions)
+        return await by_size(size, _briefly if brief else put_together, versions)
+
     def _opened(self, entry: Entry) -> bytes | None:
         found = self._node.patients.open(entry)
         return found[1] if found and found[0] == "Patient" else None
@@ -175,6 +210,11 @@ class People:
         refs = frozenset(made.envelope.refs if made else ())
         retracted = any(each.retracted and each.id in refs for each, _ in life)
         return refs.issuperset(sources_of(life)) and not retracted
+
+
+def _briefly(versions: Opened) -> bytes | None:
+    raw = put_together(versions)
+    return raw and without_files(raw)
 
 
 def entries_in(lives: Mapping[bytes, Life]) -> list[Entry]:
