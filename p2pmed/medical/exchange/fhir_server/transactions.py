@@ -159,7 +159,7 @@ class Transactions:
                 if (said := await self._writing.changed(row, resource)) is None:
                     return Step(change=change, row=row)
                 resource = said
-            check_days(self._node, resource, {}, f"{change.path}.resource")
+            await check_days(self._node, resource, {}, f"{change.path}.resource")
         except (RestError, InvalidTransaction) as error:
             if str(error).startswith("entry["):
                 raise
@@ -238,7 +238,8 @@ class Transactions:
             step = plan.steps[number]
             if step.resource is None or step.resource.type == PATIENT:
                 continue
-            named = subjects_of(msgspec.json.decode(step.resource.raw))
+            raw = step.resource.raw
+            named = subjects_of(await self._node.desk.by_size(len(raw), msgspec.json.decode, raw))
             to = plan.links.find(named[0].reference, index) if named else ""
             beside = plan.steps[numbers[to]] if isinstance(to, int) else None
             if step.row:

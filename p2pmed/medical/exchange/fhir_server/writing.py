@@ -36,6 +36,7 @@ from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_partial
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.patient.importing.plan import directory
+from p2pmed.medical.record.access.parsing import parsed
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
 from p2pmed.medical.record.retracting import amendment, sealed_ahead
 from p2pmed.mesh.membership import member
@@ -270,8 +271,8 @@ class Writing:
             check_size(inner)
             patch = parse(inner, "document")
         apply = path_patched if is_path_patch(patch) else patched
-        known = parse(self.ids.answered(before.raw), row.type)  # as its client knows it
-        return spelled(await asyncio.to_thread(apply, known, patch))
+        known = await parsed(self.ids.answered(before.raw), row.type)  # as its client knows it
+        return await asyncio.to_thread(lambda: spelled(apply(known, patch)))
 
     async def found(self, kind: str, asked: str, base: str, match: str) -> Row | None:
         """The one resource that a change by a search is for. Raises ``RestError`` (412) if there
@@ -293,10 +294,14 @@ class Writing:
 
     async def changed(self, row: Row, resource: Resource) -> Resource | None:
         """What ``resource`` would put in the place of what holds; ``None`` if it says the same."""
-        before, said = await self._store.read(row.type, row.id), taken(resource.raw)
-        if canonical_json(said) == canonical_json(taken(before.raw)):
-            return None
-        return read_resource(with_chosen(said, self.ids.tags(row.type, row.id)))
+        before, tags = await self._store.read(row.type, row.id), self.ids.tags(row.type, row.id)
+
+        def compared() -> Resource | None:
+            said = taken(resource.raw)
+            is_same = canonical_json(said) == canonical_json(taken(before.raw))
+            return None if is_same else read_resource(with_chosen(said, tags))
+
+        return await self._node.desk.by_size(len(before.raw) + len(resource.raw), compared)
 
     async def update_found(
         self, kind: str, raw: bytes, base: str, asked: str, match: str = "", *, patch: bool = False

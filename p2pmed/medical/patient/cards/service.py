@@ -50,7 +50,7 @@ from p2pmed.medical.patient.cards.answers import PrintedCard as Printed
 from p2pmed.medical.patient.cards.custodians import Custodians
 from p2pmed.medical.patient.cards.words import asked, listed, scanned
 from p2pmed.medical.patient.chart import ALLERGY, Item, State
-from p2pmed.medical.patient.importing.subjects import Sure, check_lived_days
+from p2pmed.medical.patient.importing.subjects import Sure, check_days
 from p2pmed.medical.patient.registration.service import ClockBehind, Compared, PatientFile
 from p2pmed.medical.patient.registration.typed_person import Typed
 from p2pmed.medical.patient.search.words import alike
@@ -330,7 +330,7 @@ class Cards:
 
         raw = demographics if isinstance(demographics, bytes) else demographics.to_fhir()
         resource = await self._node.desk.by_size(len(raw), read_resource, raw)
-        await check_lived_days(self._node, resource, sure)
+        await check_days(self._node, resource, sure)
         patients = self._node.patients
         patient = getattr(demographics, "patient", None) or patients.new_pseudonym()
         spare = self._blank(patient, 0) if family and not guardian else None

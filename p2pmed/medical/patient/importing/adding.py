@@ -7,9 +7,11 @@ file names its patient, an export puts it together again, byte for byte.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.resources import Resource
@@ -42,7 +44,7 @@ async def add_bundle(
     ``category`` keeps all of them under its keys. Raises ``InvalidTransaction`` if one is about
     somebody else, or the bundle is empty; nothing is written then.
     """
-    bundle = read_document(raw).bundle
+    bundle = await by_size(len(raw), lambda: read_document(raw).bundle)
     if not bundle.entries:
         raise InvalidTransaction("entry: the bundle holds no resource")
     await check_entries(node, patient, bundle.entries, sure)
@@ -53,7 +55,7 @@ async def add_bundle(
     drafts: list[Draft] = []
     ends: list[int] = []
     for at, resource in enumerate(resources, 1):
-        drafts += _drafts(node, resource, patient, before=len(drafts))
+        drafts += await _drafts(node, resource, patient, before=len(drafts))
         ends.append(len(drafts) - 1)
         if len(drafts) >= AT_ONCE or at == len(resources):
             written = await node.submit_drafts(drafts)
@@ -63,29 +65,31 @@ async def add_bundle(
     if any(resource.type == "Patient" for resource in resources):
         await _name(node, skeleton, patient)
     else:  # by itself the file does not say whose it is: an export puts the Patient to its results
-        await node.submit_drafts(_drafts(node, skeleton, patient))
+        await node.submit_drafts(await _drafts(node, skeleton, patient))
     await node.closing.close_pregnancies(patient, resources, only_recent=True)
     return receipts
 
 
-def _drafts(node: Records, resource: Resource, patient: bytes, *, before: int = 0) -> list[Draft]:
-    sealed = _sealed(node, resource, patient)
+async def _drafts(
+    node: Records, resource: Resource, patient: bytes, *, before: int = 0
+) -> list[Draft]:
+    sealed = await by_size(len(resource.raw), _sealer(node, patient), resource)
     return record_drafts(sealed, patient, node.patients.refs(patient), before=before)
 
 
-def _sealed(node: Records, resource: Resource, patient: bytes) -> RecordDraft:
+def _sealer(node: Records, patient: bytes) -> Callable[[Resource], RecordDraft]:
     ring, place = node.patients.ring(patient), node.patients.place(patient)
-    return seal_record(resource, ring=ring, place=place, entropy=node.desk.entropy)
+    return partial(seal_record, ring=ring, place=place, entropy=node.desk.entropy)
 
 
 async def _name(node: Records, skeleton: Resource, patient: bytes) -> None:
     """Write what puts the file together again, and that it was one."""
-    drafts = _drafts(node, skeleton, patient)
+    drafts = await _drafts(node, skeleton, patient)
     last = len(drafts) - 1
 
     def named(ids: Sequence[bytes]) -> RecordAdd:
         file = FileName(name=f"added-{ids[last].hex()[:12]}.json", packed=False, skeleton=ids[last])
-        return _sealed(node, file_record(file), patient).added()
+        return _sealer(node, patient)(file_record(file)).added()
 
     refs = node.patients.refs(patient)
     await node.submit_drafts([*drafts, Draft(body=named, subject=patient, refs=refs)])

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -144,18 +145,14 @@ class Known:
             if entry.kind in KINDS and entry.id not in held and self._is_imported(entry)
         ]
         async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
-            opened = {
-                entry.id: found
-                for entry in entries
-                if (found := self._node.patients.open(entry)) is not None
-            }
+            opened = {e.id: found for e in entries if (found := await self._opened(e.id))}
         places = self._places(opened)
         for record, (kind, raw, _) in opened.items():
             if "/" in kind and kind != FORMER_TYPE:
                 row, packed = self.frame(patient, record)
             else:
                 url, server = places.get(record, ("", ""))
-                resource = reread_resource(raw)
+                resource = await self._node.desk.by_size(len(raw), reread_resource, raw)
                 item = Item(patient=patient, resource=resource, url=url, server=server)
                 step = self._named(item)
                 step = replace(step, former=kind == FORMER_TYPE)
@@ -250,9 +247,9 @@ class Known:
         entries = [entry async for record in desk.paced(read) if (entry := self._node.find(record))]
         async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
             async for index, one in desk.paced(waiting, 32):
-                steps[index] = self._compared(items[index], steps[index], one)
+                steps[index] = await self._compared(items[index], steps[index], one)
             async for index, one in desk.paced(moved, 32):
-                steps[index] = self._moved(items[index], steps[index], one)
+                steps[index] = await self._moved(items[index], steps[index], one)
         return steps
 
     def _in_summaries(self, patients: Iterable[bytes]) -> dict[str, bytes]:
@@ -296,29 +293,39 @@ class Known:
             elif newer < 0 or entry.history:
                 steps[index] = replace(step, former=True)
 
-    def _compared(self, item: Item, step: Step, known: Imported) -> Step:
+    async def _compared(self, item: Item, step: Step, known: Imported) -> Step:
         """What a resource does whose last version here says something else."""
-        entry = self._node.find(known.record)
-        opened = self._node.patients.open(entry) if entry else None
+        opened = await self._opened(known.record)
         if opened is None:
             return step
         new, old = item.resource.raw, opened[1]
-        if canonical_json(new) == canonical_json(old):
+        aside = partial(self._node.desk.by_size, len(new) + len(old))
+        if await aside(lambda: canonical_json(new) == canonical_json(old)):
             return replace(step, record=known.record)
         one = step.server != bytes(8) and known.server == step.server
-        if not one and not is_uuid(item.resource.id or "") and not speak_of_one(new, old):
+        if (
+            not one
+            and not is_uuid(item.resource.id or "")
+            and not await aside(speak_of_one, new, old)
+        ):
             return step
-        if order(new, old) < 0 or is_partial(new):
+        if await aside(lambda: order(new, old) < 0 or is_partial(new)):
             return replace(step, former=True)
         if item.resource.type == "Patient":  # all who may read it may correct it
             return replace(step, supersedes=known.record)
         if not self._may_change(known.record):
             return step
-        if is_withdrawn(new):
+        if await aside(is_withdrawn, new):
             row = record_row(self._node.state(), known.record)
             out = row is not None and row.retracted
             return replace(step, former=True, retracts=b"" if out else known.record)
         return replace(step, supersedes=known.record)
+
+    async def _opened(self, record: bytes) -> tuple[str, bytes, int | None] | None:
+        if (entry := self._node.find(record)) is None:
+            return None
+        async with self._node.opener.ahead([entry]):
+            return self._node.patients.open(entry)
 
     def _elsewhere(self, item: Item, step: Step) -> Imported | None:
         """The last version of a resource that another patient's record has."""
@@ -329,13 +336,13 @@ class Known:
         held = self._of_one_server(Step(row=row, server=step.server))
         return next((one for one in reversed(held) if not one.former), None)
 
-    def _moved(self, item: Item, step: Step, known: Imported) -> Step:
+    async def _moved(self, item: Item, step: Step, known: Imported) -> Step:
         """What a resource does that its server had filed under somebody else: the newer word on
         whose it is holds.
         """
-        entry = self._node.find(known.record)
-        opened = self._node.patients.open(entry) if entry else None
-        newer = order(item.resource.raw, opened[1]) if opened else 0
+        entry, opened = self._node.find(known.record), await self._opened(known.record)
+        new, old = item.resource.raw, opened[1] if opened else b""
+        newer = await self._node.desk.by_size(len(new) + len(old), order, new, old) if old else 0
         if entry is None or newer == 0 or not self._may_change(known.record):
             return step
         if newer < 0:

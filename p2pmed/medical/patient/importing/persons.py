@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.medical.fhir.alike import agreement, is_relative, name_words, who
 from p2pmed.medical.fhir.json import canonical_json
@@ -32,6 +33,7 @@ from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import PATIENTS
+from p2pmed.medical.record.person import Version
 from p2pmed.sentences import say
 from p2pmed.values import Value
 from p2pmed.world import Space
@@ -106,7 +108,7 @@ class Persons:
             return own
         if person.doubt and not self._answers.new:
             raise merged_and_unlike(document, person)
-        patient = json_of(raw)
+        patient = await by_size(len(raw), json_of, raw)
         names = (*person.names, _place(key, person))
         named = {one for name in names for one in self._journal.referred(name)}
         named = named or {one for each in person.former for one in going_by(self._journal, each)}
@@ -200,15 +202,18 @@ class Persons:
         life = self._node.people.versions(patient)
         entries = [entry for _, entry in life]
         async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
-            raw = self._node.people.read(life)
-        return json_of(raw) if raw else None
+            raw = await self._node.people.whole(life)
+        return await by_size(len(raw), json_of, raw) if raw else None
 
     async def _is_said(self, patient: bytes, raw: bytes) -> bool:
         """Whether ``raw`` is, word for word, what is known of ``patient``, who has a name."""
         known = await self.known(patient)
-        said = known and canonical_json(msgspec.json.encode(known))
-        same = said == canonical_json(msgspec.json.encode(json_of(raw)))
-        return bool(same and name_words(known))
+
+        def is_same() -> bool:
+            said = known and canonical_json(msgspec.json.encode(known))
+            return bool(said == canonical_json(msgspec.json.encode(json_of(raw))))
+
+        return bool(await by_size(len(raw), is_same) and name_words(known))
 
     # --- references ---------------------------------------------------------------------------
 
@@ -360,15 +365,11 @@ class Persons:
         lives = self._node.people.lives(patients)
         async with self._node.reads.announced(entries_in(lives), purpose=Purpose.UPKEEP):
             for patient, life in lives.items():
-                raw = self._node.people.read(life)
+                versions = [await self._node.people.brief([(Version(id=e.id), e)]) for _, e in life]
+                raw = await self._node.people.brief(life)
                 if raw is None or not life:
                     continue
-                before = {
-                    name
-                    for _, entry in life
-                    if (opened := self._node.patients.open(entry))
-                    for name in _names(json_of(opened[1]))
-                }
+                before = {name for each in versions if each for name in _names(json_of(each))}
                 now = _names(json_of(raw))
                 wrong = [name for name in sorted(before) if name not in now]
                 self._stage(self._journal.no_longer_leads(wrong, patient))

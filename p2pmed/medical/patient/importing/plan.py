@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
+from p2pmed.aio.threads import by_size
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.json import canonical_json
 from p2pmed.medical.fhir.resources import Resource, read_resource
@@ -232,7 +233,9 @@ class Planner:
         people = self._node.people
         if own_name(f"Patient/{item.resource.id}") == patient:  # taken out, put right, brought back
             known = await people.known(patient)
-            if known and canonical_json(known) == canonical_json(item.resource.raw):
+            both = (known, item.resource.raw) if known else ()
+            spellings = [await by_size(len(raw), canonical_json, raw) for raw in both]
+            if known and spellings[0] == spellings[1]:
                 return replace(step, record=people.newest(patient))
             step = replace(step, supersedes=people.newest(patient))
         if step.supersedes and people.can_be_corrected():

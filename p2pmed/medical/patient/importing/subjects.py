@@ -48,17 +48,10 @@ class Sure(TypedDict, total=False):
     """Its dates are right, and the machine's clock is not."""
 
 
-def check_days(node: Records, resource: Resource, sure: Sure, path: str = "") -> None:
+async def check_days(node: Records, resource: Resource, sure: Sure, path: str = "") -> None:
     """Refuse what has happened on a day to come. Raises ``InvalidTransaction``."""
     if not sure.get("clock_behind"):
-        now_ms = node.opener.now_ms()
-        check_lived(resource.raw, today=today(node), now_ms=now_ms, path=path)
-
-
-async def check_lived_days(node: Records, resource: Resource, sure: Sure) -> None:
-    """As ``check_days``, but a long resource is parsed in a thread."""
-    if not sure.get("clock_behind"):
-        check = partial(check_lived, today=today(node), now_ms=node.opener.now_ms())
+        check = partial(check_lived, today=today(node), now_ms=node.opener.now_ms(), path=path)
         await by_size(len(resource.raw), check, resource.raw)
 
 
@@ -70,7 +63,7 @@ async def check_record(
     What is about no person at all is refused in any case. A Patient that ``amends`` one may say
     anything of that person. Raises ``InvalidTransaction`` that names the place in the resource.
     """
-    await check_lived_days(node, resource, sure)
+    await check_days(node, resource, sure)
     is_person = amends and resource.type == "Patient"
     subject = None if is_person else await by_size(len(resource.raw), subject_of, resource.raw)
     await _check(node, patient, [subject] if subject else [], sure)
@@ -85,8 +78,8 @@ async def check_entries(
     for number, entry in enumerate(entries, 1):
         if number % 64 == 0:
             await asyncio.sleep(0)
-        check_days(node, entry.resource, sure, entry.path)
-        subject = subject_of(entry.resource.raw)
+        await check_days(node, entry.resource, sure, entry.path)
+        subject = await by_size(len(entry.resource.raw), subject_of, entry.resource.raw)
         if subject is not None:
             path = ".".join(filter(None, (entry.path, subject.path)))
             found.append(replace(subject, path=path))

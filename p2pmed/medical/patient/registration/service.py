@@ -35,7 +35,7 @@ from p2pmed.medical.patient.disputes.service import DisputeId
 from p2pmed.medical.patient.importing.adding import add_bundle
 from p2pmed.medical.patient.importing.subjects import (
     Sure,
-    check_lived_days,
+    check_days,
     check_record,
 )
 from p2pmed.medical.patient.registration import words
@@ -132,7 +132,7 @@ class Registration:
         ``clock_behind`` says that the machine's clock is wrong.
         """
         resource = await _read(demographics)
-        await check_lived_days(self._node, resource, sure)
+        await check_days(self._node, resource, sure)
         if resource.type != "Patient":
             raise InvalidTransaction(
                 say("a patient is registered by a Patient, not a {0}", resource.type)

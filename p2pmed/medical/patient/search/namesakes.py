@@ -56,10 +56,11 @@ async def namesakes(node: Records, raw: bytes) -> list[FoundPatient]:
     with node.reads.unseen():
         async with node.reads.searched(entries_in(lives)):
             for patient, life in lives.items():
-                known = await node.people.whole(life)
-                other = known and await node.desk.by_size(len(known), person_of_resource, known)
-                score, why = likeness_of(person, other) if other else (0, ())
-                if known and score >= CANDIDATE_SCORE_MIN:
+                if not (known := await node.people.whole(life)):
+                    continue
+                other = await node.desk.by_size(len(known), person_of_resource, known)
+                score, why = likeness_of(person, other)
+                if score >= CANDIDATE_SCORE_MIN:
                     found.append(
                         FoundPatient(patient=patient, score=score, demographics=known, reasons=why)
                     )

@@ -151,7 +151,8 @@ async def _fitting(node: Records, patients: Iterable[bytes], text: str) -> dict[
         for patient, life in lives.items():
             await asyncio.sleep(0)  # votes must not wait for a name
             raw = await node.people.whole(life)
-            for name in await node.desk.by_size(len(raw or b""), list, names_in(raw)):
+            names: list[str] = await node.desk.by_size(len(raw or b""), list, names_in(raw))
+            for name in names:
                 whole = _is_whole(name, text)
                 if raw and has_words(name, text):
                     before = patient in found and found[patient].whole

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
+import aiohttp
 import msgspec
 import pytest
 from markers import Planter
@@ -22,6 +23,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir import json as fhir_json
 from p2pmed.medical.record import sealed
 from p2pmed.medical.record.access.writing import Together
+from p2pmed.web.server import serve_http
 from tests.medical.record.test_markers import only_here, shown_at  # noqa: F401
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600), pytest.mark.usefixtures("only_here")]
@@ -31,6 +33,13 @@ LONG: Final = 200_000
 FILE: Final = {
     "contentType": "image/jpeg",
     "data": base64.b64encode(random.Random(1).randbytes(230_000)).decode(),
+}
+PERSON: Final = {
+    "resourceType": "Patient",
+    "name": [{"family": "Htun"}],
+    "birthDate": "2001-03-12",
+    "gender": "female",
+    "photo": [FILE],
 }
 ITS: Final = "the record"
 """In an argument, it stands for the id of the long record."""
@@ -139,12 +148,10 @@ async def test_no_act_or_page_works_on_a_long_record_in_the_loop(
     clinic = await opened_at("Mu clinic", "clinic", "shan/mu")
     hospital = await opened_at("hospital", "hospital", "shan/county")
     await meet(clinic, hospital)
-    person = {"resourceType": "Patient", "name": [{"family": "Htun"}], "photo": [FILE]}
-    person |= {"birthDate": "2001-03-12", "gender": "female"}
-    made = await ask(clinic, "card.enrol", fhir=json.dumps(person))
+    made = await ask(clinic, "card.enrol", fhir=json.dumps(PERSON))
     patient, card = made["patient"], made["printed"]["text"]
     who, long = bytes.fromhex(patient), long_ones(patient, today(clinic).isoformat())
-    await ask(clinic, "patient.register", fhir=json.dumps(person))
+    await ask(clinic, "patient.register", fhir=json.dumps(PERSON))
     await ask(clinic, "patient.correct", patient=patient, address="Mu village")
     assert FILE["data"].encode() in await clinic.people.known(who)
     for kind, raw in long.items():
@@ -190,3 +197,49 @@ async def test_a_long_resource_is_not_written_with_others(opened: Any, ask: Any)
     raw = long_ones(patient, "2020-01-01")["Condition"].encode()
     with pytest.raises(InvalidTransaction, match="262144"):
         Together(node, bytes.fromhex(patient)).add(raw)
+
+
+async def test_no_import_works_on_a_long_record_in_the_loop(
+    opened: Any, ask: Any, tmp_path: Path, on_loop: Counter[str]
+) -> None:
+    """A file is imported, then again with another address, and then added as a bundle."""
+    node = await opened("Mu clinic", "clinic")
+    scan = json.loads(long_ones("htun", "2020-01-01")["DocumentReference"])
+    person = PERSON | {"id": "htun", "identifier": [{"system": "urn:test:id", "value": "4711"}]}
+    for village in ("Mu", "Nu"):
+        entries = [{"resource": e} for e in (person | {"address": [{"text": village}]}, scan)]
+        raw = json.dumps({"resourceType": "Bundle", "type": "collection", "entry": entries})
+        (file := tmp_path / f"{village}.json").write_text(raw)
+        await ask(node, "import.fhir", paths=[str(file)])
+    [patient] = node.patients.known()
+    assert await node.patients.add_bundle(raw.encode(), patient=patient)
+    assert not on_loop, "\n".join(sorted(on_loop))
+
+
+async def test_no_fhir_request_works_on_a_long_record_in_the_loop(
+    opened: Any, on_loop: Counter[str]
+) -> None:
+    """A Patient and an Observation are created and updated; then both in a transaction."""
+    node = await opened("Mu clinic", "clinic")
+    secret = node.tokens.create("test").secret
+    headers = {"Authorization": f"Bearer {secret}", "Content-Type": "application/fhir+json"}
+    async with (
+        serve_http(node, 0) as port,
+        aiohttp.ClientSession(f"http://127.0.0.1:{port}", headers=headers) as client,
+    ):
+
+        async def sent(method: str, path: str, resource: Any) -> Any:
+            async with client.request(method, f"/fhir{path}", json=resource) as answer:
+                assert answer.ok, await answer.text()
+                return await answer.json(content_type=None)
+
+        person = await sent("POST", "/Patient", PERSON)
+        pulse = json.loads(long_ones(person["id"], "2020-01-01")["Observation"])
+        entries = []
+        for each in (person, await sent("POST", "/Observation", pulse)):
+            url = f"{each['resourceType']}/{each['id']}"
+            again = await sent("PUT", f"/{url}", each | {"language": "en"}) | {"language": "my"}
+            entries.append({"resource": again, "request": {"method": "PUT", "url": url}})
+            await sent("GET", f"/{url}/_history", None)
+        await sent("POST", "", {"resourceType": "Bundle", "type": "transaction", "entry": entries})
+    assert not on_loop, "\n".join(sorted(on_loop))
