@@ -17,7 +17,7 @@ from p2pmed.medical.care.visits.usual import Measurement, usual
 from p2pmed.medical.patient.chart import HANDED_OUT
 from p2pmed.medical.patient.disputes.service import Dispute
 from p2pmed.medical.patient.timelines.service import TimelineItem
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.node.node import Node
 from p2pmed.web.pages.person import Person
 from p2pmed.web.pages.rights import may_write

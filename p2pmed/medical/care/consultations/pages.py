@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.resources import occurred_day
 from p2pmed.medical.patient.attachments.pages import send_file, xrays_of
 from p2pmed.medical.patient.attachments.photographs import opened_photo
 from p2pmed.medical.record.access.files import FHIR_TYPE, SHORT_BYTES_MAX
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.case_keys import Attachment
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.mesh.membership import MEMBERS

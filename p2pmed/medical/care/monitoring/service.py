@@ -53,7 +53,7 @@ from p2pmed.medical.clinic_time import today as clinic_day
 from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.chart.service import Opened
 from p2pmed.medical.record.access.by_hand import by_hand
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import record_row

@@ -46,7 +46,7 @@ from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.rest.asking import read_search_asked
 from p2pmed.medical.fhir.rest.questions import Question
 from p2pmed.medical.fhir.secrecy import hints_at
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.typed_fields import record_named, reference

@@ -20,7 +20,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person
 from p2pmed.medical.patient.search.namesakes import namesakes
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.typed import Demographics, PatientName
 from p2pmed.sentences import joined, say
 from p2pmed.values import Moment, replace

@@ -24,7 +24,7 @@ from p2pmed.medical.fhir.secrecy import hints_at
 from p2pmed.medical.patient.attachments.xrays import BYTES_MAX
 from p2pmed.medical.patient.chart import spoken_age
 from p2pmed.medical.record.access.files import FHIR_TYPE
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.refiled import refilings
 from p2pmed.medical.record.attachments import Link, attached_in
 from p2pmed.medical.record.case_keys import Attachment

@@ -95,7 +95,7 @@ from p2pmed.medical.patient.chart import (
     could_bear,
 )
 from p2pmed.medical.record.access.by_hand import by_hand
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.supply.medicines.asked import Because, Happened, Second
 from p2pmed.medical.supply.medicines.gate import Judged

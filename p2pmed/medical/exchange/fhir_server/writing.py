@@ -36,7 +36,7 @@ from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.fhir.versions import is_partial
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.patient.importing.plan import directory
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.records import RecordRetract, all_versions, record_row
 from p2pmed.medical.record.retracting import amendment, sealed_ahead
 from p2pmed.mesh.membership import member

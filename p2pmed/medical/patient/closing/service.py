@@ -47,8 +47,7 @@ from p2pmed.medical.patient.closing.copies import (
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
-from p2pmed.medical.record.access.opening import REFILED
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import REFILED, parsed
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.pieces import must_be_whole
 from p2pmed.medical.record.consent import Purpose

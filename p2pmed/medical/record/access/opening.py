@@ -19,13 +19,14 @@ from collections import OrderedDict, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
-from p2pmed.aio.threads import LONG_BYTES, in_thread
+from p2pmed.aio.threads import LONG_BYTES, by_size, in_thread
 from p2pmed.errors import DecodeError, Denied, InvalidTransaction, LocalProtocolError, Locked
 from p2pmed.identity.sealing import box_id, box_public
 from p2pmed.ledger.state import Readable
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.record.access.bodies import RECORDS, Bodies
 from p2pmed.medical.record.access.lent_records import LentRecords
 from p2pmed.medical.record.access.open_emergencies import LASTING, Glass
@@ -70,6 +71,11 @@ REFILED: Final = "refiled"
 """The reason of an amendment that closes or opens a record."""
 Stamp = tuple[object, ...]
 _cards: ContextVar[tuple[PatientSecrets, ...]] = ContextVar("cards")
+
+
+async def parsed(raw: bytes, path: str = "record") -> Any:
+    """Parse an opened record as ``parse`` does, a long one in a thread: it may have 64 MiB."""
+    return await by_size(len(raw), parse, raw, path)
 
 
 def _is_long(sealed: Sealed) -> bool:

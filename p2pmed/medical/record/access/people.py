@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.transaction import Entry
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of

@@ -30,7 +30,7 @@ from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.fhir.resources import Resource, occurred_day
 from p2pmed.medical.patient.chart import Ended
 from p2pmed.medical.record.access.medicine_names import with_card
-from p2pmed.medical.record.access.parsing import parsed
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.access.writing import Together
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import record_row
