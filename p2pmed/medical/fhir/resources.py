@@ -25,7 +25,7 @@ from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.categories import category_of
 from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.display.names import is_former_name
-from p2pmed.medical.fhir.json import as_text, canonical_json, gunzip_bounded, parse, typed
+from p2pmed.medical.fhir.json import as_text, canonical_json, gunzip_bounded, parse, spelled, typed
 from p2pmed.medical.fhir.schema import check_resource, is_resource_type
 from p2pmed.medical.fhir.types import OCCURRED_FIELDS, PATIENT_FIELDS
 from p2pmed.sentences import say
@@ -47,11 +47,18 @@ __all__ = [
     "read_resource",
     "read_skeleton",
     "reread_resource",
+    "without_files",
 ]
 
 SKELETON_TYPE: Final = "p2pmed/bundle"
 """Type of the record that keeps a bundle's skeleton; a slash is in no FHIR type."""
 SKELETON_VERSION: Final = 1
+
+FILES: Final = ("data", "div", "valueBase64Binary")
+"""Members that hold a file or a narrative."""
+FILE_CHARS_MIN: Final = 16 * 1024
+DETAILS_BYTES_MAX: Final = 256 * 1024
+"""Of a Patient without its long files: lists and charts read that on the event loop."""
 
 _UNSET: Final = msgspec.UNSET
 
@@ -183,6 +190,8 @@ def _read(raw: bytes, path: str, *, checked: bool) -> Resource:
     if not is_resource_type(head.resourceType):
         raise InvalidTransaction(say("{0}resourceType: not a resource type of FHIR R4", dot))
     members = parse(raw, path or "document")
+    if checked and head.resourceType == "Patient" and len(raw) > DETAILS_BYTES_MAX:
+        _check_details(members, path or "Patient")
     if checked:
         check_resource(raw, head.resourceType, path)
     return Resource(
@@ -193,6 +202,35 @@ def _read(raw: bytes, path: str, *, checked: bool) -> Resource:
         occurred_ms=_occurred(members, dot),
         patient=_patient(members, dot),
     )
+
+
+def _check_details(patient: Any, path: str) -> None:
+    try:
+        size = len(spelled(_without_files(patient)))
+    except RecursionError:
+        raise InvalidTransaction(say("{0}: nested too deep", path)) from None
+    if size > DETAILS_BYTES_MAX:
+        raise InvalidTransaction(
+            say("{0}: {1} bytes where {2} are allowed", path, size, DETAILS_BYTES_MAX),
+            hint="store large binaries as attachments",
+        )
+
+
+def without_files(raw: bytes) -> bytes:
+    """A FHIR Patient without the long photographs, other files and narratives that are in it."""
+    return raw if len(raw) < FILE_CHARS_MIN else spelled(_without_files(parse(raw, "Patient")))
+
+
+def _without_files(value: Any) -> Any:
+    if isinstance(value, list):
+        return [_without_files(each) for each in value]
+    if not isinstance(value, dict):
+        return value
+    return {
+        name: _without_files(each)
+        for name, each in value.items()
+        if not (name in FILES and isinstance(each, str) and len(each) >= FILE_CHARS_MIN)
+    }
 
 
 def read_skeleton(raw: bytes) -> Skeleton:

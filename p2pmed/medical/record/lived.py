@@ -11,9 +11,11 @@ from collections.abc import Iterator, Mapping
 from datetime import date
 from typing import Any, Final
 
+import msgspec
+
 from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.functions.calendars import CLOCK_HINT, asked_about
-from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.json import parse, typed
 from p2pmed.medical.fhir.resources import occurred_ms
 from p2pmed.sentences import say
 
@@ -42,6 +44,11 @@ PLANS: Final = frozenset({"entered-in-error", "intended", "not-done", "planned",
 """States in which the same members say when it shall be, or say nothing that counts."""
 SKEW_MS: Final = 3_600_000
 """Of two machines' clocks: a laboratory's may be ahead."""
+_DATING: Final = (
+    *("resourceType", "status"),
+    *dict.fromkeys(name.partition(".")[0] for names in HAPPENED.values() for name in names),
+)
+"""The members that say whether a resource has happened."""
 
 
 def check_lived(raw: bytes, *, today: date, now_ms: int, path: str = "") -> None:
@@ -67,7 +74,9 @@ def check_lived(raw: bytes, *, today: date, now_ms: int, path: str = "") -> None
 
 def has_happened(raw: bytes) -> bool:
     """Whether the resource says when something was, rather than when it shall be."""
-    return any(True for _ in _said(parse(raw, "document")))
+    members = typed(raw, dict[str, msgspec.Raw], "document")  # a long one is only skimmed
+    read = {name: parse(bytes(members[name]), name) for name in _DATING if name in members}
+    return any(True for _ in _said(read))
 
 
 def _said(members: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

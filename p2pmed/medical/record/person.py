@@ -37,9 +37,6 @@ from p2pmed.values import Discreet, Value
 
 SPELLINGS: Final = ("text", "_family", "_given")
 """Of a name: what repeats or annotates its parts."""
-FILES: Final = ("data", "div", "valueBase64Binary")
-"""Members that hold a file or a narrative."""
-FILE_CHARS_MIN: Final = 16 * 1024
 
 
 class Version(Value, kw_only=True):
@@ -82,23 +79,6 @@ def put_together(versions: Iterable[tuple[Version, bytes | None]]) -> bytes | No
     if not now:
         return None
     return last if newest == now else spelled(now)
-
-
-def without_files(raw: bytes) -> bytes:
-    """A FHIR Patient without the long photographs, other files and narratives that are in it."""
-    return raw if len(raw) < FILE_CHARS_MIN else spelled(_without_files(parse(raw, "Patient")))
-
-
-def _without_files(value: Any) -> Any:
-    if isinstance(value, list):
-        return [_without_files(each) for each in value]
-    if not isinstance(value, dict):
-        return value
-    return {
-        name: _without_files(each)
-        for name, each in value.items()
-        if not (name in FILES and isinstance(each, str) and len(each) >= FILE_CHARS_MIN)
-    }
 
 
 def _changed(now: dict[str, Any], before: dict[str, Any], after: dict[str, Any]) -> dict[str, Any]:

@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.resources import (
     occurred_ms,
     read_resource,
     read_skeleton,
+    reread_resource,
 )
 from p2pmed.medical.fhir.splitting import split_bundle
 from p2pmed.medical.record.keyring import Category
@@ -330,3 +331,13 @@ def test_no_repr_shows_contents() -> None:
 def test_the_day_is_the_one_that_was_written(members: dict[str, object], day: str) -> None:
     """A vaccine given before eight in Shan is not of the day before, nor a year its first day."""
     assert occurred_day(members) == day
+
+
+def test_a_patient_may_be_long_only_by_its_files():
+    """Lists read a patient's details on the loop. What was stored earlier still opens."""
+    photo = {"resourceType": "Patient", "photo": [{"data": "A" * 400_000}]}
+    assert read_resource(json.dumps(photo).encode()).type == "Patient"
+    names = json.dumps({"resourceType": "Patient", "name": [{"text": "Wang"}] * 20_000}).encode()
+    with pytest.raises(InvalidTransaction, match="where 262144 are allowed"):
+        read_resource(names)
+    assert reread_resource(names).type == "Patient"

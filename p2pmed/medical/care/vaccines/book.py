@@ -24,12 +24,12 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.parts import objects, plain
 from p2pmed.medical.fhir.display.stored import describe_person, is_directory
 from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.chart import days_of
 from p2pmed.medical.record.access.bodies import open_all
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.patients import patient_row
-from p2pmed.medical.record.person import without_files
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import first_version, record_row
 from p2pmed.medical.record.terms import birth_as_written

@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from p2pmed.medical.fhir.display import describe
-from p2pmed.medical.fhir.json import parse
 from p2pmed.medical.patient.importing.journal import Journal, journal_key
 from p2pmed.medical.patient.importing.things import POINTERS
+from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.records import record_row
 
 if TYPE_CHECKING:
@@ -36,11 +36,9 @@ async def with_shared_drugs(
         if thing and (newest := _newest(node, thing)):
             wanted[record] = newest
     things = {entry.id: entry for entry in wanted.values()}
-    async with node.reads.announced(things.values()):
+    async with node.reads.announced(things.values()), node.opener.ahead(things.values()):
         opened = {id_: node.patients.open(entry) for id_, entry in things.items()}
-    names = {
-        id_: describe(parse(found[1], "record")).what for id_, found in opened.items() if found
-    }
+    names = {id_: describe(await parsed(found[1])).what for id_, found in opened.items() if found}
     made = dict(records)
     for record, entry in wanted.items():
         if name := names.get(entry.id):

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical.fhir.display.stored import describe_person
+from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.patient.search.names import NAMES, sharing_most
 from p2pmed.medical.record.access.people import entries_in
 from p2pmed.medical.record.consent import Purpose
@@ -17,7 +18,6 @@ from p2pmed.medical.record.matching import (
     CANDIDATE_SCORE_MIN,
     likeness_of,
 )
-from p2pmed.medical.record.person import without_files
 from p2pmed.medical.record.terms import birth_as_written, person_of_resource
 from p2pmed.values import Discreet
 

@@ -15,13 +15,14 @@ from typing import TYPE_CHECKING, Any, Final
 from p2pmed.aio.threads import LONG_BYTES, by_size
 from p2pmed.errors import LocalProtocolError
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.resources import without_files
 from p2pmed.medical.record.access.opening import parsed
 from p2pmed.medical.record.delegation import DELEGATIONS
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.links import person_of
 from p2pmed.medical.record.naming import Names, surely_of
 from p2pmed.medical.record.patients import PATIENT_KEYS, patient_row
-from p2pmed.medical.record.person import Version, put_together, versions_of, without_files
+from p2pmed.medical.record.person import Version, put_together, versions_of
 from p2pmed.medical.record.records import first_version
 
 if TYPE_CHECKING:
