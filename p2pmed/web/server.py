@@ -127,6 +127,8 @@ def _add_routes(
             if error.status < 400:
                 _kept_apart(request, error)
                 raise
+            if error.status == 413:
+                return refused(request, 413, say("more than {0} bytes", request.client_max_size))
             return refused(request, error.status, error.reason.lower())
         except Exception as error:
             # Its words may be a patient's.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 from fnmatch import fnmatchcase
 from typing import Any
 
@@ -164,3 +165,32 @@ async def test_reception_calls_and_reads_no_message(clinic: Any) -> None:
         async with clinic.client.post(f"/v1/messages.{name}", json=sent, headers=own) as answer:
             assert answer.status == status, name
     assert not (await node.messages.due()).people
+
+
+async def test_a_nurse_does_not_cancel_a_prescription_with_its_visit(clinic: Any) -> None:
+    """Neither by withdrawing nor by moving it; she still withdraws a visit without one."""
+    node = clinic.node
+    for name in ("Khin Oo", "Sai Lon"):
+        await clinic.post("/register", name=name, sex="male", years=str(10 * name.index(" ")))
+    patient, other = node.patients.known()
+    visit, plain = [
+        (await node.visits.record(e, pulse="70")).receipt.id.hex() for e in (patient, other)
+    ]
+    await node.prescriptions.issue(patient, "Amlodipine 5 mg", "1", days=30, because="a refill")
+    await _as(clinic, StaffRole.NURSE)
+    own = {"Authorization": f"Bearer {node.tokens.create('ward', staff='Ma Aye').secret}"}
+    for act, sent, status in (
+        ("withdraw", {"visit": visit, "reason": "wrong-patient"}, 403),
+        ("move", {"visit": visit, "patient": other.hex()}, 403),
+        ("withdraw", {"visit": plain, "reason": "wrong-patient"}, 200),
+    ):
+        async with clinic.client.post(f"/v1/visits.{act}", json=sent, headers=own) as answer:
+            assert answer.status == status
+
+
+async def test_a_request_that_is_too_large_is_told_the_limit(clinic: Any) -> None:
+    """In bytes."""
+    own = {"Authorization": f"Bearer {clinic.node.tokens.create('ward').secret}"}
+    own["Content-Type"], sent = "application/json", io.BytesIO(b" " * (2**20 + 1))
+    async with clinic.client.post("/v1/patient.list", data=sent, headers=own) as answer:
+        assert (answer.status, (await answer.json())["title"]) == (413, "more than 1048576 bytes")

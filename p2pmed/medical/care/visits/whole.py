@@ -131,7 +131,12 @@ class WholeVisits:
         return replace(moved, moved_to=patient, danger=danger, against=against, rewrite=rewrite)
 
     async def _cancelled(self, opened: Opened, whole: Whole, reason: str) -> tuple[Whole, Voiding]:
-        """What cancels a visit's prescriptions; one that cannot be cancelled stays."""
+        """What cancels a visit's prescriptions; one that cannot be cancelled stays.
+
+        Raises ``Denied`` if the visit has an order that the current user may not withdraw.
+        """
+        going = (each.id for each in whole.going)
+        await self._node.patients.must_have_role(whole.visit.patient, going)
         async with self._node.drugs.undoing(_members(opened, whole)):
             pass  # a pack that cannot follow stops it before anything is written
         ids = [each.id for each in whole.prescriptions]

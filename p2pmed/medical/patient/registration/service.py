@@ -55,6 +55,7 @@ from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.practice import as_registered
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
+from p2pmed.medical.record.access.refiled import as_refiled
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.consent import Grant, Purpose, readers
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
@@ -351,6 +352,7 @@ class Registration:
         """
         patient, resource = self._subject_of(target), await _read(record)
         await check_record(self._node, patient, resource, sure, amends=True)
+        target = target if answers else as_refiled(self._node, target)
         sealed = await sealed_ahead(self._node, target, resource, patient)
         drafts = amendment(
             self._node, target, resource, patient, reason=reason, answers=answers, sealed=sealed
@@ -747,10 +749,10 @@ class Registration:
         It stays, marked, and so do its versions, except amendments that others made independently.
         A correction of the patient's own data is taken back alone.
         """
-        await self._must_have_role(patient, [record])
+        await self.must_have_role(patient, [record])
         return await self.take_back_all(patient, [record], reason=reason, dispute=dispute)
 
-    async def _must_have_role(self, patient: bytes, records: Iterable[bytes]) -> None:
+    async def must_have_role(self, patient: bytes, records: Iterable[bytes]) -> None:
         """Raise ``Denied`` if a record is another person's order of a medicine, and the current
         user's staff role may not cancel a prescription.
         """

@@ -16,7 +16,7 @@ from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import RecordAmend, first_version, later_versions
+from p2pmed.medical.record.records import RecordAmend, amendments, first_version, later_versions
 from p2pmed.medical.record.refiling import REFILE, Filing, RecordRefile, open_filing
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.mesh.membership import member
@@ -35,6 +35,24 @@ def refilings(node: Records, records: Iterable[bytes]) -> list[Entry]:
 def _is_refiling(node: Records, entry: Entry) -> bool:
     body = node.body(entry) if entry.kind == "record.amend" else None
     return isinstance(body, RecordAmend) and body.reason == REFILED
+
+
+def as_refiled(node: Records, record: bytes) -> bytes:
+    """The version to amend in place of ``record``. Closing or opening a record gives it a new id,
+    and a page or a command may still hold the old one.
+    """
+    while len(later := amendments(node.state(), record)) == 1:
+        entry = node.find(later[0])
+        if not (entry and _is_refiling(node, entry) and node.patients.category_of(entry)):
+            break
+        record = entry.id
+    return record
+
+
+def kept_in(node: Records, record: bytes) -> Category | None:
+    """A record's category; that of its newest version, if that one is closed."""
+    newest = node.patients.category_of(node.find(later_versions(node.state(), record)[-1]))
+    return newest if newest in SENSITIVE else node.patients.category_of(node.find(record))
 
 
 def written_ms(node: Ledger, record: bytes) -> int:
