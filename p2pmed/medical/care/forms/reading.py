@@ -6,6 +6,7 @@ Rule: nothing is guessed. What may mean two things, such as 1,250, is asked abou
 from __future__ import annotations
 
 import unicodedata
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import date
 from decimal import Decimal
@@ -106,9 +107,10 @@ def options_of(
     members = [given(each) for each in answers]
     members += [("valueCoding", _plain(each)) for each in codes]
     plain = [_key(member) for member in members]
+    times = Counter(plain)
     return tuple(
         Option(
-            key if plain.count(key) == 1 else f"{member[1].get('system', '')}|{key}",
+            key if times[key] == 1 else f"{member[1].get('system', '')}|{key}",
             shown(member),
             member,
             other if weight is None else weight,

@@ -36,7 +36,7 @@ from p2pmed.medical.care.forms.answers import (
 from p2pmed.medical.care.forms.expressions import names_in
 from p2pmed.medical.care.forms.extraction import extracted
 from p2pmed.medical.care.forms.filling import Filled, Offer, fill
-from p2pmed.medical.care.forms.questionnaire import Item, Questionnaire, read_form
+from p2pmed.medical.care.forms.questionnaire import Answer, Item, Questionnaire, read_form
 from p2pmed.medical.care.forms.reading import Clock, options_of
 from p2pmed.medical.care.forms.support import check_form, lacking, unweighed
 from p2pmed.medical.care.terminology import (
@@ -79,6 +79,8 @@ Answers: TypeAlias = Annotated[
     Mapping[str, Any],
     Says(help='answers by linkId: {"fever": "yes", "signs": ["Fits"]}', form="json"),
 ]
+_Listed: TypeAlias = tuple[tuple[Answer, ...], list[Coding], dict[tuple[str, str], Decimal], bool]
+"""A question's own answers, its codes, their weights, and whether its value set is long."""
 
 
 @cache
@@ -169,7 +171,7 @@ class Forms:
 
         work = await self._node.desk.library.read(find)
         if work is not None:
-            return read_form(work.body.encode(), work.called)
+            return await self._read(work)
         for form in _own().values():
             if name.casefold() in (form.url, form.title.casefold(), form.name.casefold()):
                 return form
@@ -179,7 +181,11 @@ class Forms:
         found = await self._node.desk.library.read(
             lambda rows: tuple(works(rows, "type = 'Questionnaire' AND newest"))
         )
-        return [read_form(work.body.encode(), work.called) for work in found]
+        return [await self._read(work) for work in found]
+
+    async def _read(self, work: Work) -> Questionnaire:
+        raw = work.body.encode()
+        return await self._node.desk.by_size(len(raw), read_form, raw, work.called)
 
     async def _told(self, form: Questionnaire) -> Form:
         lacks = await asyncio.to_thread(list, lacking(form))
@@ -300,11 +306,11 @@ class Forms:
 
     async def _offers(self, form: Questionnaire, answers: Mapping[str, Any]) -> dict[str, Offer]:
         """What each question offers; of a long value set, what fits the words that were typed."""
-        found: dict[str, Offer] = {}
+        listed: dict[str, _Listed] = {}
         is_scored = await asyncio.to_thread(_is_scored, form)
         for item in form.every():
             if item.type == "display":
-                found.setdefault(item.link_id, Offer())
+                listed.setdefault(item.link_id, ((), [], {}, False))
                 continue
             codes: list[Coding] = []
             is_long = False
@@ -318,8 +324,12 @@ class Forms:
                     texts = _typed(answers, item.link_id)
                     codes = [c for text in texts for c in await self._fitting(item, text)]
             weights = await self._weights(form, item, codes) if is_scored else {}
-            found[item.link_id] = Offer(options_of(item.answer_option, codes, weights), is_long)
-        return found
+            listed[item.link_id] = item.answer_option, codes, weights, is_long
+
+        def offered() -> dict[str, Offer]:
+            return {link: Offer(options_of(*each[:3]), each[3]) for link, each in listed.items()}
+
+        return await asyncio.to_thread(offered)
 
     async def _weights(
         self, form: Questionnaire, item: Item, codes: list[Coding]

@@ -243,3 +243,24 @@ async def test_a_form_without_an_address_is_filled_in(
     done = await node.forms.fill(patient, "intake", {"born": "2001-02-03", "sys": 170})
     assert done.records == ()
     assert (await loaded_form(node, tmp_path, form | {"item": items[1:]})).url != told.url
+
+
+async def test_many_choices_are_not_compared_in_pairs(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Comparisons of keys are counted, since a test measures no time."""
+    compared = []
+
+    class Key(str):
+        __hash__ = str.__hash__
+
+        def __eq__(self, other: object) -> bool:
+            compared.append(other)
+            return super().__eq__(other)
+
+    monkeypatch.setattr("p2pmed.medical.care.forms.reading._key", lambda each: Key(each[1]))
+    villages = [{"valueString": f"Village {number}"} for number in range(300)]
+    item = {"linkId": "village", "type": "choice", "answerOption": villages}
+    await node.forms.take(json.dumps({**FORM, "item": [item]}).encode(), "villages.json")
+    assert len((await node.forms.show("Why today")).questions[0].choices) == 300
+    assert len(compared) < 3_000
