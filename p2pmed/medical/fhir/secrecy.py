@@ -139,15 +139,26 @@ def hints_at(text: str, codes: Iterable[str] = ()) -> Category | None:
 def secret_in(members: Mapping[str, Any]) -> Category | None:
     """The closed category in which a FHIR resource belongs by its codes and texts."""
     kind, code = str(members.get("resourceType")), members.get("code")
-    if kind in STAY_OPEN or kind in _PEOPLE_AND_PLACES:
+    if kind == "RelatedPerson":
+        members = {"relationship": members.get("relationship")}
+    elif kind in STAY_OPEN or kind in _PEOPLE_AND_PLACES:
         return None
     if kind in ("Flag", "Observation") and any(each in str(code) for each in _DANGER_SYSTEMS):
         return None
     name = code.get("text") if isinstance(code, dict) else None
-    texts, codes = _said(members)
+    texts, codes = _said({**members, "": _services(kind, members)})
     if isinstance(name, str) and name in texts:
         texts.insert(0, name)  # some words are secrets only as the whole name of a test
     return _judged(_BETWEEN.join(texts), codes, medicines=not kind.startswith("Medication"))
+
+
+def _services(kind: str, members: Mapping[str, Any]) -> list[Any]:
+    """Names that say what a patient is treated for: of a care team, and of an encounter's ward."""
+    if kind == "CareTeam":
+        return [{"text": members.get("name")}]
+    wards = members.get("location") if kind == "Encounter" else None
+    listed = wards if isinstance(wards, list) else ()
+    return [each.get("location") for each in listed if isinstance(each, dict)]
 
 
 def _said(members: Mapping[str, Any]) -> tuple[list[str], list[str]]:

@@ -12,6 +12,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.access.sent_back import (
     correction,
     sealed_correction,
@@ -80,7 +81,7 @@ def _category(
         return node.people.category(patient)
     if refiled:
         return resource.category
-    return amended_category(node.patients.category_of(node.find(target)), resource.category)
+    return amended_category(kept_in(node, target), resource.category)
 
 
 def _sealing(node: Records, resource: Resource, patient: bytes) -> Callable[[], RecordDraft]:

@@ -22,6 +22,7 @@ from p2pmed.medical.patient.importing.journal import Journal, Row
 from p2pmed.medical.patient.importing.known import FORMER_TYPE, Item, Known, Step
 from p2pmed.medical.patient.importing.mentions import Person, own_name
 from p2pmed.medical.patient.importing.persons import Persons
+from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.values import replace
@@ -258,7 +259,7 @@ class Planner:
                 category = self._node.people.category(subjects[index])
                 found[index] = replace(found[index], category=category)
             elif step.supersedes:
-                kept = self._node.patients.category_of(self._node.find(step.supersedes))
+                kept = kept_in(self._node, step.supersedes)
                 category = amended_category(kept, found[index].category)
                 found[index] = replace(found[index], category=category)
         return found

@@ -13,6 +13,7 @@ from p2pmed.errors import Denied, InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.fhir.categories import amended_category
 from p2pmed.medical.fhir.resources import Resource, read_resource
+from p2pmed.medical.record.access.refiled import as_refiled, kept_in
 from p2pmed.medical.record.access.sent_back import correction, result_drafts, sent_back
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.policy import SENSITIVE
@@ -67,7 +68,8 @@ class Together:
         must_be_short(raw)
         node, patient, resource = self._node, self._patient, read_resource(raw)
         if instead or about:
-            before = node.patients.category_of(node.find(instead or about))
+            instead = instead and as_refiled(node, instead)
+            before = kept_in(node, instead or about)
             resource = replace(resource, category=amended_category(before, resource.category))
         self.resources.append(raw)
         self.filed.append(resource)

@@ -13,6 +13,7 @@ from served_pages import PHONE, signed_in
 from p2pmed.errors import ConfigError
 from p2pmed.medical import Category, Demographics, PatientName
 from p2pmed.medical.fhir.resources import read_resource
+from p2pmed.medical.fhir.secrecy import secret_in
 from p2pmed.medical.patient.closing.service import ELSEWHERE
 
 
@@ -209,3 +210,33 @@ async def test_prescriptions_bookings_and_packs_are_closed_and_opened(
     assert await at_north() == {"Syphilis", "Efavirenz"}
     await clinic.closing.close(patient, secret.receipt.id)
     assert await at_north() == {"Efavirenz"}
+
+
+async def test_a_correction_by_the_earlier_id_stays_closed(places: Any, meet: Any) -> None:
+    """Closing gives an entry a new id; the correction follows it, so there is no conflict."""
+    clinic, north, patient = places
+    rash = await clinic.patients.add(condition(code={"text": "Rash"}), patient=patient)
+    weight = (await clinic.visits.record(patient, weight="61")).measured[0].record
+    for record in (rash.id, weight):
+        await clinic.closing.close(patient, record)
+    await clinic.patients.amend(rash.id, condition(code={"text": "Sore"}), reason="mistake")
+    await clinic.visits.correct(weight, weight="63")
+    assert not any("conflict" in each.marks for each in await clinic.timelines.of(patient))
+    await clinic.patients.amend(rash.id, condition(code={"text": "Ulcer"}), reason="mistake")
+    await meet(clinic, north)
+    assert not re.search("Rash|Sore|Ulcer|Weight", await read(north, patient))
+
+
+@pytest.mark.parametrize(
+    ("members", "is_closed"),
+    [
+        ({"resourceType": "CareTeam", "name": "HIV team"}, True),
+        ({"resourceType": "Encounter", "location": [{"location": {"display": "HIV ward"}}]}, True),
+        ({"resourceType": "Encounter", "location": [7, {"location": "Ward 2"}]}, False),
+        ({"resourceType": "RelatedPerson", "relationship": [{"text": "HIV supporter"}]}, True),
+        ({"resourceType": "RelatedPerson", "text": {"div": "Ms Sida"}}, False),
+    ],
+)
+def test_the_name_of_a_service_closes_its_entry(members: Any, is_closed: bool) -> None:
+    """A person's name does not."""
+    assert (secret_in(members) is not None) == is_closed
