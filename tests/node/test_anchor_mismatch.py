@@ -83,9 +83,10 @@ def test_an_overtaken_anchor_is_refused_and_stops_nobody() -> None:
 def test_after_a_refused_anchor_the_village_still_learns_what_is_anchored() -> None:
     """The next anchor begins where the refused one did, and says what became of the dispense."""
     story = Overtaken()
-    story.simulation.run_for(70 * SECOND_MS)  # a refused anchor is not repeated at once
+    story.simulation.run_for(5 * SECOND_MS)
+    assert story.anchors()[-1] == "applied"
     later = story.write(story.village, Dispense(gtin=GTIN, serial="B"), b"p" * 16)
-    story.simulation.run_for(70 * SECOND_MS)
+    story.simulation.run_for(5 * SECOND_MS)
     assert story.anchors()[-1] == "applied"
     village = story.village.replica
     assert village is not None

@@ -262,3 +262,8 @@ def test_a_proof_that_does_not_hold_drops_its_sender(withheld: Parts, what: str)
     dropped = any(isinstance(each, events.DropLink) for each in effects)
     assert dropped == (what != "nothing")
     assert replica_of(mine).is_anchored(written_by(mine)[-1]) == (what == "nothing")
+
+
+def test_an_anchor_that_an_entry_overtook_is_soon_written_again():
+    """In this seed a commissioning is ordered between planning and deciding, at all three seats."""
+    assert not play(810010, SeedOptions()).violations

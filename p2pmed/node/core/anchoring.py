@@ -8,7 +8,7 @@ ledgers are watched, not executed, and what is believed of them is said in ``nod
 Failure table:
 
 =====================================  =====================================================
-an anchor that the county refused      what is here differs: tried again after a minute
+an anchor that the county refused      tried again after a second, then 8 s, then each minute
 a village's blocks or bodies missing   the anchor waits; its block is not voted for; what was let go
                                        of here is asked for again
 a contradiction that a county found    kept until people decide, and told as an alarm
@@ -61,10 +61,12 @@ ANCHOR_MS: Final = 1_000
 ROUND_VILLAGES_MAX: Final = 256
 """In one round. It also ends once its anchors cover as many entries as one of them may."""
 ANCHOR_REFUSED_MS: Final = 60_000
-"""After an anchor that the county found to be wrong, or whose author is not heard."""
+"""After an anchor whose author is not heard, or several in a row that the county found wrong."""
+MISMATCH_PAUSES_MS: Final = (ANCHOR_MS, 8 * ANCHOR_MS, ANCHOR_REFUSED_MS)
+"""After the first, second and each further round in a row with a wrong anchor. One is no trouble:
+an entry that is ordered between planning and deciding may change a verdict that it names."""
 NO_CURE: Final = frozenset(
     {
-        Rejection.ANCHOR_MISMATCH,  # what is here differs from what the others hold
         *(Rejection.AUTHOR_UNKNOWN, Rejection.AUTHOR_REVOKED, Rejection.AUTHOR_EXPIRED),
         Rejection.ROLE_MISSING,
     }
@@ -137,6 +139,8 @@ class Anchoring:
         """Whether the home ledger is a county's."""
         self._written: list[Entry] = []
         """The anchors last written here, until they have their verdicts."""
+        self._mismatches = 0
+        """Rounds in a row that had a wrong anchor."""
         self._due: dict[bytes, None] = {}
         """Villages that may have blocks to anchor; the one that has waited longest first."""
         self._is_behind = False
@@ -202,10 +206,16 @@ class Anchoring:
         if None in verdicts:
             return False
         self._written = []
-        if any(verdict and verdict.code in NO_CURE for verdict in verdicts):
+        codes = {verdict.code for verdict in verdicts if verdict}
+        if Rejection.ANCHOR_MISMATCH in codes:
+            pause = MISMATCH_PAUSES_MS[min(self._mismatches, len(MISMATCH_PAUSES_MS) - 1)]
+            self._mismatches += 1
+            self.deadline = Instant(turn.now + pause)
+        elif codes:
+            self._mismatches = 0
+        if not NO_CURE.isdisjoint(codes):
             self.deadline = Instant(turn.now + ANCHOR_REFUSED_MS)
-            return False
-        return True
+        return self.deadline is None
 
     def _plan(self, turn: Turn, home: HomeLedger) -> list[Anchor]:
         """The anchors of one round, each planned on the state that those before it leave."""
