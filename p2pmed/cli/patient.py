@@ -57,11 +57,14 @@ def _ask_whether_new(parsed: argparse.Namespace, values: dict[str, Any]) -> None
     parsed.yes = parsed.another_person
     if not can_be_asked(parsed):
         return
+    from p2pmed.medical.patient.registration.words import left_open
     from p2pmed.medical.patient.search import alike
 
     asked = {name: values[name] for name in values if name not in NOT_COMPARED}
-    told = alike(ask_node(parsed, "patient.alike", asked))
-    if not confirmed(parsed, told, "is this somebody else, to be registered?"):
+    answer = ask_node(parsed, "patient.alike", asked)
+    if not confirmed(parsed, left_open(answer), "leave this text open?"):
+        raise ConfigError("nobody was registered", hint="record it in a visit, which closes it")
+    if not confirmed(parsed, alike(answer), "is this somebody else, to be registered?"):
         raise ConfigError(
             "nobody was registered",
             hint="use the patient who is here: `p2pmed patient correct` puts details right",

@@ -98,6 +98,11 @@ class Parameter(Value, kw_only=True):
         return self.says.form in ("path", "new")
 
     @property
+    def is_local(self) -> bool:
+        """Whether only a command on the node's machine can give it: it names files there."""
+        return self.is_path or self.says.form == "people"
+
+    @property
     def is_document(self) -> bool:
         """Whether it is a text that people mostly have as a file."""
         return self.says.form in ("text", "table", "json")

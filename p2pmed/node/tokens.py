@@ -341,6 +341,7 @@ class Tokens:
             staff="",
             until_ms=now + seconds * 1_000,
             patient=patient,
+            maker=self._node.desk.staff().get(person, ""),
         )
         return secret
 
@@ -398,8 +399,9 @@ def drop_tokens(home: Path, has_ended: Callable[[bytes], bool]) -> list[str]:
 
 
 def asking_program() -> bytes:
-    """Name and maker of the token for which this task works, as JSON; empty if there is none."""
-    return msgspec.json.encode((token.name, token.maker)) if (token := _asking.get()) else b""
+    """The token for which this task works, as ``BY_PROGRAM`` keeps it; empty if there is none."""
+    token = _asking.get()
+    return msgspec.json.encode((token.name, token.maker, bool(token.patient))) if token else b""
 
 
 def naming_program(drafts: Sequence[Draft], local: LocalRows | None) -> LocalRows | None:

@@ -83,6 +83,14 @@ def imported(answer: Mapping[str, Any]) -> list[str]:
                 say_count(answer["about_nobody"], "resource"),
             )
         )
+    if answer.get("left_open"):
+        lines.append(
+            say(
+                "CHECK: patients whose details name a secret, open to all who read the record: "
+                "{0}; see `p2pmed patient exposed`",
+                answer["left_open"],
+            )
+        )
     if answer["passed_over"]:
         passed = say_count(
             answer["passed_over_of"], "file was passed over", "files were passed over"

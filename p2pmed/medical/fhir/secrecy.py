@@ -67,6 +67,12 @@ _NAMING: Final = frozenset(
     | {"actor", "agent", "provider", "serviceProvider", "custodian", "facility", "location"}
 )
 """Members that name people and places: Ms Sida has no illness."""
+_NAMES_IN_DETAILS: Final = frozenset(
+    {"meta", "name", "address", "organization", "managingOrganization", "generalPractitioner"}
+    | {"assigner", "link", "photo", "valueHumanName", "valueAddress", "valueReference", "contained"}
+)
+_NAMING_ADDRESS: Final = re.compile(r"(?:name|place|village|city|tribe|clan)$", re.IGNORECASE)
+"""Of an extension that holds a name, such as ``patient-mothersMaidenName``."""
 _CODE_SYSTEMS: Final = re.compile(
     r"icd[-_ ]?10|icd/release/10|loinc|snomed|^sct$|^ln$|^i10$|^$"
     r"|2\.16\.840\.1\.113883\.6\.(?:1|3|90|96)(?!\d)",
@@ -150,6 +156,39 @@ def secret_in(members: Mapping[str, Any]) -> Category | None:
     if isinstance(name, str) and name in texts:
         texts.insert(0, name)  # some words are secrets only as the whole name of a test
     return _judged(_BETWEEN.join(texts), codes, medicines=not kind.startswith("Medication"))
+
+
+def secrets_in_details(patient: Mapping[str, Any]) -> dict[str, Category]:
+    """The texts and codes of a Patient that name a secret, each with its category.
+
+    Nothing closes a Patient, so its writer is warned of them. Names of people and places are not
+    among them, also where the narrative repeats them.
+    """
+    said: dict[str, None] = {}
+    names: set[str] = set()
+    coded: list[str] = []
+    waiting: list[tuple[str, Any, bool]] = [("", patient, False)]
+    while waiting:
+        name, part, is_name = waiting.pop()
+        if isinstance(part, list):
+            waiting += ((name, each, is_name) for each in part)
+        elif isinstance(part, dict):
+            is_name |= bool(_NAMING_ADDRESS.search(str(part.get("url", ""))))
+            if not is_name and _CODE_SYSTEMS.search(str(part.get("system", ""))):
+                coded += [part["code"]] if isinstance(part.get("code"), str) else []
+            waiting += ((k, v, is_name or k in _NAMES_IN_DETAILS) for k, v in part.items())
+            if name == "telecom" and part.get("system") not in ("email", "url"):
+                waiting.append(("text", part.get("value"), is_name))  # a note beside a number
+        elif isinstance(part, str) and is_name:
+            names.update(_PIECE.findall(_plain(part)))
+        elif isinstance(part, str) and name != "div" and _TEXTS.fullmatch(name):
+            said[part] = None
+    found = {text: hints_at(_UUID.sub(" ", text)) for text in said}
+    found |= {code: hints_at("", [code]) for code in coded}
+    if isinstance(told := patient.get("text"), dict) and isinstance(told.get("div"), str):
+        words = _PIECE.findall(_plain(_UUID.sub(" ", _unmarked(told["div"])[1])))
+        found["Patient.text"] = hints_at(" ".join("-" if e in names else e for e in words))
+    return {text: secret for text, secret in found.items() if secret}
 
 
 def _services(kind: str, members: Mapping[str, Any]) -> list[Any]:

@@ -218,4 +218,4 @@ KINDS: Final[tuple[Kind[Any], ...]] = (
 
 BY_PROGRAM: Final = b"program."
 """With an entry's id, the row of ``Space.LOCAL`` that names the token which asked for it: JSON of
-its name and its maker."""
+its name, its maker, and whether it was lent to an application."""

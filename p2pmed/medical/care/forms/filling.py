@@ -265,7 +265,9 @@ def _asked(
     for item in items:
         page.made.append(prefix)
         if len(page.made) > ASKED_MAX:
-            raise ConfigError(say("at most {0} of these", ASKED_MAX))
+            raise ConfigError(
+                say("a form has at most {0} questions and groups, with all repeats", ASKED_MAX)
+            )
         if item.type == "group" and item.repeats:
             times = _times(item, answers.get(item.link_id))
             for number, inner in enumerate(times):

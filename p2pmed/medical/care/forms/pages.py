@@ -107,12 +107,14 @@ def answers_of(fields: MultiMapping[Any]) -> dict[str, Any]:
     answers, room = dict[str, Any](), ASKED_MAX
     names = [name for name in dict.fromkeys(fields) if name.startswith("[")]
     if len(names) > ASKED_MAX:
-        raise ConfigError(say("at most {0} of these", ASKED_MAX))
+        raise ConfigError(
+            say("a form has at most {0} questions and groups, with all repeats", ASKED_MAX)
+        )
     for name in names:
         (groups, link), here = _path(name), answers
         for group, number in groups:
             if not 0 <= number < TIMES_MAX:
-                raise ConfigError(say("at most {0} of these", TIMES_MAX))
+                raise ConfigError(say("a group is repeated at most {0} times", TIMES_MAX))
             times = here.setdefault(group, [])
             room -= max(0, number + 1 - len(times))
             times += [{} for _ in range(number + 1 - len(times))]

@@ -63,6 +63,8 @@ class Imported(Value, kw_only=True):
     passed_over_of: int
     complete: bool
     """Whether nothing was refused or left out."""
+    left_open: int = 0
+    """Patients written whose details name a secret: all who read their records see it."""
 
 
 class Exported(Value, kw_only=True):

@@ -24,6 +24,7 @@ from p2pmed.medical.patient.importing.known import IMPORTED
 from p2pmed.medical.patient.importing.persons import Persons
 from p2pmed.medical.patient.importing.plan import Plan, Planner
 from p2pmed.medical.patient.importing.things import Things
+from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.policy import SENSITIVE
@@ -69,6 +70,8 @@ class Counts(Mutable):
     erased: int = 0
     """Files of which something was erased here, and stays so."""
     resumed: int = 0
+    left_open: int = 0
+    """Patients written whose details name a secret: all who read their records see it."""
 
 
 class Writer:
@@ -95,6 +98,7 @@ class Writer:
     async def _write(self, plan: Plan, file: FoundFile) -> None:
         await asyncio.sleep(0)  # planning ended with passes over the whole document
         plan.ids.update((i, step.record) for i, step in enumerate(plan.steps) if step.record)
+        await self._must_have_role(plan)
         resources, left = plan.resources, plan.places
         self._counts.resources += len(left)
         self._counts.known += len(resources) - len(left)
@@ -109,11 +113,24 @@ class Writer:
             if step.like >= 0:
                 plan.ids[index] = plan.ids[step.like]
         await self._finish(plan, file)
+        async for index in self._node.desk.paced([i for i in left if i in plan.people], 16):
+            self._counts.left_open += bool(await open_secrets(resources[index].raw))
         secrets: dict[bytes, list[Resource]] = {}
         for index in (each for each in left if resources[each].category in SENSITIVE):
             secrets.setdefault(plan.subjects[index], []).append(resources[index])
         for patient, written in secrets.items():
             await self._node.closing.close_pregnancies(patient, written, only_recent=True)
+
+    async def _must_have_role(self, plan: Plan) -> None:
+        """Raise ``Denied`` if the file ends or changes an order that its importer may not."""
+        changed = [
+            (plan.subjects[i], e.supersedes) for i, e in enumerate(plan.steps) if e.supersedes
+        ]
+        records: dict[bytes, list[bytes]] = {}
+        for patient, record in (*plan.withdrawn, *changed):
+            records.setdefault(patient, []).append(record)
+        async for patient in self._node.desk.paced(list(records), 16):
+            await self._node.patients.must_have_role(patient, records[patient])
 
     async def _retract(self, plan: Plan) -> None:
         """Take out what was entered in error, or deleted, where it is from."""

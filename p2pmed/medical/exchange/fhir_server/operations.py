@@ -11,6 +11,7 @@ import msgspec
 from p2pmed.errors import InvalidTransaction, P2pmedError
 from p2pmed.medical.exchange.fhir_server.calls import Called
 from p2pmed.medical.exchange.fhir_server.codes import CodeOperations
+from p2pmed.medical.exchange.fhir_server.requests import left_open_outcome
 from p2pmed.medical.exchange.fhir_server.searching import Searching
 from p2pmed.medical.exchange.fhir_server.store import PATIENT, Store
 from p2pmed.medical.exchange.fhir_server.writing import Writing
@@ -116,6 +117,8 @@ class Operations:
         try:
             await self._writing.checked(called.type, raw, called.base)
             told = outcome("valid", severity="information", code="informational")
+            if called.resource and called.type == "Patient":
+                told = await left_open_outcome(raw) or told
         except P2pmedError as error:
             told = outcome_of(error, called.type)
         return msgspec.json.encode(told)

@@ -19,6 +19,7 @@ from p2pmed.medical.fhir.rest.changes import check_size
 from p2pmed.medical.fhir.rest.given import instant
 from p2pmed.medical.fhir.rest.outcomes import RestError, outcome
 from p2pmed.medical.fhir.rest.parameters import RESULT
+from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.node.tokens import FHIR_WRITE, Token
 from p2pmed.sentences import say
 from p2pmed.values import Discreet
@@ -146,6 +147,23 @@ def headers_of(found: Given, base: str) -> dict[str, str]:
         "Last-Modified": formatdate(found.updated_ms / 1_000, usegmt=True),
         "Content-Location": f"{base}{found.type}/{found.id}/_history/{found.version}",
     }
+
+
+LEFT_OPEN: Final = "Patient: it names a secret, and is open to all who read this record"
+
+
+async def left_open_outcome(patient: bytes) -> dict[str, Any] | None:
+    """A warning for the writer of a Patient that names a secret."""
+    if not await open_secrets(patient):
+        return None
+    hint = "send it as a Condition or an Observation, which is closed"
+    return outcome(LEFT_OPEN, severity="warning", code="security", hint=hint)
+
+
+def wants_resource(asked: Asked) -> bool:
+    """Whether the answer to a change is to hold the resource."""
+    prefers = asked.headers.get("Prefer", "")
+    return "return=minimal" not in prefers and "return=OperationOutcome" not in prefers
 
 
 def one(found: Given, base: str, *, status: int = 200, asked: Asked | None = None) -> Answer:

@@ -11,6 +11,7 @@ import asyncio
 import logging
 import re
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
@@ -27,6 +28,7 @@ from p2pmed.medical.exchange.fhir_server.definitions import Definitions
 from p2pmed.medical.exchange.fhir_server.exports import EXPORT, Exports
 from p2pmed.medical.exchange.fhir_server.operations import Operations
 from p2pmed.medical.exchange.fhir_server.requests import (
+    LEFT_OPEN,
     LOOKS,
     READS,
     ROOT,
@@ -36,17 +38,19 @@ from p2pmed.medical.exchange.fhir_server.requests import (
     headers_of,
     in_pieces,
     json_answer,
+    left_open_outcome,
     one,
     only_reads,
     path_of,
     read_asked,
     version_entry,
     version_of,
+    wants_resource,
     within,
 )
 from p2pmed.medical.exchange.fhir_server.searching import OFFSET, Searching, number_in
 from p2pmed.medical.exchange.fhir_server.smart import configuration
-from p2pmed.medical.exchange.fhir_server.store import PATIENT, Store
+from p2pmed.medical.exchange.fhir_server.store import PATIENT, Given, Store
 from p2pmed.medical.exchange.fhir_server.subscriptions import SUBSCRIPTION, Subscriptions
 from p2pmed.medical.exchange.fhir_server.transactions import Transactions
 from p2pmed.medical.exchange.fhir_server.writing import Writing
@@ -251,7 +255,9 @@ class _Server:
             raise RestError(405, f"{kind}: nothing is done at this address in this way")
         if asked.method not in READS and not only_reads(path):
             _must_heed_conditions(asked)
-        return await handler(asked)
+        is_bare = asked.method == "HEAD" and asked.request is not None  # a Bundle has the body
+        with self._node.reads.unseen() if is_bare else nullcontext():
+            return await handler(asked)
 
     def _must_be_allowed(self, asked: Asked, method: str, path: tuple[str, ...]) -> None:
         require_role(self._node.sessions, _readers(asked, method, path))
@@ -301,26 +307,32 @@ class _Server:
 
     async def _read(self, asked: Asked) -> Answer:
         _must_know(asked, *PARTS)
-        found = await self._store.read(*asked.path)
         known = asked.headers.get("If-None-Match")
-        if known and version_of(known) == found.version:
-            return web.Response(status=304, headers=headers_of(found, asked.base))
-        return one(found, asked.base)
+        if known and version_of(known) == (await self._store.row(*asked.path)).version:
+            with self._node.reads.unseen():
+                found = await self._store.read(*asked.path)
+            if version_of(known) == found.version:
+                return web.Response(status=304, headers=headers_of(found, asked.base))
+        return one(await self._store.read(*asked.path), asked.base)
 
     async def _vread(self, asked: Asked) -> Answer:
         _must_know(asked, *PARTS)
         kind, name, _, version = asked.path
-        for each in await self._store.history(kind, name):
+        with self._node.reads.unseen():
+            versions = await self._store.history(kind, name)
+        for each in versions:
             if each.version == version:
                 if not each.raw:
                     raise RestError(410, f"{kind}: this version says that it was deleted")
+                await self._store.history(kind, name)  # now it is a reading
                 return one(each, asked.base)
         raise RestError(404, f"{kind}: no such version of it")
 
     async def _history(self, asked: Asked) -> Answer:
         _must_know(asked, "_since", "_count", OFFSET, *PARTS)
         (kind, name), values = asked.path[:2], {key: value for key, value in asked.pairs if value}
-        found = versions = await self._store.history(kind, name)
+        with self._node.reads.unseen():
+            found = versions = await self._store.history(kind, name)
         if "_since" in values:  # a plus that was not escaped arrives as a space
             since = moment(values["_since"].replace(" ", "+"), self._store.index.begins)
             if since is None:
@@ -328,6 +340,8 @@ class _Server:
             found = [each for each in versions if each.updated_ms >= since[0]]
         start = number_in(values, OFFSET)
         end = start + number_in(values, "_count") if "_count" in values else len(found)
+        if any(each.raw for each in found[start:end]):
+            await self._store.history(kind, name)  # now it is a reading
         entries = [version_entry(e, asked.base, e is versions[-1]) for e in found[start:end]]
         address = f"{asked.base}{kind}/{name}/_history"
         links = [("self", f"{address}?{urlencode(values)}".rstrip("?"))]
@@ -358,18 +372,18 @@ class _Server:
     async def _create(self, asked: Asked) -> Answer:
         # One client puts the condition into the address.
         unless = asked.headers.get("If-None-Exist", "") or asked.condition
-        found, new = await self._writing.create(asked.path[0], asked.body, asked.base, unless)
-        return one(found, asked.base, status=201 if new else 200, asked=asked)
+        change = self._writing.create(asked.path[0], asked.body, asked.base, unless)
+        return await self._written(asked, change)
 
     async def _update(self, asked: Asked) -> Answer:
         kind, name = asked.path
-        found, new = await self._writing.update(
+        change = self._writing.update(
             kind, name, asked.body, asked.base, asked.match, patch=asked.method == "PATCH"
         )
-        return one(found, asked.base, status=201 if new else 200, asked=asked)
+        return await self._written(asked, change)
 
     async def _update_found(self, asked: Asked) -> Answer:
-        found, new = await self._writing.update_found(
+        change = self._writing.update_found(
             asked.path[0],
             asked.body,
             asked.base,
@@ -377,11 +391,25 @@ class _Server:
             asked.match,
             patch=asked.method == "PATCH",
         )
-        return one(found, asked.base, status=201 if new else 200, asked=asked)
+        return await self._written(asked, change)
+
+    async def _written(self, asked: Asked, change: Awaitable[tuple[Given, bool]]) -> Answer:
+        """The answer to a change. It is a reading only if it shows what was stored before."""
+        with self._node.reads.unseen():
+            found, new = await change
+        if not new and wants_resource(asked):
+            found = await self._store.read(found.type, found.id)
+        answer = one(found, asked.base, status=201 if new else 200, asked=asked)
+        if found.type == PATIENT and (warning := await left_open_outcome(found.raw)):
+            answer.headers["Warning"] = f'299 - "{LEFT_OPEN}"'
+            if isinstance(answer, web.Response) and answer.body and not wants_resource(asked):
+                answer.body = msgspec.json.encode(warning)
+        return answer
 
     async def _delete(self, asked: Asked) -> Answer:
         kind, name = asked.path[0], "".join(asked.path[1:])
-        await self._writing.delete(kind, name, asked.match, asked.query, asked.base)
+        with self._node.reads.unseen():
+            await self._writing.delete(kind, name, asked.match, asked.query, asked.base)
         return web.Response(status=204)
 
     # --- several at once ----------------------------------------------------------------------
@@ -392,7 +420,8 @@ class _Server:
         if kind == "transaction":
             for method, name in dict.fromkeys((each.method, each.type) for each in changes):
                 self._must_be_allowed(asked, method, (name,))
-            written = await self._transactions.carry_out(changes, asked.base)
+            with self._node.reads.unseen():  # its answer shows no resource
+                written = await self._transactions.carry_out(changes, asked.base)
             responses = {number: {"response": told} for number, told in written.items()}
         for change in changes:
             if change.number not in responses:
@@ -421,7 +450,9 @@ class _Server:
             told = outcome_of(error, within(alone.method, alone.path))
             return {"response": {"status": str(status_of(error)), "outcome": told}}
         assert isinstance(answer, web.Response)  # nothing within a Bundle is a stream
-        response = {"status": str(answer.status)}
+        response: dict[str, Any] = {"status": str(answer.status)}
+        if "Warning" in answer.headers:
+            response["outcome"] = outcome(LEFT_OPEN, severity="warning", code="security")
         for name, header in (("location", "Location"), ("etag", "ETag")):
             if header in answer.headers:
                 response[name] = answer.headers[header]

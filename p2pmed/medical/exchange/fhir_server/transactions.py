@@ -19,6 +19,7 @@ from p2pmed.aio.threads import by_size
 from p2pmed.errors import InvalidTransaction
 from p2pmed.ledger.drafts import Draft
 from p2pmed.medical.exchange.fhir_server.chosen_ids import can_be_chosen
+from p2pmed.medical.exchange.fhir_server.requests import left_open_outcome
 from p2pmed.medical.exchange.fhir_server.store import PATIENT
 from p2pmed.medical.exchange.fhir_server.writing import CHANGED, Writing
 from p2pmed.medical.exchange.resources.index_table import Row
@@ -107,6 +108,9 @@ class Transactions:
             if at % STEPS_A_SLICE == 0:
                 await asyncio.sleep(0)
             told[number] = self._told(step, plan, receipts)
+            person = step.resource if step.change.type == PATIENT else None
+            if person and (warning := await left_open_outcome(person.raw)):
+                told[number]["outcome"] = warning
         return told
 
     async def _review(self, steps: Iterable[Step], records: set[bytes]) -> None:

@@ -301,7 +301,15 @@ class Writing:
             is_same = canonical_json(said) == canonical_json(taken(before.raw))
             return None if is_same else read_resource(with_chosen(said, tags))
 
-        return await self._node.desk.by_size(len(before.raw) + len(resource.raw), compared)
+        said = await self._node.desk.by_size(len(before.raw) + len(resource.raw), compared)
+        if said is not None:
+            self._must_keep_orders(row)
+        return said
+
+    def _must_keep_orders(self, row: Row) -> None:
+        """Raise ``Denied`` unless the user may change orders: they refer to a stored Medication."""
+        if row.type == "Medication":
+            self._node.desk.require("prescription.issue")
 
     async def update_found(
         self, kind: str, raw: bytes, base: str, asked: str, match: str = "", *, patch: bool = False
@@ -355,6 +363,7 @@ class Writing:
         """Drafts that retract every version of a resource: else an older one would hold again. A
         certificate is withdrawn, too.
         """
+        self._must_keep_orders(row)
         state, refs, reason = self._node.state(), self._node.consent.refs, DELETED
         if row.type == "DocumentReference":
             withdrawn = await self._node.certificates.withdrawal(row.record)

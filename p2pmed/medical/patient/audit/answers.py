@@ -26,7 +26,9 @@ class ReadRow(Discreet, kw_only=True):
     program: str = ""
     """The token that read, if one did at this device."""
     maker: str = ""
-    """The member of staff who made that token."""
+    """The member of staff who made that token, or allowed that application."""
+    is_application: bool = False
+    """Whether ``program`` is a SMART application, which was allowed to read this patient."""
 
 
 class ReadsOf(Discreet):

@@ -563,10 +563,12 @@ class Audit:
         if event.records is not None:
             categories = tuple(sorted({category for category, _ in event.records}))
         token = self._node.desk.disk.get(Space.LOCAL, BY_PROGRAM + event.entry)
-        program, maker = json.loads(token) if token else ("", "")
+        is_shown = event.purpose != Purpose.UPKEEP.value  # upkeep gives a program nothing
+        program, maker, *lent = json.loads(token) if token and is_shown else ("", "")
         return ReadRow(
             program=program,
             maker=maker,
+            is_application=any(lent),
             time=Moment(event.time_ms),
             patient=event.patient,
             device=self._node.desk.describe(event.author).name,

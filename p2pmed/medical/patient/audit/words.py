@@ -19,20 +19,29 @@ def reads(answer: Mapping[str, Any]) -> list[str]:
     return columns(list(map(_visit, visits.values())), empty=say("nobody but who wrote them"))
 
 
+def _reader(reading: Mapping[str, Any]) -> str:
+    who: str = reading["name"] or reading["person"][:12]
+    program, maker = reading.get("program"), reading.get("maker")
+    if not program:
+        return who or "-"
+    if reading.get("is_application"):
+        if maker or who:
+            return say("the application {0}, which {1} allowed", program, maker or who)
+        return say("the application {0}, allowed at this device", program)
+    if maker:
+        return say("{0}, by the token {1} that {2} made", who or "-", program, maker)
+    return say("{0}, by the token {1}", who or "-", program)
+
+
 def _visit(readings: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
     first, most = readings[0], max(each["records"] for each in readings)
     told = [each["categories"] for each in readings if each["categories"] is not None]
     categories = sorted({name for names in told for name in names})
     times = say(", {0} times", len(readings)) if len(readings) > 1 else ""
-    who = first["name"] or first["person"][:12] or "-"
-    if first.get("program"):
-        who = say(
-            "{0}, by the token {1} that {2} made", who, first["program"], first["maker"] or "-"
-        )
     return (
         moment(first["time"]),
         first["device"],
-        who,
+        _reader(first),
         first["purpose"],
         say("{0}{1}", most, times),
         joined(", ", categories) if categories else say("sealed to the patient"),

@@ -47,6 +47,7 @@ from p2pmed.medical.patient.closing.copies import (
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
+from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.opening import REFILED, parsed
 from p2pmed.medical.record.access.patient_keys import at_hand
 from p2pmed.medical.record.access.pieces import must_be_whole
@@ -186,6 +187,7 @@ class Closing:
                         why_not=why_not,
                     )
                 )
+            found += await self._exposed_details(each)
             await asyncio.sleep(0)
         # The answer tells whose secret of which kind each is: that is a reading.
         for told in found:
@@ -195,6 +197,22 @@ class Closing:
         shown = filter(None, map(self._node.find, records))
         async with self._node.reads.searched(shown):
             return Exposed(tuple(found))
+
+    async def _exposed_details(self, patient: bytes) -> list[ExposedEntry]:
+        """The patient's current details, if they name a secret; only a correction removes it."""
+        with self._node.reads.unseen():
+            raw = await self._node.people.known(patient)
+        return [
+            ExposedEntry(
+                patient=patient,
+                record=self._node.people.newest(patient),
+                kind="Patient",
+                category=secret,
+                closed=False,
+                why_not=say("details cannot be closed: remove it with `p2pmed patient correct`"),
+            )
+            for secret in list((await open_secrets(raw or b"{}")).values())[:1]
+        ]
 
     def is_closed(self, record: bytes, patient: bytes = b"") -> bool:
         """Whether a record that this device can read is in a confidential category.

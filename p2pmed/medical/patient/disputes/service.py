@@ -26,6 +26,7 @@ from p2pmed.medical.patient.disputes.answers import DisputeRow as Row
 from p2pmed.medical.patient.disputes.answers import DisputesFound, Raised
 from p2pmed.medical.patient.disputes.words import listed
 from p2pmed.medical.record.access.patient_keys import Hand, at_hand
+from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.dispute_rows import DISPUTES, DisputeRow, dispute_row, disputes_of
 from p2pmed.medical.record.disputes import (
     WORDS_BYTES_MAX,
@@ -39,7 +40,7 @@ from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.patients import PatientRegister
 from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.proofs import said
-from p2pmed.medical.record.records import RecordAdd, RecordAmend, later_versions, record_row
+from p2pmed.medical.record.records import RecordAdd, RecordAmend, record_row
 from p2pmed.medical.record.sealed import Sealed, seal_body
 from p2pmed.values import Discreet, Moment
 
@@ -245,8 +246,8 @@ class Disputes:
         if not isinstance(body, PatientRegister | RecordAdd | RecordAmend):
             raise LocalProtocolError("that record has not reached this node yet")
         category = ring.find(body.sealed.key_id).category
-        for source in (*later_versions(self._node.state(), record)[-1:], dispute):
-            kept = self._node.patients.category_of(self._node.find(source)) if source else None
+        asked = self._node.patients.category_of(self._node.find(dispute)) if dispute else None
+        for kept in (kept_in(self._node, record), asked):
             category = kept if kept is not None and kept in SENSITIVE else category
         category = amended_category(category, secret_of(words) or Category.GENERAL)
         draft = seal_body(

@@ -36,6 +36,7 @@ from p2pmed.medical.fhir.versions import is_partial, is_withdrawn, order, speak_
 from p2pmed.medical.patient.importing.documents import ENTRY_BYTES
 from p2pmed.medical.patient.importing.journal import Imported, Journal
 from p2pmed.medical.patient.summaries.summary_parts import entry_url
+from p2pmed.medical.record.access.refiled import as_refiled
 from p2pmed.medical.record.consent import Purpose
 from p2pmed.medical.record.records import RecordAmend, record_row
 from p2pmed.medical.record.subject import led_to
@@ -93,6 +94,8 @@ class Step(Discreet, kw_only=True):
     """Its row of the journal."""
     content: bytes = b""
     server: bytes = b""
+    copy_of: bytes = b""
+    """It is another version of this record, and is kept as closed as that."""
 
     def imported(self, record: bytes) -> Imported:
         """For the journal, when ``record`` is written."""
@@ -243,6 +246,8 @@ class Known:
                 moved.append((index, there))
             if versions.standing and items[index].name and not step.former:
                 waiting.append((index, versions.standing))
+            elif versions.standing and items[index].name:
+                steps[index] = replace(step, copy_of=versions.standing.record)
         read = [one.record for _, one in (*waiting, *moved)]
         entries = [entry async for record in desk.paced(read) if (entry := self._node.find(record))]
         async with self._node.reads.announced(entries, purpose=Purpose.UPKEEP):
@@ -309,6 +314,7 @@ class Known:
             and not await aside(speak_of_one, new, old)
         ):
             return step
+        step = replace(step, copy_of=known.record)
         if await aside(lambda: order(new, old) < 0 or is_partial(new)):
             return replace(step, former=True)
         if item.resource.type == "Patient":  # all who may read it may correct it
@@ -319,7 +325,7 @@ class Known:
             row = record_row(self._node.state(), known.record)
             out = row is not None and row.retracted
             return replace(step, former=True, retracts=b"" if out else known.record)
-        return replace(step, supersedes=known.record)
+        return replace(step, supersedes=as_refiled(self._node, known.record))
 
     async def _opened(self, record: bytes) -> tuple[str, bytes, int | None] | None:
         if (entry := self._node.find(record)) is None:
@@ -343,6 +349,7 @@ class Known:
         entry, opened = self._node.find(known.record), await self._opened(known.record)
         new, old = item.resource.raw, opened[1] if opened else b""
         newer = await self._node.desk.by_size(len(new) + len(old), order, new, old) if old else 0
+        step = replace(step, copy_of=step.copy_of or known.record)
         if entry is None or newer == 0 or not self._may_change(known.record):
             return step
         if newer < 0:

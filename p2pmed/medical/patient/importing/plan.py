@@ -24,6 +24,7 @@ from p2pmed.medical.patient.importing.mentions import Person, own_name
 from p2pmed.medical.patient.importing.persons import Persons
 from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.keyring import KeyRing
+from p2pmed.medical.record.policy import SENSITIVE
 from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.values import replace
 
@@ -253,6 +254,9 @@ class Planner:
         """The resources, each of the type and in the category in which it is kept."""
         found = document.resources
         for index, step in enumerate(steps):
+            if step.copy_of and (kept := kept_in(self._node, step.copy_of)) in SENSITIVE:
+                category = amended_category(kept, found[index].category)
+                found[index] = replace(found[index], category=category)
             if step.former:
                 found[index] = replace(found[index], type=FORMER_TYPE)
             elif step.supersedes and index in people:

@@ -15,6 +15,7 @@ from p2pmed.medical.clinic_time import today
 from p2pmed.medical.fhir.display.names import is_former_name
 from p2pmed.medical.fhir.display.parts import objects
 from p2pmed.medical.fhir.json import parse, spelled
+from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.cards import fallback_number
 from p2pmed.medical.record.person import Correction
 from p2pmed.medical.record.typed_fields import DIED
@@ -40,18 +41,22 @@ def add_identity(site: Site) -> None:
         typed = {name: str(form.get(name, "")).strip() for name in FIELDS}
         before = _fields(site, person)
         change = {name: text for name, text in typed.items() if text != before[name]}
+        fields = typed | {"renamed": "yes" if "renamed" in form else ""}
         try:  # what was typed comes back with the reason
             if not change:
                 raise ConfigError("nothing would change", hint="correct a field, then save")
             raw = await site.node.people.known(person.patient) or b"{}"
             correct = partial(_corrected, site, raw, change, renamed="renamed" in form)
+            accepted = {*await open_secrets(raw), *map(str, form.getall("open_text", ()))}
             raw = await site.node.desk.by_size(len(raw), correct)
+            if secrets := [each for each in await open_secrets(raw) if each not in accepted]:
+                shown = partial(site.show, request, "who.html", person=person, faults={})
+                return shown(fields=fields, left_open=secrets)
             reason = "renamed" if "renamed" in form else "corrected"
             await site.node.patients.correct(person.patient, raw, reason=reason)
         except (ConfigError, InvalidTransaction) as error:
             field = next((name for what, name in ABOUT.items() if what in str(error)), "")
             faults = {field: error.with_hint}
-            fields = typed | {"renamed": "yes" if "renamed" in form else ""}
             return site.show(request, "who.html", 400, person=person, fields=fields, faults=faults)
         raise web.HTTPSeeOther(f"/p/{person.handle}")
 

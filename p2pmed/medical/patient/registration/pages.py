@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 from aiohttp import web
@@ -12,6 +13,7 @@ from p2pmed.functions.calendars import age_date, lived_date
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.clinic_time import today
 from p2pmed.medical.patient.search.namesakes import namesakes
+from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.sentences import field_and_fault
 from p2pmed.web.pages.people import rows_of
 from p2pmed.web.pages.site import Site
@@ -55,10 +57,14 @@ def add_registration(site: Site) -> None:
             field, fault = field_and_fault(error)
             faults[REFUSED[field]] = fault
             return site.show(request, "register.html", 400, fields=fields, faults=faults, alike=[])
+        secrets = list(await open_secrets(who.to_fhir()))
+        shown = partial(site.show, request, "register.html", fields=fields, faults={})
+        if secrets and not set(secrets) <= set(map(str, form.getall("open_text", ()))):
+            return shown(alike=[], left_open=secrets)
         found = [] if fields["same"] else await namesakes(site.node, who.to_fhir())
         alike = await rows_of(site, [(one.patient, one.demographics) for one in found[:ALIKE_MAX]])
         if alike:
-            return site.show(request, "register.html", fields=fields, faults={}, alike=alike)
+            return shown(alike=alike, left_open=secrets, is_accepted=True)
         patient, _ = await site.node.patients.register(who)
         raise web.HTTPSeeOther(f"/p/{site.handles.handle(patient)}")
 

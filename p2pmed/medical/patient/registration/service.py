@@ -50,12 +50,13 @@ from p2pmed.medical.patient.registration.answers import (
 from p2pmed.medical.patient.registration.answers import Patients as Found
 from p2pmed.medical.patient.registration.following import Followed, Follower
 from p2pmed.medical.patient.registration.typed_person import Typed, correction, demographics
-from p2pmed.medical.patient.search import PersonFound, alike
+from p2pmed.medical.patient.search import PersonFound
 from p2pmed.medical.patient.timelines.service import TimelineItem
 from p2pmed.medical.practice import as_registered
+from p2pmed.medical.record.access.open_details import open_secrets
 from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
-from p2pmed.medical.record.access.refiled import as_refiled
+from p2pmed.medical.record.access.refiled import as_refiled, writers
 from p2pmed.medical.record.access.sent_back import SENT_BACK
 from p2pmed.medical.record.consent import Grant, Purpose, readers
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
@@ -72,6 +73,7 @@ from p2pmed.medical.record.records import (
     OpenedBody,
     Place,
     RecordDraft,
+    all_versions,
     own_versions,
     record_row,
     seal_record,
@@ -548,9 +550,10 @@ class Registration:
             birth_date="" if isinstance(who, bytes) else who.birth_date,
             recoverable=self._node.sessions.recoverable,
             alike=known,
+            left_open=await _left_open(who),
         )
 
-    @act(name="alike", words=alike, typed=False)
+    @act(name="alike", words=words.compared, typed=False)
     async def compare(
         self,
         fhir: PatientFile = None,
@@ -563,7 +566,7 @@ class Registration:
         Finds possible duplicates among registered patients before a new registration.
         """
         who = self.typed(fhir, typed, clock_behind=clock_behind)
-        return Alike(await self.namesakes(who, another_person=False))
+        return Alike(await self.namesakes(who, another_person=False), await _left_open(who))
 
     async def namesakes(
         self, who: Demographics | bytes, *, another_person: bool
@@ -608,7 +611,8 @@ class Registration:
         receipt = await self.correct(patient, change, reason=reason, clock_behind=clock_behind)
         known = await self._node.people.details(patient) or b"{}"
         who = describe_person(known, today(self._node).isoformat())
-        return Corrected(receipt=receipt, patient=patient, **who)
+        left_open = await _left_open(await self._node.people.known(patient) or b"{}")
+        return Corrected(receipt=receipt, patient=patient, left_open=left_open, **who)
 
     @act(name="list", words=words.listed)
     async def everybody(
@@ -730,7 +734,9 @@ class Registration:
         **sure: Unpack[Sure],
     ) -> Amended:
         """Amend a record with a new version."""
-        earlier = rivals_of(self._node.state(), record)
+        earlier = rivals_of(
+            self._node.state(), record if dispute else as_refiled(self._node, record)
+        )
         receipt = await self.amend(record, fhir, reason=reason, answers=dispute, **sure)
         is_person = self._node.people.is_about(receipt.entry)  # corrections of a person add up
         return Amended(receipt=receipt, rivals=() if is_person else tuple(earlier))
@@ -753,18 +759,23 @@ class Registration:
         return await self.take_back_all(patient, [record], reason=reason, dispute=dispute)
 
     async def must_have_role(self, patient: bytes, records: Iterable[bytes]) -> None:
-        """Raise ``Denied`` if a record is another person's order of a medicine, and the current
-        user's staff role may not cancel a prescription.
+        """Raise ``Denied`` if a record is an order of a medicine of which another person wrote a
+        version, and the current user's staff role may not cancel a prescription. A record that this
+        device cannot read may be such an order.
         """
         node = self._node
         try:
             node.desk.require("prescription.cancel")
         except Denied:
-            entries = filter(None, map(node.find, records))
-            others = {e.id for e in entries if e.envelope.actor != node.sessions.actor}
+            others: set[bytes] = set()
+            for record in records:
+                if writers(node, record) - {node.sessions.actor}:
+                    others.update(all_versions(node.state(), record))
+            if not others:
+                return
             with node.reads.unseen():
                 items = await node.timelines.of(patient, person=True, only=others)
-            if any(item.kind == "MedicationRequest" for item in items):
+            if any(item.kind == "MedicationRequest" or item.resource is None for item in items):
                 raise
 
     async def take_back_all(
@@ -801,6 +812,10 @@ class Registration:
         receipts = await self._node.submit_drafts([*also, *drafts], local=local)  # all or none
         refused = (receipt for receipt in receipts if not receipt.verdict.applied)
         return next(refused, receipts[-1])
+
+
+async def _left_open(who: Demographics | bytes) -> tuple[str, ...]:
+    return tuple(await open_secrets(who if isinstance(who, bytes) else who.to_fhir()))
 
 
 async def _read(record: Any) -> Resource:

@@ -10,13 +10,20 @@ from weakref import WeakKeyDictionary
 
 from p2pmed.errors import DecodeError
 from p2pmed.ledger.transaction import Entry
+from p2pmed.medical.fhir.labels import NARROWEST
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import medicine_keys, named, open_keys
 from p2pmed.medical.record.access.opening import REFILED
 from p2pmed.medical.record.category_keys import Category, CategoryKey
 from p2pmed.medical.record.nameless_notes import NOTE
 from p2pmed.medical.record.policy import SENSITIVE
-from p2pmed.medical.record.records import RecordAmend, amendments, first_version, later_versions
+from p2pmed.medical.record.records import (
+    RecordAmend,
+    all_versions,
+    amendments,
+    first_version,
+    later_versions,
+)
 from p2pmed.medical.record.refiling import REFILE, Filing, RecordRefile, open_filing
 from p2pmed.medical.record.telling import Use, names_for
 from p2pmed.mesh.membership import member
@@ -50,9 +57,25 @@ def as_refiled(node: Records, record: bytes) -> bytes:
 
 
 def kept_in(node: Records, record: bytes) -> Category | None:
-    """A record's category; that of its newest version, if that one is closed."""
-    newest = node.patients.category_of(node.find(later_versions(node.state(), record)[-1]))
-    return newest if newest in SENSITIVE else node.patients.category_of(node.find(record))
+    """A record's category; that of a newest version, if one is closed. Two devices can each write
+    one. A record that was closed with a key that this device lacks counts as closed.
+    """
+    state = node.state()
+    versions = list(filter(None, map(node.find, all_versions(state, record))))
+    for entry in versions:
+        if not amendments(state, entry.id):
+            newest = node.patients.category_of(entry)
+            if newest in SENSITIVE:
+                return newest
+            if newest is None and any(_is_refiling(node, each) for each in versions):
+                return NARROWEST
+    return node.patients.category_of(node.find(record))
+
+
+def writers(node: Records, record: bytes) -> set[bytes]:
+    """The people who wrote a record's versions; who only closed or opened it is not among them."""
+    versions = filter(None, map(node.find, all_versions(node.state(), record)))
+    return {each.envelope.actor for each in versions if not _is_refiling(node, each)}
 
 
 def written_ms(node: Ledger, record: bytes) -> int:

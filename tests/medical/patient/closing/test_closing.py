@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from served_pages import PHONE, signed_in
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, Denied
 from p2pmed.medical import Category, Demographics, PatientName
 from p2pmed.medical.fhir.resources import read_resource
 from p2pmed.medical.fhir.secrecy import secret_in
@@ -240,3 +240,19 @@ async def test_a_correction_by_the_earlier_id_stays_closed(places: Any, meet: An
 def test_the_name_of_a_service_closes_its_entry(members: Any, is_closed: bool) -> None:
     """A person's name does not."""
     assert (secret_in(members) is not None) == is_closed
+
+
+async def test_an_entry_is_closed_also_where_its_key_is_missing(places: Any, meet: Any) -> None:
+    """Such a device writes no open correction of it; a moved visit's copy stays closed too."""
+    clinic, north, patient = places
+    other = await registered(clinic, north)
+    visit = await clinic.visits.record(patient, weight="61")
+    weight = visit.measured[0].record
+    await clinic.closing.close(patient, weight)
+    await meet(clinic, north)
+    with pytest.raises(Denied):
+        await north.patients.amend(weight, condition(code={"text": "Rash"}), reason="mistake")
+    await clinic.visits.move(visit.receipt.id, other)
+    await meet(clinic, north)
+    assert "29463-7" in await read(clinic, other)
+    assert "29463-7" not in await read(north, other)

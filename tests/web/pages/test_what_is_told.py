@@ -1,0 +1,231 @@
+"""Readings, orders and open details, as pages, HTTP, FHIR and imports meet them."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+from multidict import MultiDict
+
+from p2pmed.errors import ConfigError
+from p2pmed.medical.care.forms.pages import answers_of
+from p2pmed.medical.fhir.secrecy import secrets_in_details
+from p2pmed.medical.patient.audit.words import reads
+from p2pmed.node.staff_roles import StaffRole
+
+WORDS = "seven other words"
+SECRET = {"extension": [{"url": "http://x.example/programme", "valueString": "HIV positive"}]}
+ORDER = {"status": "active", "intent": "order", "medicationCodeableConcept": {"text": "Zinc"}}
+
+
+def program(clinic: Any, secret: str) -> Any:
+    async def ask(method: str, path: str, sent: Any = None, **more: str) -> tuple[Any, Any]:
+        headers = {name.replace("_", "-"): value for name, value in more.items()}
+        headers["Authorization"] = f"Bearer {secret}"
+        async with clinic.client.request(method, path, json=sent, headers=headers) as answer:
+            return answer, json.loads(await answer.read() or b"null")
+
+    return ask
+
+
+async def written(ask: Any, kind: str, **members: Any) -> Any:
+    answer, told = await ask("POST", f"/fhir/{kind}", {"resourceType": kind, **members})
+    assert answer.status == 201, told
+    return told
+
+
+async def test_an_answer_that_shows_nothing_is_no_reading(clinic: Any) -> None:
+    """Each way has its own token; those that were shown the record are listed, and no other."""
+    node = clinic.node
+    lab = program(clinic, node.tokens.create("lab").secret)
+    who = (await written(lab, "Patient", name=[{"family": "Htun"}]))["id"]
+    said = {"status": "final", "code": {"text": "Hb"}, "subject": {"reference": f"Patient/{who}"}}
+    kept, gone = [await written(lab, "Observation", **said, valueString=e) for e in "ab"]
+    at, version = f"/fhir/Observation/{kept['id']}", kept["meta"]["versionId"]
+    await lab("DELETE", was := f"/fhir/Observation/{gone['id']}")
+    deletion = (await lab("GET", f"{was}/_history"))[1]["entry"][0]["response"]["etag"][3:-1]
+    entry = {"resource": kept, "request": {"method": "PUT", "url": at.removeprefix("/fhir/")}}
+    bundle = {"resourceType": "Bundle", "type": "transaction", "entry": [entry]}
+    ways: dict[str, Any] = {
+        "no version": (404, "GET", f"{at}/_history/7", None, {}),
+        "deleted": (410, "GET", f"{was}/_history/{deletion}", None, {}),
+        "not modified": (304, "GET", at, None, {"If_None_Match": f'W/"{version}"'}),
+        "head": (200, "HEAD", at, None, {}),
+        "no date": (400, "GET", f"{at}/_history?_since=soon", None, {}),
+        "none since": (200, "GET", f"{at}/_history?_since=2999-01-01", None, {}),
+        "stale": (412, "PUT", at, kept, {"If_Match": 'W/"7"'}),
+        "bad patch": (400, "PATCH", at, {"status": 7}, {}),
+        "minimal": (200, "PUT", at, kept, {"Prefer": "return=minimal"}),
+        "transaction": (200, "POST", "/fhir/", bundle, {}),
+        "saw version": (200, "GET", f"{at}/_history/{version}", None, {}),
+        "saw history": (200, "GET", f"{at}/_history", None, {}),
+        "saw newer": (200, "GET", at, None, {"If_None_Match": 'W/"7"'}),
+        "saw put": (200, "PUT", at, kept, {}),
+    }
+    for name, (status, *asked, headers) in ways.items():
+        answer, told = await program(clinic, node.tokens.create(name).secret)(*asked, **headers)
+        assert answer.status == status, (name, told)
+    rows = (await lab("POST", "/v1/patient.reads", {"patient": who}))[1]["reads"]
+    assert {e["program"] for e in rows} - {"", "lab"} == {e for e in ways if e.startswith("saw")}
+
+
+async def test_an_application_is_listed_with_who_allowed_it(clinic: Any) -> None:
+    """It has no maker."""
+    node = clinic.node
+    lab = program(clinic, node.tokens.create("lab").secret)
+    who = (await written(lab, "Patient", name=[{"family": "Htun"}]))["id"]
+    lent = node.tokens.lend(
+        "charts",
+        may=("fhir.*",),
+        person=node.sessions.person,
+        patient=bytes.fromhex(who),
+        seconds=60,
+    )
+    assert (await program(clinic, lent)("GET", f"/fhir/Patient/{who}"))[0].status == 200
+    lines = reads((await lab("POST", "/v1/patient.reads", {"patient": who}))[1])
+    assert "the application charts, which keeper allowed" in "\n".join(lines)
+
+
+async def test_openapi_lists_what_http_serves(clinic: Any) -> None:
+    """Every act is listed unless it needs a file of the node's machine; no argument names one."""
+    ask = program(clinic, clinic.node.tokens.create("all").secret)
+    paths = (await ask("GET", "/v1/openapi.json"))[1]["paths"]
+    assert "/v1/forms.load" not in paths
+    for act in (act for function in clinic.node.offered() for act in function.acts()):
+        at = f"/v1/{act.operation}"
+        files = [e for e in act.parameters if e.says.form in ("path", "new", "people")]
+        assert (at in paths) != any(each.needed for each in files), at
+        if at in paths:
+            body = paths[at]["post"]["requestBody"]["content"]["application/json"]["schema"]
+            assert {each.name for each in files}.isdisjoint(body["properties"]), at
+            assert "no argument of" in (await ask("POST", at, {"?": 1}))[1]["title"], at
+
+
+async def test_no_side_door_ends_an_order(clinic: Any, tmp_path: Any) -> None:
+    """Not closing it first, not changing its Medication, not an import."""
+    node = clinic.node
+    doctor = program(clinic, node.tokens.create("doctor", staff="keeper").secret)
+    who = (await written(doctor, "Patient", name=[{"family": "Htun"}]))["id"]
+    subject = {"reference": f"Patient/{who}"}
+    order = await written(doctor, "MedicationRequest", **ORDER, subject=subject)
+    drug = await written(doctor, "Medication", code={"text": "Zinc"})
+    file, patient = tmp_path / "order.json", bytes.fromhex(who)
+    sent = {"resourceType": "MedicationRequest", "id": "1", **ORDER, "subject": subject}
+    file.write_text(json.dumps(sent))
+    assert (await node.imports.fhir((file,), patient=patient, server="http://h.example/")).complete
+    roles = (StaffRole.NURSE, StaffRole.ADMINISTRATOR)
+    await node.service("staff").add("Ma Aye", words=WORDS, roles=roles)
+    await clinic.post("/signin", person="Ma Aye", words=WORDS, to="/find")
+    nurse = program(clinic, node.tokens.create("ward", staff="Ma Aye").secret)
+    closed = await node.closing.close(patient, bytes.fromhex(order["id"]))
+    asked = {"patient": who, "record": closed.receipt.id.hex(), "reason": "typing-error"}
+    at = f"/fhir/Medication/{drug['id']}"
+    answers = [
+        await nurse("POST", "/v1/patient.retract", asked),
+        await nurse("PUT", at, {**drug, "code": {"text": "Iron"}}),
+        await nurse("DELETE", at),
+    ]
+    refused = [answer.status == 403 for answer, _ in answers]
+    for status in ("stopped", "entered-in-error"):
+        file.write_text(json.dumps({**sent, "status": status}))
+        done = await node.imports.fhir((file,), patient=patient, server="http://h.example/")
+        refused.append("prescriber" in str(done.refused and done.refused[0].why))
+    assert refused == [True] * 5
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"status": "entered-in-error"}, {"meta": {"lastUpdated": "2020-01-01T00:00:00Z"}}, {}],
+)
+async def test_an_import_keeps_a_closed_entry_closed(
+    clinic: Any, tmp_path: Any, change: Any
+) -> None:
+    """A withdrawn, an older and a newer version; the last makes no conflict."""
+    node, file = clinic.node, tmp_path / "result.json"
+    await clinic.post("/register", name="Khin Oo", sex="male", years="40")
+    (patient,) = node.patients.known()
+    sent = {"resourceType": "Observation", "id": "1", "status": "final", "code": {"text": "Rash"}}
+    sent |= {"subject": {"reference": f"Patient/{patient.hex()}"}}
+    for year, more in ((2021, {}), (2022, {"valueString": "worse", **change})):
+        file.write_text(
+            json.dumps({**sent, "meta": {"lastUpdated": f"{year}-01-01T00:00:00Z"}, **more})
+        )
+        await node.imports.fhir((file,), patient=patient, server="http://h.example/")
+        if not more:
+            await node.closing.close(patient, (await node.timelines.of(patient))[-1].id)
+    items = await node.timelines.of(patient, bundles=True)
+    copies = [each for each in items if b"worse" in (each.resource or b"")]
+    assert [node.closing.is_closed(each.id) for each in copies] == [True]
+    assert not any("conflict" in each.marks for each in items)
+
+
+async def test_a_correction_is_as_closed_as_any_newest_version(clinic: Any) -> None:
+    """Two versions can stand side by side."""
+    node = clinic.node
+    await clinic.post("/register", name="Khin Oo", sex="male", years="40")
+    (patient,) = node.patients.known()
+    raw = b'{"resourceType":"Condition","subject":{"display":"Khin Oo"},"code":{"text":"Rash"}}'
+    first = await node.patients.add(raw, patient=patient)
+    one, other = [await node.patients.amend(first.id, raw, reason="mistake") for _ in "ab"]
+    await node.closing.close(patient, one.id)
+    assert node.closing.is_closed((await node.patients.amend(other.id, raw, reason="mistake")).id)
+
+
+@pytest.mark.parametrize(
+    ("members", "is_told"),
+    [
+        (SECRET, True),
+        ({"contact": [{"relationship": [{"text": "HIV supporter"}]}]}, True),
+        ({"contact": [{"telecom": [{"system": "phone", "value": "09 55 (HIV nurse)"}]}]}, True),
+        ({"identifier": [{"type": {"text": "HIV programme number"}, "value": "7"}]}, True),
+        ({"text": {"div": "<div>Ms Oo, HIV positive</div>"}}, True),
+        ({"name": [{"text": "Sida"}], "text": {"div": "<div>Ms <b>Sida</b></div>"}}, False),
+        ({"contact": [{"name": {"text": "Sida"}, "address": {"text": "HIV clinic road"}}]}, False),
+        ({"extension": [{"url": "x/patient-mothersMaidenName", "valueString": "Sida"}]}, False),
+        ({"managingOrganization": {"display": "HIV clinic"}}, False),
+        ({"telecom": [{"system": "email", "value": "sida@x.example"}, 7]}, False),
+    ],
+)
+def test_names_of_people_and_places_are_no_secrets(members: Any, is_told: bool) -> None:
+    """All else in a patient's details can be one."""
+    assert bool(secrets_in_details(members)) == is_told
+
+
+async def test_the_writer_of_open_details_is_told(clinic: Any, tmp_path: Any) -> None:
+    """Pages ask first; programs are warned, not refused; ``exposed`` lists it until corrected."""
+    node, phone = clinic.node, "0955 (HIV supporter)"
+    typed = {"name": "Khin Oo", "sex": "male", "years": "40", "phone": phone}
+    assert "Leave this text open" in (await clinic.post("/register", **typed))[2]
+    assert not node.patients.known()
+    _, page, _ = await clinic.post("/register", **typed, open_text=phone)
+    (first,) = node.patients.known()
+    _, _, text = await clinic.post(f"{page}/who", **typed | {"phone": "0955 (has HIV)"})
+    assert "Leave this text open" in text
+    assert (await node.patients.put_right(first, gender="female")).left_open == (phone,)
+    assert not (await node.patients.put_right(first, phones=("0955",))).left_open
+    ask = program(clinic, node.tokens.create("lab").secret)
+    sent = {"resourceType": "Patient", "name": [{"family": "Htun"}], **SECRET}
+    _, told = await ask("POST", "/fhir/Patient/$validate", sent)
+    assert told["issue"][0]["severity"] == "warning"
+    answer, _ = await ask("POST", "/fhir/Patient", sent)
+    assert (answer.status, "open to all" in answer.headers["Warning"]) == (201, True)
+    entry = [{"resource": sent, "request": {"method": "POST", "url": "Patient"}}]
+    for kind in ("batch", "transaction"):
+        _, told = await ask(
+            "POST", "/fhir/", {"resourceType": "Bundle", "type": kind, "entry": entry}
+        )
+        assert told["entry"][0]["response"]["outcome"]["issue"][0]["severity"] == "warning"
+    raw = json.dumps(sent).encode()
+    assert (await node.patients.receive(raw)).left_open == ("HIV positive",)
+    (tmp_path / "who.json").write_bytes(raw)
+    assert (await node.imports.fhir((tmp_path / "who.json",), new=True)).left_open == 1
+    found = (await node.closing.exposed(close=True)).entries
+    assert {each.patient for each in found} == {*node.patients.known()} - {first}
+    assert all("patient correct" in each.why_not and not each.closed for each in found)
+
+
+def test_a_form_says_of_what_it_has_too_many() -> None:
+    """Not only how many it takes."""
+    with pytest.raises(ConfigError, match="at most 5000 questions and groups"):
+        answers_of(MultiDict({f"[{number}": "" for number in range(5001)}))
