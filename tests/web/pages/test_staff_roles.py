@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 from fnmatch import fnmatchcase
 from typing import Any
 
@@ -11,6 +12,7 @@ import pytest
 from p2pmed.errors import ConfigError, Denied, Locked
 from p2pmed.medical import Demographics, PatientName
 from p2pmed.medical.exchange.fhir_server import routes
+from p2pmed.mesh.membership import member
 from p2pmed.node import staff_roles
 from p2pmed.node.functions import all_functions
 from p2pmed.node.operations import Arguments, operation_of
@@ -194,3 +196,34 @@ async def test_a_request_that_is_too_large_is_told_the_limit(clinic: Any) -> Non
     own["Content-Type"], sent = "application/json", io.BytesIO(b" " * (2**20 + 1))
     async with clinic.client.post("/v1/patient.list", data=sent, headers=own) as answer:
         assert (answer.status, (await answer.json())["title"]) == (413, "more than 1048576 bytes")
+
+
+async def test_a_nurse_orders_no_medicine_by_a_form_or_a_result(clinic: Any) -> None:
+    """As she cannot over FHIR; a prescriber does both."""
+    node = clinic.node
+    patient, _ = await node.patients.register(b'{"resourceType":"Patient","name":[{"text":"A"}]}')
+    kind = "http://hl7.org/fhir/StructureDefinition/MedicationRequest"
+    part = [{"url": "definition", "valueCanonical": kind}]
+    items = [
+        {"linkId": name, "type": "string", "definition": f"{kind}#MedicationRequest.{name}"}
+        for name in ("status", "intent", "medication[x]")
+    ]
+    extension = [{"url": "sdc-questionnaire-definitionExtract", "extension": part}]
+    group = {"linkId": "g", "type": "group", "extension": extension, "item": items}
+    form = {"resourceType": "Questionnaire", "title": "Order", "item": [group]}
+    await node.forms.take(json.dumps(form).encode(), "order.json")
+    answers = {"status": "active", "intent": "order", "medication[x]": "Zinc"}
+    order = {"resourceType": "MedicationRequest", "status": "active", "intent": "order"}
+    order |= {"medicationCodeableConcept": {"text": "Zinc"}, "subject": {"reference": "Patient/a"}}
+    here = member(node.state(), node.key).place
+    referral = (await node.referrals.send(patient, here, reason="cough")).receipt.id
+    await _as(clinic, StaffRole.NURSE)
+    own = {"Authorization": f"Bearer {node.tokens.create('ward', staff='Ma Aye').secret}"}
+    for role, status in ((StaffRole.NURSE, 403), (StaffRole.PRESCRIBER, 200)):
+        staff_roles.keep_roles(node.sessions.folder, "Ma Aye", [role])
+        for act, sent in (
+            ("forms.fill", {"patient": patient.hex(), "form": "Order", "answers": answers}),
+            ("refer.result", {"referral": referral.hex(), "fhir": json.dumps(order)}),
+        ):
+            async with clinic.client.post(f"/v1/{act}", json=sent, headers=own) as answer:
+                assert answer.status == status, (act, await answer.text())

@@ -270,6 +270,8 @@ class Forms:
             labels = meta["security"]  # what is made of a secret form is as closed as the form
         together, types = Together(self._node, patient), []
         for resource in (*extracted(filled, response), response):
+            if resource["resourceType"] == "MedicationRequest":
+                self._node.desk.require("prescription.issue")
             together.add(spelled(resource | ({"meta": {"security": labels}} if labels else {})))
             types.append(resource["resourceType"])
         warned = await self._given(together, patient, response)

@@ -538,6 +538,8 @@ class Referrals:
         must_be_whole(entry)
         raw = result if isinstance(result, bytes) else result.to_fhir()
         resource = await by_size(len(raw), read_resource, raw)
+        if resource.type == "MedicationRequest":
+            self._node.desk.require("prescription.issue")
         patient = entry.envelope.subject
         await check_record(self._node, patient, resource, sure)
         case = self._island.keys(patient, body.wraps)
