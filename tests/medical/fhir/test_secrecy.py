@@ -109,3 +109,11 @@ def test_a_code_system_has_several_names(system, code, secret):
     """The last is another system, whose OID only begins like LOINC's."""
     coded = {"coding": [{"system": system, "code": code}]}
     assert secret_in({"resourceType": "Condition", "code": coded}) == secret
+
+
+def test_usual_shorthand_closes() -> None:
+    """Harmless texts with the same words stay open."""
+    assert secret_of("on PrEP") is Category.HIV_STI
+    assert secret_of("ETOH abuse") is Category.SUBSTANCE_USE
+    assert secret_of("took overdose on purpose") is Category.MENTAL_HEALTH
+    assert not any(map(secret_of, ("bowel prep", "EtOH swab", "accidental overdose")))
