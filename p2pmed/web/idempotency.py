@@ -2,7 +2,8 @@
 
 After draft-ietf-httpapi-idempotency-key-header: a repeated request gets the first answer, another
 request under the same key 422, and one whose first is still being served 409. Keys are each
-token's own. The first answer is given again only while the rights hold under which it was made.
+token's own. The first answer is given again only while the rights hold under which it was made,
+and while no entry that it shows has been closed to this device.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ import msgspec
 from aiohttp import web
 
 from p2pmed.errors import Locked, P2pmedError
+from p2pmed.medical.record.access.refiled import is_closed_now
 from p2pmed.node.repeats import Attempt, Repeats
 from p2pmed.node.staff_roles import ANYBODY, own_roles
 
@@ -29,6 +31,7 @@ CONDITIONS: Final = ("If-Match", "If-None-Exist")
 """Headers that change what a request does."""
 _KEY: Final = re.compile(r'"([ -~]{1,255})"|([!#-~]{1,255})')
 """A string of RFC 8941, or the same without quotes, as many clients send it."""
+_ID: Final = re.compile(rb"\b[0-9a-f]{64}\b")
 
 Refusal = Callable[[int, str, str], web.Response]
 """Makes an interface's own error from status, sentence and hint."""
@@ -75,7 +78,7 @@ class Idempotent:
         if running:
             return self._refusal(409, "this request is still being served", "repeat it later")
         if before:
-            return self._again(key, before.last)
+            return await self._again(key, before.last)
         async with repeats.attempt(key, digest) as attempt:
             roles = self._roles()
             try:
@@ -124,13 +127,26 @@ class Idempotent:
         now = self._rights(dict.fromkeys(patient for patient, _ in before))
         return set(roles) <= set(self._roles()) and set(before) <= set(now)
 
-    def _again(self, key: bytes, last: bytes) -> web.Response:
+    async def _shows_closed(self, body: bytes | None, rights: Iterable[list[bytes]]) -> bool:
+        """Whether an answer names an entry that has been closed to this device since."""
+        node, patients = self._node, {patient for patient, _ in rights}
+        if not body or not patients:
+            return False
+        for name in dict.fromkeys(await node.desk.by_size(len(body), _ID.findall, body)):
+            await node.desk.give_way()
+            entry = node.find(bytes.fromhex(name.decode()))
+            if entry and entry.envelope.subject and is_closed_now(node, entry, patients):
+                return True
+        return False
+
+    async def _again(self, key: bytes, last: bytes) -> web.Response:
         try:
             kept = self._repeats.answer(key)
         except Locked as locked:
             return self._refusal(423, "this was booked before; its answer is locked", locked.hint)
         parts = [] if kept is None else msgspec.msgpack.decode(kept)
-        if not parts or not self._hold(*parts[3:]):
+        is_closed = len(parts) > 4 and await self._shows_closed(parts[2], parts[4])
+        if not parts or is_closed or not self._hold(*parts[3:]):
             return self._refusal(
                 410,
                 "this was booked before, wholly or in part, and its answer is gone",

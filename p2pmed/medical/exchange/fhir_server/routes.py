@@ -91,6 +91,8 @@ FOR_ANYBODY: Final = frozenset(
     {"Patient", "RelatedPerson", "Coverage", "Practitioner", "Organization", "Location", "Slot"}
 )
 """Types that tell no illness."""
+ANSWER_MIB_MAX: Final = 16
+"""Of resources in the answer to a Bundle; its entries may all ask for the same large one."""
 PARTS: Final = ("_summary", "_elements")
 """A reading gives the whole resource all the same, as R4 allows."""
 BEYOND: Final = re.compile(r"^_(?:has|include|revinclude|filter)|\.")
@@ -423,15 +425,20 @@ class _Server:
             with self._node.reads.unseen():  # its answer shows no resource
                 written = await self._transactions.carry_out(changes, asked.base)
             responses = {number: {"response": told} for number, told in written.items()}
+        room = ANSWER_MIB_MAX * 2**20
         for change in changes:
             if change.number not in responses:
                 await asyncio.sleep(0)  # a long batch must not hold the loop
-                responses[change.number] = await self._entry(asked, change)
+                responses[change.number] = await self._entry(asked, change, is_full=room <= 0)
+                room -= len(responses[change.number].get("resource", b""))
         told = [responses[change.number] for change in changes]
         return json_answer(sets.written(f"{kind}-response", told))
 
-    async def _entry(self, asked: Asked, change: Change) -> dict[str, Any]:
-        """An entry carried out by itself, as a request of its own would be."""
+    async def _entry(self, asked: Asked, change: Change, *, is_full: bool) -> dict[str, Any]:
+        """An entry carried out by itself, as a request of its own would be.
+
+        If the answer ``is_full``, a reading is refused, and a change answers without its resource.
+        """
         address, _, query = change.url.partition("?")
         headers = {"If-None-Exist": change.unless, "If-Match": change.match}
         alone = replace(
@@ -445,6 +452,9 @@ class _Server:
             request=None,
         )
         try:
+            if is_full and (alone.method in READS or only_reads(alone.path)):
+                text = say("the answer to a Bundle holds at most {0} MiB", ANSWER_MIB_MAX)
+                raise RestError(413, text, hint="ask for the rest in another one")
             answer = await self._answer(await self._by_own_ids(alone))
         except P2pmedError as error:
             told = outcome_of(error, within(alone.method, alone.path))
@@ -456,5 +466,5 @@ class _Server:
         for name, header in (("location", "Location"), ("etag", "ETag")):
             if header in answer.headers:
                 response[name] = answer.headers[header]
-        body = answer.body if isinstance(answer.body, bytes) else b""
+        body = answer.body if isinstance(answer.body, bytes) and not is_full else b""
         return sets.entry(body, response=response)

@@ -15,10 +15,12 @@ from p2pmed.errors import Denied
 from p2pmed.medical.exchange.fhir_server.confined import is_given
 from p2pmed.medical.exchange.resources.index_table import Row
 from p2pmed.medical.exchange.resources.record import How, chains, marks_of
+from p2pmed.medical.fhir.category import Category
 from p2pmed.medical.fhir.rest.given import Version, as_withdrawn, given
 from p2pmed.medical.fhir.rest.naming import without_names
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.record.access.people import entries_in
+from p2pmed.medical.record.access.refiled import filing_of, kept_in
 from p2pmed.medical.record.records import all_versions, record_row
 from p2pmed.values import Discreet
 
@@ -160,6 +162,7 @@ class Store:
             version=row.version,
             updated_ms=row.updated_ms,
             marks=row.marks,
+            category=self._category(row),
         )
         return Given(
             type=row.type,
@@ -168,6 +171,16 @@ class Store:
             updated_ms=row.updated_ms,
             raw=await by_size(len(raw), given, await self._as_sent(row, raw), version, led),
         )
+
+    def _category(self, row: Row) -> Category | None:
+        """Under which keys a resource is kept now; the system that gets it must learn a secret."""
+        entry = self._node.find(row.record) if row.patient and row.type != PATIENT else None
+        if entry is None:
+            return None
+        if entry.envelope.subject == row.patient:
+            return kept_in(self._node, row.record)
+        filing = filing_of(self._node, row.patient, entry)
+        return filing.category if filing else None
 
     async def _as_sent(self, row: Row, raw: bytes) -> bytes:
         """Without the names that this node added; elsewhere nothing else says what is meant."""
@@ -197,9 +210,17 @@ class Store:
                 )
             told.append((row.version, row.updated_ms, last or b"", ()))
         led, found = self.index.table.led(kind, name), []
+        category = self._category(row)
         for record, updated, raw, marks in told:
             marks = row.marks if record == row.version else marks
-            version = Version(type=kind, id=name, version=record, updated_ms=updated, marks=marks)
+            version = Version(
+                type=kind,
+                id=name,
+                version=record,
+                updated_ms=updated,
+                marks=marks,
+                category=category,
+            )
             raw = await self._as_sent(row, raw) if raw else b""
             raw = await self._node.desk.by_size(len(raw), given, raw, version, led) if raw else b""
             found.append(Given(type=kind, id=name, version=record, updated_ms=updated, raw=raw))

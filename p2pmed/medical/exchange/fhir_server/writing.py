@@ -27,7 +27,7 @@ from p2pmed.medical.fhir.references import names_of, read_pointer
 from p2pmed.medical.fhir.resources import Resource, read_resource
 from p2pmed.medical.fhir.rest.asking import escaped
 from p2pmed.medical.fhir.rest.changes import check_size
-from p2pmed.medical.fhir.rest.given import led_to, references, taken, with_chosen
+from p2pmed.medical.fhir.rest.given import led_to, references, taken, unlabelled, with_chosen
 from p2pmed.medical.fhir.rest.naming import THINGS, nameless, with_names, without_names
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.rest.parameters import types
@@ -298,7 +298,9 @@ class Writing:
 
         def compared() -> Resource | None:
             said = taken(resource.raw)
-            is_same = canonical_json(said) == canonical_json(taken(before.raw))
+            held, new = taken(before.raw), canonical_json(said)
+            bare = [unlabelled(held)] if b'"security"' in held else []
+            is_same = any(new == canonical_json(each) for each in (held, *bare))
             return None if is_same else read_resource(with_chosen(said, tags))
 
         said = await self._node.desk.by_size(len(before.raw) + len(resource.raw), compared)

@@ -14,6 +14,10 @@ from typing import Any, Final
 
 import msgspec
 
+from p2pmed.medical.fhir.categories import category_of
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.json import parse
+from p2pmed.medical.fhir.labels import KEPT, as_written, kept_as
 from p2pmed.medical.fhir.schema import codes_of, needed
 from p2pmed.values import Discreet
 
@@ -54,6 +58,8 @@ class Version(Discreet, kw_only=True):
     version: str
     updated_ms: int
     marks: tuple[str, ...] = ()
+    category: Category | None = None
+    """Under which keys it is kept; what was closed by hand is given out with a label."""
 
 
 def instant(time_ms: int) -> str:
@@ -73,6 +79,8 @@ def given(raw: bytes, version: Version, led: Mapping[str, str] | None = None) ->
     meta.pop("tag", None)
     if tags:
         meta["tag"] = _raw(tags)
+    if version.category is not None and version.category in KEPT and _looks_open(raw, version):
+        meta["security"] = _raw(kept_as(_labels(meta), version.category)["meta"]["security"])
     head = {"resourceType": _raw(version.type), "id": _raw(version.id), "meta": _raw(meta)}
     return msgspec.json.encode({**head, **{k: v for k, v in members.items() if k not in head}})
 
@@ -147,6 +155,25 @@ def _raw(value: Any) -> msgspec.Raw:
 def _tags(meta: Mapping[str, msgspec.Raw]) -> list[dict[str, Any]]:
     tags = msgspec.json.decode(meta["tag"]) if "tag" in meta else []
     return [tag for tag in tags if isinstance(tag, dict)]
+
+
+def _looks_open(raw: bytes, version: Version) -> bool:
+    """Whether no label, code or word of a resource says that it is a secret."""
+    return category_of(version.type, parse(raw, "record"), "") not in KEPT
+
+
+def _labels(meta: Mapping[str, msgspec.Raw]) -> dict[str, Any]:
+    """A resource that has only the security labels of ``meta``."""
+    return {"meta": {"security": msgspec.json.decode(meta.get("security", b"[]"))}}
+
+
+def unlabelled(raw: bytes) -> bytes:
+    """A resource without the label by which ``given`` says that it is kept as a secret."""
+    members = _members(raw)
+    meta = _members(members.pop("meta", msgspec.Raw(b"{}")))
+    own = as_written(_labels(meta)).get("meta", {})
+    rest = {name: each for name, each in meta.items() if name != "security"} | own
+    return msgspec.json.encode(members | ({"meta": rest} if rest else {}))
 
 
 def _is_servers(tag: Mapping[str, Any]) -> bool:

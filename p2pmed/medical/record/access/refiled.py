@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -169,6 +169,14 @@ def is_shut(node: Records, patient: bytes, entry: Entry) -> bool:
         return False
     is_ours = is_of_this_place(node.desk, first_of(node, entry).author)
     return not is_ours and not any(open_keys(node, patient, filing.category))
+
+
+def is_closed_now(node: Records, entry: Entry, patients: Collection[bytes]) -> bool:
+    """Whether an entry of one of these patients, which this device could read, is closed to it."""
+    if entry.envelope.subject not in patients:
+        return any(is_shut(node, patient, entry) for patient in patients)
+    later = later_versions(node.state(), entry.id)[1:]
+    return bool(later) and node.patients.category_of(node.find(later[-1])) is None
 
 
 def opening_key(node: Records, patient: bytes, entry: Entry) -> bytes | None:

@@ -10,6 +10,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from p2pmed.medical.exchange.fhir_server import routes
 from p2pmed.medical.exchange.fhir_server.searching import Searching
 from p2pmed.medical.exchange.fhir_server.store import Store
 from p2pmed.medical.exchange.fhir_server.writing import Writing
@@ -262,3 +263,59 @@ async def test_only_those_whom_a_search_shows_have_a_reading(fhir: Any) -> None:
                 root + "v1/patient.reads", json={"patient": patient.hex()}
             ) as answer:
                 assert (f'"{name}"' in await answer.text()) == (family in text), (path, family)
+
+
+def _batch(*entries: dict[str, Any]) -> dict[str, Any]:
+    return {"resourceType": "Bundle", "type": "batch", "entry": list(entries)}
+
+
+def _posting(patient: str, **more: Any) -> dict[str, Any]:
+    resource = {**WEIGHT, "subject": {"reference": f"Patient/{patient}"}, **more}
+    return {"resource": resource, "request": {"method": "POST", "url": "Observation"}}
+
+
+async def test_a_closed_entry_is_given_out_with_a_label(fhir: Any) -> None:
+    """Else the next system files it openly. Sending it back changes nothing."""
+    patient = await fhir.patient()
+    sent = _posting(patient)["resource"]
+    made = await fhir.ask("POST", "Observation", 201, json=sent)
+    assert "security" not in made["meta"]
+    address, whose = f"Observation/{made['id']}", bytes.fromhex(patient)
+    await fhir.node.closing.close(whose, bytes.fromhex(made["id"]), category=Category.HIV_STI)
+    read = await fhir.ask("GET", address)
+    for asked in (f"{address}/_history", f"Observation?patient={patient}&_elements=code"):
+        for each in (await fhir.ask("GET", asked))["entry"]:
+            assert [label["code"] for label in each["resource"]["meta"]["security"]] == ["HIV"]
+    for back in (read, {**sent, "id": made["id"]}):
+        assert await fhir.ask("PUT", address, json=back) == read
+    changed = await fhir.ask("PUT", address, json={**read, "status": "amended"})
+    assert changed["meta"]["security"] == read["meta"]["security"]
+    await fhir.node.closing.open(whose, bytes.fromhex(changed["meta"]["versionId"]))
+    assert "security" not in (await fhir.ask("GET", address))["meta"]
+
+
+async def test_a_repeat_shows_nothing_that_was_closed_since(county: Any) -> None:
+    """Closing an entry that the answer does not show leaves the answer."""
+    clinic, node, ask = county
+    patient, (shown, other) = await _shared(clinic, node, WEIGHT, WEIGHT)
+    reading = {"request": {"method": "GET", "url": f"Observation/{shown}"}}
+    sent = {"json": _batch(reading, _posting(patient.hex())), "headers": {"Idempotency-Key": "k"}}
+    first = await ask("POST", "", **sent)
+    assert [each["response"]["status"] for each in first["entry"]] == ["200", "201"]
+    for record, status in ((bytes.fromhex(other), 200), (bytes.fromhex(shown), 410)):
+        await clinic.closing.close(patient, record, category=Category.HIV_STI)
+        await until(lambda r=record: record_row(node.state(), r).superseded_by, "the closing")
+        assert (await ask("POST", "", status, **sent) == first) == (status == 200)
+
+
+async def test_the_answer_to_a_batch_is_bounded(fhir: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Readings beyond the limit are refused by its name; changes are still made."""
+    monkeypatch.setattr(routes, "ANSWER_MIB_MAX", 1)
+    patient = await fhir.patient()
+    long = _posting(patient, valueString="a" * 400_000)["resource"]
+    name = (await fhir.ask("POST", "Observation", 201, json=long))["id"]
+    readings = [{"request": {"method": "GET", "url": f"Observation/{name}"}}] * 5
+    told = (await fhir.ask("POST", "", json=_batch(*readings, _posting(patient))))["entry"]
+    assert [each["response"]["status"] for each in told] == [*["200"] * 3, "413", "413", "201"]
+    assert "1 MiB" in str(told[3])
+    assert "resource" not in told[5]

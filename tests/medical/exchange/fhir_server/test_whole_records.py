@@ -11,6 +11,9 @@ from typing import Any
 
 import pytest
 
+from p2pmed.medical.fhir.labels import as_written
+from p2pmed.medical.record.access.refiled import refilings
+
 DATA = Path(os.environ.get("P2PMED_DATA") or Path(__file__).parents[5] / "shared" / "data")
 LIVES = sorted(
     (DATA / "synthea-r4" / "patients").glob("*.gz"), key=lambda path: path.stat().st_size
@@ -56,7 +59,10 @@ async def comes_back(fhir: Any, path: Path) -> None:
         asked = following[0].partition("/fhir/")[2] if following else ""
     assert set(found) >= set(places), path.name
     for entry, place in zip(sent, places, strict=True):
-        assert bare(found[place]) == bare(renamed(entry["resource"], names)), (path.name, place)
+        back, version = found[place], found[place]["meta"]["versionId"]
+        if version != back["id"] and refilings(fhir.node, [bytes.fromhex(back["id"])]):
+            back = as_written(back)  # closed with the end of its pregnancy, it has a label
+        assert bare(back) == bare(renamed(entry["resource"], names)), (path.name, place)
 
 
 @pytest.mark.skipif(not LIVES, reason="no synthetic patients here")
