@@ -31,6 +31,7 @@ from p2pmed.medical.insurance.scheme.bodies import SchemeSettle
 from p2pmed.medical.insurance.scheme.rules import SETTLED
 from p2pmed.medical.supply.drugs.packs import Commission, Dispense, Recall
 from p2pmed.mesh.discrepancies import DiscrepancyResolve, Ruling, is_decided, open_discrepancies
+from p2pmed.node.core.anchor_proofs import ASK_MS
 from p2pmed.node.core.replica import Replica
 from p2pmed.sync.founding import MeshPolicy
 from p2pmed.testing.clock import seeded
@@ -43,6 +44,8 @@ from p2pmed.wire.codec import Wire
 
 FORM_MS: Final = 6_000
 FAULTS_MS: Final = 40_000
+WAIT_MS_MAX: Final = ASK_MS + SETTLE_MS_MAX
+"""A village whose question was lost just before the faults ceased asks again after ``ASK_MS``."""
 STRIKE_SHARE: Final = 0.1
 SETTLE_SHARE: Final = 0.3
 TREATED_AT: Final = (("shan/a",), ("shan/b",), ("shan/a", "shan/b"), ("shan/c",))
@@ -115,7 +118,7 @@ class Parts:
 
     def _reaches(self, what: str, done: Callable[[], bool]) -> bool:
         """Run until ``done``; it is a violation if that does not come about."""
-        simulation, end = self.simulation, self.simulation.now + SETTLE_MS_MAX
+        simulation, end = self.simulation, self.simulation.now + WAIT_MS_MAX
         while not simulation.oracle.violations:
             self._check_anchored()
             if all(node.up for node in simulation.nodes) and done():
