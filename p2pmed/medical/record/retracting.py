@@ -92,8 +92,19 @@ def _sealing(node: Records, resource: Resource, patient: bytes) -> Callable[[], 
 def retraction(
     node: Records, target: bytes, patient: bytes, *, reason: str, answers: bytes = b""
 ) -> Draft:
-    """The draft by which ``target`` should not have been written."""
+    """The draft by which ``target`` should not have been written.
+
+    Raises ``InvalidTransaction`` if it is nameless: the draft would tell every member whose it is.
+    """
     if result := sent_back(node, target):
         return withdrawal(node, result, reason)
+    entry = node.find(target)
+    subject = entry.envelope.subject if entry else patient
+    if subject != patient and not node.patients.is_known(subject):
+        raise InvalidTransaction(
+            "this entry names no patient in the ledger, so it is not withdrawn from the record",
+            hint="cancel a prescription or a booking, take a pack back, or record a stopped "
+            "medicine again",
+        )
     refs = node.consent.refs(patient, target, answers)
     return Draft(body=RecordRetract(record=target, reason=reason), subject=patient, refs=refs)

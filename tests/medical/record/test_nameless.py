@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from markers import named_and_nameless
 
-from p2pmed.errors import ConfigError
+from p2pmed.errors import ConfigError, InvalidTransaction
 from p2pmed.medical import AllergyIntolerance, Demographics, PatientName
 from p2pmed.medical.care.prescriptions.voiding import report_given
 from p2pmed.medical.patient.search import naming
@@ -272,3 +272,18 @@ async def test_a_name_is_found_without_writing_a_pseudonym_while_names_are_being
     before = len(log_of(mu))
     assert await naming.named_patient(mu, "Quetzalwang") == patient
     assert named_and_nameless(mu, log_of(mu)[before:]) == ([], [])
+
+
+async def test_a_nameless_entry_is_not_retracted_under_the_pseudonym(mu: Any, ask: Any) -> None:
+    """The retraction would have the patient and the prescription's id in one public entry."""
+    patient = await register(mu)
+    await mu.prescriptions.issue(patient, AMOXICILLIN, "1", days=5)
+    await mu.episodes.stop(patient, AMOXICILLIN)
+    nameless = [e for e in log_of(mu) if e.kind in ("prescription.issue", "record.note")]
+    assert len(nameless) == 2
+    for each in nameless:
+        with pytest.raises(InvalidTransaction, match="names no patient"):
+            await ask(
+                mu, "patient.retract", patient=patient.hex(), record=each.id.hex(), reason="mistake"
+            )
+    assert "record.retract" not in [each.kind for each in log_of(mu)]
