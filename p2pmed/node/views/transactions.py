@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from p2pmed.functions.views import View
+from p2pmed.functions.views import Row, View
 from p2pmed.ledger.transaction import Entry, LaneKey
 from p2pmed.node.shredding import VIEWED
 from p2pmed.node.views.store import Store
@@ -18,9 +20,11 @@ SCHEMA: Final = (
         WITHOUT ROWID""",
     "CREATE TABLE early (view TEXT, key BLOB, lacks BLOB, PRIMARY KEY (view, key)) WITHOUT ROWID",
 )
-"""``early``: transactions that were mapped before one that they refer to was here."""
+"""``early``: transactions that were mapped before one that they refer to was here; and one whose
+rows are half inserted, which lacks itself, so that it is mapped again after a power cut."""
 LOOKED_AT_ONCE: Final = 256
 MAPPED_AT_ONCE: Final = 8
+ROWS_AT_ONCE: Final = 500
 
 
 class TransactionView:
@@ -28,6 +32,8 @@ class TransactionView:
 
     def __init__(self, node: Viewed, store: Store, view: View) -> None:
         self._node, self._store, self._view = node, store, view
+        self._rest: tuple[Entry, Iterator[Row]] | None = None
+        """A transaction with many rows, and those that are still to be inserted."""
         is_new, logs = store.declare(view), node.desk.logs
         sql = "SELECT log, next, last FROM followed WHERE view = ?"
         if is_new or any(
@@ -41,6 +47,9 @@ class TransactionView:
     def step(self) -> bool:
         """Do a few milliseconds of the work; whether there may be more."""
         desk, store = self._node.desk, self._store
+        if self._rest is not None:
+            self._insert(*self._rest)
+            return True
         for lane, end in desk.logs.frontier():
             log = lane.to_bytes()
             if desk.disk.get(Space.LOCAL, VIEWED + log) is None:  # new, or its gaps were filled
@@ -69,7 +78,7 @@ class TransactionView:
         """Map entries of a log; returns the first that is left."""
         logs = self._node.desk.logs
         for mapped, entry in enumerate(logs.of_kinds(lane, start, end, self._view.kinds)):
-            if mapped == MAPPED_AT_ONCE:
+            if mapped == MAPPED_AT_ONCE or self._rest is not None:
                 return entry.seq
             self._add(entry)
         return end
@@ -81,7 +90,19 @@ class TransactionView:
             store.one(f"SELECT 1 FROM {table} WHERE key = ?", entry.id) for table in view.tables
         ):
             return
-        store.insert(view, (entry.id,), list(view.transaction(desk, entry)))
+        self._insert(entry, iter(view.transaction(desk, entry)))
+
+    def _insert(self, entry: Entry, rows: Iterator[Row]) -> None:
+        """Insert the next of a transaction's rows, and keep the rest for the next step."""
+        desk, view, store = self._node.desk, self._view, self._store
+        was_begun, self._rest = self._rest is not None, None
+        store.insert(view, (entry.id,), some := list(islice(rows, ROWS_AT_ONCE)))
+        if len(some) == ROWS_AT_ONCE:
+            self._rest, mark = (entry, rows), (view.name, entry.id, entry.id)
+            store.sql.execute("INSERT OR REPLACE INTO early VALUES (?, ?, ?)", mark)
+            return
+        if was_begun:
+            store.sql.execute("DELETE FROM early WHERE view = ? AND key = ?", (view.name, entry.id))
         for lacks in [ref for ref in entry.envelope.refs if desk.logs.place(ref) is None][:1]:
             store.sql.execute(
                 "INSERT OR IGNORE INTO early VALUES (?, ?, ?)", (view.name, entry.id, lacks)

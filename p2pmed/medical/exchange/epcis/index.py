@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 CAPTURE: Final = "epcis.capture"
 ABOUT: Final = "SELECT n FROM term WHERE name = ? AND text = ?"
+ANSWER_BYTES_MAX: Final = 2 * 1024 * 1024
+"""Of the events of one page, call or message."""
 COUNTED: Final = ("applied", "carried")
 
 
@@ -73,7 +75,11 @@ def _rows(desk: Desk, entry: Entry) -> Iterator[Row]:
     mark = mark_of(event) if entry.kind == CAPTURE else entry.id
     said = str(event["eventID"]), "errorDeclaration" in event, mark
     yield "epcis_event", None, entry.author, *said, moment_ms(event["eventTime"]), hlc >> 16
-    yield from (("epcis_term", *term) for term in dict.fromkeys(terms(event)))
+    seen = set()
+    for term in terms(event):  # one by one: the rows of a pallet are inserted in slices
+        if term not in seen:
+            seen.add(term)
+            yield "epcis_term", *term
     for prefix, space in prefixes(event.get(CONTEXT)).items():
         if prefix not in PREFIXES:
             yield "epcis_prefix", prefix, space, hlc
@@ -195,6 +201,20 @@ class Index:
         sql, values = question(query)
         found = [number for (number,) in self._query(sql, values)]
         return [number for number in found if number > after] if after else found
+
+    async def fitting(self, numbers: Sequence[int]) -> Sequence[int]:
+        """The first of these events that fit one answer, at least one."""
+        size = 0
+        async for at, number in self._desk.paced(enumerate(numbers), 16):
+            entry = self._entry(number)
+            body = self._desk.body(entry) if entry else None
+            if isinstance(body, Captured):
+                size += len(unpacked(body.event))
+            elif entry is not None:
+                size += len(as_json(_read(self._desk, entry)))
+            if at and size > ANSWER_BYTES_MAX:
+                return numbers[:at]
+        return numbers
 
     def since(self, numbers: Iterable[int], frontier: Mapping[LaneKey, int]) -> list[int]:
         """Those of them whose transactions came after these places in their authors' logs."""

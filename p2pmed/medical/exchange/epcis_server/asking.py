@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
@@ -83,7 +84,9 @@ class Asking:
                 raise QueryFault(say("{0}: the address says it already", min(strange)))
             query = read_query({**(more or {}), **values}, self.spaces(asked))
             page = self._pages.first(asked, self.find(query))
-        return _told(asked, self.document(page.items, name, links=asked.links), page.headers)
+        page = self._pages.cut(asked, page, len(await self._node.epcis.index.fitting(page.items)))
+        document = await self.document(page.items, name, links=asked.links)
+        return await asyncio.to_thread(_told, asked, document, page.headers)
 
     def find(self, query: Query) -> Sequence[int]:
         """Numbers of events. Raises ``EpcisError`` if there are more than the query allows."""
@@ -93,14 +96,15 @@ class Asking:
             raise EpcisError(413, title, kind="QueryTooLargeException")
         return found if query.first is None else found[: query.first]
 
-    def document(
+    async def document(
         self, numbers: Sequence[int], name: str, *, links: bool, subscription: str = ""
     ) -> dict[str, Any]:
         """Events as a query's answer."""
         index = self._node.epcis.index
-        events = [event for number in numbers if (event := index.open(number))]
+        paced = self._node.desk.paced(numbers, 1)
+        events = [event async for number in paced if (event := index.open(number))]
         return query_document(
-            [as_links(event) for event in events] if links else events,
+            await asyncio.to_thread(as_links, events) if links else events,
             created=written(self._node.desk.clock.wall_ms()),
             query=name,
             subscription=subscription,
@@ -111,10 +115,10 @@ class Asking:
         index = self._node.epcis.index
         await index.catch_up()
         found = [each.n for said in (False, True) for each in index.known(name, declared=said)]
-        document = self.document(found, SIMPLE, links=asked.links)
+        document = await self.document(found, SIMPLE, links=asked.links)
         if not events_of(document):
             raise EpcisError(404, "no such event is here")
-        return _told(asked, document, {})
+        return await asyncio.to_thread(_told, asked, document, {})
 
     # --- what events are about ----------------------------------------------------------------
 

@@ -37,6 +37,9 @@ class Page(Value):
 
     items: Sequence[Any]
     headers: dict[str, str]
+    onwards: Sequence[Any]
+    """Its items and all after them."""
+    size: int
 
 
 class Pages:
@@ -70,6 +73,12 @@ class Pages:
         """The first page, of ``size`` unless the client says otherwise."""
         return self._page(asked, items, size)
 
+    def cut(self, asked: Asked, page: Page, count: int) -> Page:
+        """``page`` with its first ``count`` items only; the next begins with the others."""
+        return (
+            page if count == len(page.items) else self._cut(asked, page.onwards, page.size, count)
+        )
+
     def forget(self, asked: Asked, token: str) -> None:
         """End a token. Raises ``EpcisError`` if it is not theirs."""
         rest = self._rests.get(token)
@@ -82,11 +91,14 @@ class Pages:
         except (TypeError, ValueError):
             raise QueryFault("perPage: not a whole number") from None
         size = min(max(1, size), PER_PAGE_MAX)
-        if len(items) <= size:
-            return Page(items, {})
+        return self._cut(asked, items, size, size)
+
+    def _cut(self, asked: Asked, items: Sequence[Any], size: int, count: int) -> Page:
+        if len(items) <= count:
+            return Page(items, {}, items, size)
         token = self._desk.entropy.token(16).hex()
         until = self._desk.clock.wall_ms() + LASTS_MS
-        self._rests[token] = _Rest(asked.reader, asked.path, items[size:], until)
+        self._rests[token] = _Rest(asked.reader, asked.path, items[count:], until)
         if len(self._rests) > TOKENS_MAX:
             self._rests.popitem(last=False)
         query = urlencode({"perPage": size, "nextPageToken": token})
@@ -95,4 +107,4 @@ class Pages:
             "Link": f'<{here}?{query}>; rel="next"',
             "GS1-Next-Page-Token-Expires": written(until),
         }
-        return Page(items[:size], headers)
+        return Page(items[:count], headers, items, size)

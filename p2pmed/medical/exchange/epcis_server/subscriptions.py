@@ -236,21 +236,21 @@ class Subscriptions:
                     found, again = index.since(found, subscription.frontier), False
                     subscription.after = index.last
                 while found or (wanted.schedule and wanted.if_empty):
+                    some = await index.fitting(found[:TOGETHER_MAX])
+                    document = await self._asking.document(
+                        some, subscription.query, links=subscription.links, subscription=name
+                    )
                     if not self._node.tokens.holds(subscription.reader):
                         self._known.pop(name, None)
                         await self._kept.drop([name])
                         return
-                    some = found[:TOGETHER_MAX]
-                    document = self._asking.document(
-                        some, subscription.query, links=subscription.links, subscription=name
-                    )
                     is_empty = not events_of(document) and not wanted.if_empty  # all were refused
                     if not is_empty and not await _call(client, wanted, as_json(document)):
                         await asyncio.sleep(AGAIN_S)
                         continue
                     subscription.after = max([subscription.after, *some])
                     subscription.last = written(self._node.desk.clock.wall_ms())
-                    found = found[TOGETHER_MAX:]
+                    found = found[len(some) :]
                     if not found:
                         subscription.frontier = ends
                         await self._kept.keep(name, subscription.kept())
@@ -290,9 +290,14 @@ class Subscriptions:
                 found = await self._new(query, after)
                 if not self._node.tokens.holds(asked.reader):
                     return
-                if found:
-                    after = max(found)
-                    yield as_json(self._asking.document(found, name, links=asked.links))
+                after = max(found, default=after)
+                while found:
+                    some = await self._node.epcis.index.fitting(found)
+                    document = await self._asking.document(some, name, links=asked.links)
+                    if not self._node.tokens.holds(asked.reader):
+                        return
+                    found = found[len(some) :]
+                    yield as_json(document)
                 news = asyncio.ensure_future(self._node.news(heard))
                 done, _ = await asyncio.wait(
                     {news, closing, ended}, timeout=BEAT_S, return_when=asyncio.FIRST_COMPLETED

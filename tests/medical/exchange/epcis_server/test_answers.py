@@ -7,11 +7,14 @@ import hmac
 import json
 from typing import Any
 
+import pytest
 from aiohttp import web
 from epcis_events import document, event
 
 from p2pmed.errors import DiskFull
+from p2pmed.medical.exchange.epcis import index
 from p2pmed.medical.exchange.epcis.documents import read_document
+from p2pmed.node.views.transactions import ROWS_AT_ONCE, TransactionView
 from p2pmed.web.server import serve_http
 
 
@@ -236,3 +239,31 @@ async def test_a_subscription_outlasts_its_server(epcis: Any) -> None:
         assert came.empty()
     finally:
         await runner.cleanup()
+
+
+async def test_pallets_are_indexed_in_slices_and_paged_by_bytes(
+    epcis: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An index that is opened again between two slices has each row once."""
+    monkeypatch.setattr(index, "ANSWER_BYTES_MAX", 60_000)
+    step, cuts = TransactionView.step, []
+
+    def cut_once(view: Any) -> bool:
+        more = step(view)
+        if view._rest is not None and not cuts:
+            cuts.append(view._rest)
+            view._rest = None  # as after a restart
+        return more
+
+    monkeypatch.setattr(TransactionView, "step", cut_once)
+    codes = [f"urn:epc:id:sgtin:0614141.107346.{n}" for n in range(ROWS_AT_ONCE + 100)]
+    await epcis.capture(document(*(event(n, epcList=codes) for n in range(3))))
+    rows = epcis.node.epcis.index._query("SELECT count(*) FROM epcis_term WHERE name = 'epc'")
+    assert (len(cuts), rows) == (1, [(3 * len(codes),)])
+    pages, address = [], f"{epcis.url}events?MATCH_epc={codes[-1]}"
+    while address:
+        async with epcis.client.get(address) as answer:
+            told = (await answer.json())["epcisBody"]["queryResults"]["resultsBody"]
+            pages.append(len(told["eventList"]))
+            address = answer.links.get("next", {}).get("url")
+    assert pages == [2, 1]
