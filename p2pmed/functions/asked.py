@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Sequence
 from typing import Annotated, Any, Final, TypeAlias
 
@@ -55,6 +56,8 @@ def _reason(desk: Desk, text: str) -> str:
 def reason_code(text: str) -> str:
     """``typed 39 for 37`` as the code ``typed-39-for-37``."""
     code = re.sub(r"[^a-z0-9]+", "-", text.casefold()).strip("-")
+    if any(unicodedata.category(each) == "Cc" and not each.isspace() for each in text):
+        raise ConfigError("this text has control codes", hint="type it again")
     if not CODE.fullmatch(code):
         raise ConfigError(
             "a reason is one to four plain words, such as typing-error",

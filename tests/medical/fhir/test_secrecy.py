@@ -117,3 +117,10 @@ def test_usual_shorthand_closes() -> None:
     assert secret_of("ETOH abuse") is Category.SUBSTANCE_USE
     assert secret_of("took overdose on purpose") is Category.MENTAL_HEALTH
     assert not any(map(secret_of, ("bowel prep", "EtOH swab", "accidental overdose")))
+
+
+def test_inflected_words_for_rape_and_abortion_close() -> None:
+    """Harmless texts with the same letters stay open."""
+    said = ("elle a été violée", "fue violada", "fausses couches", "أجهضت أمس", "做过人流")
+    assert {secret_of(each) for each in said} == {Category.REPRODUCTIVE}
+    assert not any(map(secret_of, ("lèvres violettes", "病人流鼻血", "老人流感")))

@@ -94,6 +94,11 @@ class Budget:
         self.left = FORM_STEPS_MAX
 
 
+def too_many_steps(limit: int) -> ConfigError:
+    """The refusal of a calculation that has used up ``limit`` steps."""
+    return ConfigError(say("it takes too many steps: the limit is {0}", limit))
+
+
 def names_in(expression: str, kind: str) -> frozenset[str]:
     """Which ``function``, ``variable`` or ``literal`` texts it has; none if it is not FHIRPath."""
     try:
@@ -222,7 +227,7 @@ class _Run:
         self._left -= steps
         self._budget.left -= steps
         if self._left < 0 or self._budget.left < 0:
-            raise ConfigError(TOO_MUCH)
+            raise too_many_steps(STEPS_MAX if self._left < 0 else FORM_STEPS_MAX)
 
     def values(self, tree: Tree, focus: list[Found], scope: _Scope) -> list[Found]:
         """What a part of the expression gives."""
@@ -253,7 +258,9 @@ class _Run:
         """Texts and numbers grow only one at a time."""
         number = value.value if isinstance(value, Amount) else value
         if isinstance(value, str):
-            self._pay(len(value) // 100 if len(value) <= TEXT_MAX else STEPS_MAX + 1)
+            if len(value) > TEXT_MAX:
+                raise ConfigError(TOO_MUCH)
+            self._pay(len(value) // 100)
         elif is_number(number):
             exact = Decimal(number)
             if not exact.is_finite() or abs(exact.adjusted()) > DIGITS_MAX:

@@ -13,7 +13,14 @@ from decimal import Decimal
 from typing import Any
 
 from p2pmed.errors import ConfigError, InvalidTransaction
-from p2pmed.medical.care.forms.expressions import Budget, Tree, is_true_of, parsed
+from p2pmed.medical.care.forms.expressions import (
+    FORM_STEPS_MAX,
+    Budget,
+    Tree,
+    is_true_of,
+    parsed,
+    too_many_steps,
+)
 from p2pmed.medical.fhir.json import spelled
 from p2pmed.medical.fhir.rest.patching import STEPS_MAX
 from p2pmed.medical.fhir.schema import spellings
@@ -48,8 +55,10 @@ def is_path_patch(patch: Any) -> bool:
 def path_patched(before: dict[str, Any], patch: Mapping[str, Any]) -> Any:
     """A resource with the operations applied. Raises ``InvalidTransaction`` that names one."""
     operations, budget = patch.get("parameter", []), Budget()
-    if not isinstance(operations, list) or len(operations) > STEPS_MAX:
+    if not isinstance(operations, list):
         raise InvalidTransaction("patch: neither members to change nor steps")
+    if len(operations) > STEPS_MAX:
+        raise InvalidTransaction(say("patch: {0}", too_many_steps(STEPS_MAX)))
     top = _Place({"": deepcopy(before)}, "", None, before["resourceType"])
     for number, operation in enumerate(operations):
         try:
@@ -151,7 +160,7 @@ def _places(tree: Tree, focus: list[_Place], budget: Budget) -> list[_Place]:
     """Where a path leads. Raises ``ConfigError`` for what no patch needs."""
     budget.left -= 1 + len(focus)
     if budget.left < 0:
-        raise ValueError
+        raise too_many_steps(FORM_STEPS_MAX)
     match tree.kind, tree.name, tree.parts:
         case "path", _, (left, right):
             return _places(right, _places(left, focus, budget), budget)

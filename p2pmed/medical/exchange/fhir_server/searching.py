@@ -16,7 +16,7 @@ from array import array
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from itertools import product
+from itertools import accumulate, product, takewhile
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlencode
 
@@ -47,6 +47,8 @@ if TYPE_CHECKING:
 OPEN_MAX: Final = 64
 """Searches whose further pages can be had; the oldest goes first."""
 INCLUDED_MAX: Final = 1_000
+PAGE_MIB_MAX: Final = 8
+"""Of a page's matches, and again of what is included beside them; one longer match comes alone."""
 ROUNDS_MAX: Final = 3
 """Of ``_include:iterate``."""
 AUDITED_MAX: Final = 100
@@ -177,7 +179,10 @@ class Searching:
 
     async def _first(self, opened: Open, base: str) -> bytes:
         token, found = secrets.token_urlsafe(16), opened.found
-        if isinstance(found, Question) or len(found) > opened.search.count > 0:
+        has_more = isinstance(found, Question) or (
+            opened.search.count > 0 and self._fitting(found[: opened.search.count]) < len(found)
+        )
+        if has_more:
             self._open[token] = replace(opened, roles=own_roles(self._node.sessions))
             while len(self._open) > OPEN_MAX:
                 self._open.popitem(last=False)
@@ -247,8 +252,15 @@ class Searching:
         matches = await self._store.open(rows)
         by_size = self._node.desk.by_size
         entries = [await by_size(len(e.raw), _entry, e, base, "match", search) for e in matches]
-        beside = await self._beside(search, matches) if matches else []
+        beside, is_cut = await self._beside(search, matches) if matches else ([], False)
         entries += [await by_size(len(e.raw), _entry, e, base, "include", search) for e in beside]
+        if is_cut:
+            text = (
+                f"a page includes at most {INCLUDED_MAX} resources and {PAGE_MIB_MAX} MiB beside "
+                "its matches, so some are left out: ask with a smaller _count, or search for them"
+            )
+            told = outcome(text, severity="warning", code="incomplete")
+            entries.append(sets.entry(msgspec.json.encode(told), mode="outcome"))
         if not at and search.ignored:
             names = ", ".join(name[:64] for name in search.ignored)
             text = f"{names}: not known here, so these narrow nothing"
@@ -274,19 +286,31 @@ class Searching:
             numbers = self._store.index.table.page(found, at, count + 1)
             if numbers is None:
                 raise _over()
+            count = self._fitting(numbers[:count])
             return numbers[:count], [("next", numbers[count - 1])] if numbers[count:] else []
-        beside = [("previous", at - count)] if at >= count and any(found[:at]) else []
+        back = self._fitting(found[max(0, at - count) : at][::-1])
+        beside = [("previous", at - back)] if any(found[:at]) else []
+        count = self._fitting(found[at : at + count])
         return found[at : at + count], beside + [("next", at + count)] * any(found[at + count :])
 
-    async def _beside(self, search: Search, matches: Sequence[Given]) -> list[Given]:
-        """What the search includes beside its matches, each once."""
+    def _fitting(self, numbers: Sequence[int]) -> int:
+        """How many of these matches fit a page, at least one. Nothing is opened to tell, so what is
+        left for the next page is not audited as read.
+        """
+        table = self._store.index.table
+        sizes = (sum(map(self._store.size, table.rows([number]))) for number in numbers)
+        return _within(sizes, PAGE_MIB_MAX << 20) or min(1, len(numbers))
+
+    async def _beside(self, search: Search, matches: Sequence[Given]) -> tuple[list[Given], bool]:
+        """What the search includes beside its matches, each once; and whether some is left out."""
+        room = PAGE_MIB_MAX << 20
         seen = {(each.type, each.id) for each in matches}
         every: list[Given] = []
         latest: Sequence[Given] = matches
         for turn in range(ROUNDS_MAX):
             asked = [each for each in search.include if not turn or each.again]
             back = [each for each in search.revinclude if not turn or each.again]
-            if not latest or not (asked or back) or len(every) >= INCLUDED_MAX:
+            if not latest or not (asked or back):
                 break
             patients = {row.patient for each in latest if (row := self._row(each))} - {b""}
             await self._store.index.whole(sorted(patients))
@@ -303,9 +327,14 @@ class Searching:
                 await asyncio.sleep(0)
             new = {(row.type, row.id): row for row in rows if (row.type, row.id) not in seen}
             seen |= new.keys()
-            latest = await self._store.open(list(new.values())[: INCLUDED_MAX - len(every)])
+            rows = list(new.values())[: INCLUDED_MAX - len(every)]
+            rows = rows[: _within(map(self._store.size, rows), room) or int(not every)]
+            latest = await self._store.open(rows)
             every += latest
-        return every
+            room -= sum(map(self._store.size, rows))
+            if len(rows) < len(new):
+                return every, True
+        return every, False
 
     def _row(self, given: Given) -> Row | None:
         return self._store.index.table.row(given.type, given.id)
@@ -327,6 +356,11 @@ class Searching:
                 for source in types() if include.source == "*" else (include.source,):
                     for parameter in _references(source, include.parameter):
                         yield from self._store.index.table.referring(source, parameter.number, name)
+
+
+def _within(sizes: Iterable[int], room: int) -> int:
+    """How many of the first ``sizes`` fit into ``room``."""
+    return sum(1 for _ in takewhile(lambda total: total <= room, accumulate(sizes)))
 
 
 def _is_count(search: Search) -> bool:

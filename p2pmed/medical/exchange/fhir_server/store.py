@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
 from p2pmed.errors import Denied
+from p2pmed.limits import SEALED_PART_BYTES_MAX
 from p2pmed.medical.exchange.fhir_server.confined import is_given
 from p2pmed.medical.exchange.resources.index_table import Row
 from p2pmed.medical.exchange.resources.record import How, chains, marks_of
@@ -83,6 +84,14 @@ class Store:
         owners = dict.fromkeys(self.owner(*name) for name in names)
         await self.index.follow(filter(None, owners))
         return [row for name in names if (row := self.index.table.row(*name))]
+
+    def size(self, row: Row) -> int:
+        """About how many bytes a resource has, without opening it."""
+        if row.type != PATIENT:
+            return row.size
+        bodies = (self._node.body(entry) for _, entry in self._node.people.versions(row.patient))
+        sealed = (each for body in bodies if (each := getattr(body, "sealed", None)))
+        return row.size + SEALED_PART_BYTES_MAX * max((len(e.parts) for e in sealed), default=0)
 
     def _was_erased(self, patient: bytes, name: str) -> bool:
         """Whether a record was erased that the requester could read: nobody else is told."""

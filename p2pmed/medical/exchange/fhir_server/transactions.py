@@ -32,6 +32,7 @@ from p2pmed.medical.fhir.rest.naming import THINGS
 from p2pmed.medical.fhir.rest.outcomes import RestError
 from p2pmed.medical.fhir.subject import subjects_of
 from p2pmed.medical.patient.importing.subjects import check_days, check_entries
+from p2pmed.medical.record.access.sources import with_sources
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import KeyRing
 from p2pmed.medical.record.records import RecordAdd, RecordDraft, seal_record
@@ -93,7 +94,7 @@ class Transactions:
                 await asyncio.sleep(0)  # a long life must not hold the loop
                 steps[change.number] = await self._step(change, base)
             _refuse_twice(steps)
-            steps = await self._named(await self._linked(steps, base))
+            steps = await self._filed(await self._named(await self._linked(steps, base)))
             plan = Plan(steps=steps, links=_links(steps))
             await self._subjects(plan)
             await self._draft(plan)
@@ -222,6 +223,14 @@ class Transactions:
                 resource = await self._writing.named(step.resource, partial(beside, index))
                 found[step.change.number] = replace(step, resource=resource)
         return found
+
+    async def _filed(self, steps: dict[int, Step]) -> dict[int, Step]:
+        """The same, each finding as closed as what it derives from."""
+        written = {number: step for number, step in steps.items() if step.resource}
+        resources = [step.resource for step in written.values() if step.resource]
+        filed = await with_sources(self._node, resources, _links(written).find)
+        pairs = zip(written.items(), filed, strict=True)
+        return steps | {number: replace(step, resource=each) for (number, step), each in pairs}
 
     async def _subjects(self, plan: Plan) -> None:
         """Whose record each resource goes to; keys of patients who are new.

@@ -25,8 +25,8 @@ from p2pmed.medical.fhir.rest.terms import terms
 from p2pmed.values import Discreet
 
 ADDED: Final = (
-    "INSERT INTO resource (type, id, patient, record, version, updated, how, marks) "
-    "VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
+    "INSERT INTO resource (type, id, patient, record, version, updated, how, marks, size) "
+    "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
 )
 MANY: Final = 5_000
 """Matches that are found and sorted together; of more, a page at a time is found."""
@@ -57,6 +57,8 @@ class Row(Discreet, kw_only=True):
     updated_ms: int
     how: How
     marks: tuple[str, ...]
+    size: int = 0
+    """In bytes; of a Patient, without its long parts."""
 
 
 class IndexTable:
@@ -148,13 +150,13 @@ class IndexTable:
     def row(self, kind: str, name: str) -> Row | None:
         """Where a resource is kept, if it can be read here."""
         sql = (
-            "SELECT patient, record, version, updated, how, marks FROM resource "
+            "SELECT patient, record, version, updated, how, marks, size FROM resource "
             "WHERE id = ? AND type = ?"
         )
         found = self.sql.execute(sql, (name, kind)).fetchone()
         if found is None:
             return None
-        patient, record, version, updated, how, marks = found
+        patient, record, version, updated, how, marks, size = found
         return Row(
             type=kind,
             id=name,
@@ -164,6 +166,7 @@ class IndexTable:
             updated_ms=updated,
             how=How(how),
             marks=tuple(filter(None, marks.split(","))),
+            size=size,
         )
 
     def led(self, kind: str, name: str) -> dict[str, str]:
@@ -263,7 +266,7 @@ class IndexTable:
         marks = ",".join(each.marks)
         where = (each.type, each.id, patient, each.record, each.version)
         execute, many = self.sql.execute, self.sql.executemany
-        number = execute(ADDED, (*where, each.updated_ms, each.how, marks)).lastrowid
+        number = execute(ADDED, (*where, each.updated_ms, each.how, marks, len(each.raw))).lastrowid
         members = members or msgspec.json.decode(each.raw)
         found = terms(members, self._begins, lambda written: led.get(written, written))
         many(

@@ -32,7 +32,7 @@ Part: TypeAlias = tuple[str, list[Any]]
 
 TABLES: Final = {
     "resource": """n INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, id TEXT, version TEXT,
-        updated INT, how INT, marks TEXT""",
+        updated INT, how INT, marks TEXT, size INT DEFAULT 0""",
     "name": "name BLOB, target TEXT",
     "looked": "whole INT, lacking INT, beyond INT",
 }

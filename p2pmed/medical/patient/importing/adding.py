@@ -18,6 +18,7 @@ from p2pmed.medical.fhir.resources import Resource
 from p2pmed.medical.patient.importing.documents import read_document
 from p2pmed.medical.patient.importing.file_record import FileName, file_record
 from p2pmed.medical.patient.importing.subjects import Sure, check_entries
+from p2pmed.medical.record.access.sources import with_sources
 from p2pmed.medical.record.drafts import record_drafts
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import RecordAdd, RecordDraft, seal_record
@@ -48,7 +49,7 @@ async def add_bundle(
     if not bundle.entries:
         raise InvalidTransaction("entry: the bundle holds no resource")
     await check_entries(node, patient, bundle.entries, sure)
-    resources = [entry.resource for entry in bundle.entries]
+    resources = await with_sources(node, [entry.resource for entry in bundle.entries])
     if category is not None:
         resources = [replace(resource, category=category) for resource in resources]
     receipts: list[Receipt] = []

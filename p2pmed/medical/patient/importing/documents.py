@@ -28,6 +28,7 @@ from p2pmed.errors import InvalidTransaction
 from p2pmed.limits import RECORD_BYTES_MAX
 from p2pmed.medical.fhir.alike import is_relative, name_words
 from p2pmed.medical.fhir.bundles import leaves_of
+from p2pmed.medical.fhir.derived import as_closed_as_sources
 from p2pmed.medical.fhir.json import parse, typed
 from p2pmed.medical.fhir.labels import KEPT, of_whole
 from p2pmed.medical.fhir.lines import split_lines
@@ -342,6 +343,13 @@ def _document(bundle: Bundle, server: str) -> Document:
         for entry in bundle.entries
     ]
     links = Links(places, server)
+
+    def find(reference: str, at: int) -> int | None:
+        return place if isinstance(place := links.find(reference, at), int) else None
+
+    filed = as_closed_as_sources([entry.resource for entry in bundle.entries], find)
+    pairs = zip(bundle.entries, filed, strict=True)
+    bundle = replace(bundle, entries=tuple(replace(entry, resource=each) for entry, each in pairs))
     return Document(bundle=bundle, persons=persons_of(bundle, links), links=links, server=server)
 
 

@@ -58,6 +58,7 @@ from p2pmed.medical.record.access.patient_keys import Custody, at_hand
 from p2pmed.medical.record.access.people import Life, entries_in
 from p2pmed.medical.record.access.refiled import as_refiled, writers
 from p2pmed.medical.record.access.sent_back import SENT_BACK
+from p2pmed.medical.record.access.sources import with_sources
 from p2pmed.medical.record.consent import Grant, Purpose, readers
 from p2pmed.medical.record.drafts import part_drafts, record_drafts
 from p2pmed.medical.record.keyring import Category, KeyRing
@@ -263,6 +264,8 @@ class Registration:
             return await self.correct(subject, resource.raw, **sure)
         if category is not None:
             resource = replace(resource, category=category)
+        else:
+            [resource] = await with_sources(self._node, [resource])
         try:
             ring, place = self.ring(subject), self.place(subject)
             seal = partial(seal_record, ring=ring, place=place, entropy=self._node.desk.entropy)
@@ -354,6 +357,7 @@ class Registration:
         """
         patient, resource = self._subject_of(target), await _read(record)
         await check_record(self._node, patient, resource, sure, amends=True)
+        [resource] = await with_sources(self._node, [resource])
         target = target if answers else as_refiled(self._node, target)
         sealed = await sealed_ahead(self._node, target, resource, patient)
         drafts = amendment(

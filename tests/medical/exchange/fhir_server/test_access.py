@@ -10,7 +10,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from p2pmed.medical.exchange.fhir_server import routes
+from p2pmed.medical.exchange.fhir_server import routes, searching
 from p2pmed.medical.exchange.fhir_server.searching import Searching
 from p2pmed.medical.exchange.fhir_server.store import Store
 from p2pmed.medical.exchange.fhir_server.writing import Writing
@@ -319,3 +319,69 @@ async def test_the_answer_to_a_batch_is_bounded(fhir: Any, monkeypatch: pytest.M
     assert [each["response"]["status"] for each in told] == [*["200"] * 3, "413", "413", "201"]
     assert "1 MiB" in str(told[3])
     assert "resource" not in told[5]
+
+
+async def test_a_finding_is_as_closed_as_its_source(fhir: Any) -> None:
+    """Its own words name no secret. A haemoglobin stays open beside an HIV test."""
+    patient = await fhir.patient()
+    test = await fhir.ask("POST", "Observation", 201, json=_posting(patient, **HIV)["resource"])
+    source = [{"reference": f"Observation/{test['id']}"}]
+    blood = {"coding": [{"system": "http://loinc.org", "code": "718-7"}]}
+    order = {"resourceType": "ServiceRequest", "status": "active", "intent": "order"}
+    order = _posting(patient, **order, code={"text": "HIV test"})["resource"]
+    made = await fhir.ask("POST", "ServiceRequest", 201, json=order)
+    ordered = [{"reference": f"ServiceRequest/{made['id']}"}]
+    for more, is_closed in (
+        ({"derivedFrom": source}, True),
+        ({"basedOn": ordered}, True),
+        ({"basedOn": ordered, "code": blood}, False),
+    ):
+        sent = _posting(patient, **more)["resource"]
+        made = await fhir.ask("POST", "Observation", 201, json=sent)
+        assert ("security" in made["meta"]) == is_closed
+    names = [f"urn:uuid:0c3151bd-1cbf-4d64-b04d-cd9187a4c6e{n}" for n in range(2)]
+    panel = {"code": {"text": "HIV panel"}, "hasMember": [{"reference": e} for e in names]}
+    bundle = _batch(
+        _posting(patient, derivedFrom=[{"reference": names[0]}]),
+        {**_posting(patient), "fullUrl": names[0]},
+        {**_posting(patient, code=blood), "fullUrl": names[1]},
+        _posting(patient, **panel),
+    ) | {"type": "transaction"}
+    told = (await fhir.ask("POST", "", json=bundle))["entry"]
+    written = [bytes.fromhex(each["response"]["location"].split("/")[1]) for each in told]
+    people = fhir.node.patients
+    added = await people.add_bundle(json.dumps(bundle).encode(), patient=bytes.fromhex(patient))
+    for records in (written, [each.id for each in added]):
+        kept = [people.category_of(fhir.node.find(each)) for each in records]
+        assert [each is Category.HIV_STI for each in kept] == [True, True, False, True]
+
+
+@pytest.mark.parametrize("many", [5_000, 1])
+async def test_a_page_ends_early_at_its_bytes(
+    fhir: Any, monkeypatch: pytest.MonkeyPatch, many: int
+) -> None:
+    """Each match comes once, the one that is longer than a page alone; cut includes are told."""
+    monkeypatch.setattr(searching, "PAGE_MIB_MAX", 1)
+    monkeypatch.setattr(index_table, "MANY", many)
+    monkeypatch.setattr(index_table, "A_PAGE", 1)
+    patient, names = await fhir.patient(), []
+    for size in (400_000, 400_000, 400_000, 1_100_000, 10):
+        long = _posting(patient)["resource"] | {"note": [{"text": "a" * (size // 2)}] * 2}
+        raw, whose = json.dumps(long).encode(), bytes.fromhex(patient)
+        names.append((await fhir.node.patients.add(raw, patient=whose)).id.hex())
+    pages, asked = [], ["Observation?_sort=_lastUpdated"]
+    while asked:
+        told = await fhir.ask("GET", asked[0].removeprefix(fhir.url))
+        pages.append([each["resource"]["id"] for each in told["entry"]])
+        asked = [each["url"] for each in told["link"] if each["relation"] == "next"]
+    assert pages == [names[:2], names[2:3], names[3:4], names[4:]]
+    told = await fhir.ask("GET", f"Patient?_id={patient}&_revinclude=Observation:patient")
+    assert len(told["entry"]) < 2 + len(names)
+    assert "1 MiB" in str(told["entry"][-1])
+
+
+async def test_a_path_patch_names_its_limit(fhir: Any) -> None:
+    """The refusal has the number."""
+    patch = {"resourceType": "Parameters", "parameter": [{"name": "operation"}] * 1_001}
+    told = await fhir.ask("PATCH", f"Patient/{await fhir.patient()}", 400, json=patch)
+    assert "the limit is 1000" in str(told)
