@@ -6,6 +6,7 @@ and a planned visit only lose the reason that repeats a diagnosis: other places 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
@@ -85,8 +86,10 @@ def pregnancy_ended_by(end: Members, others: Mapping[bytes, Members]) -> set[byt
 
 
 def without_pregnancy(members: Members) -> dict[str, Any] | None:
-    """A visit without the reasons that speak of a pregnancy; ``None`` if more of it does."""
-    if members.get("resourceType") != "Encounter":
+    """A visit without the reasons that speak of a pregnancy; ``None`` if more of it does, or if
+    another program wrote it: that must come out as it went in, so it is closed whole.
+    """
+    if not _is_own_visit(members):
         return None
     bare = {name: value for name, value in members.items() if name != "reasonCode"}
     if any(clues_in(b"", bare)):
@@ -94,6 +97,13 @@ def without_pregnancy(members: Members) -> dict[str, Any] | None:
     reasons = objects(members.get("reasonCode"))
     rest = [each for each in reasons if not any(clues_in(b"", bare | {"reasonCode": [each]}))]
     return bare | ({"reasonCode": rest} if rest else {})
+
+
+def _is_own_visit(members: Members) -> bool:
+    """Whether it has the id and class that ``node.visits`` gives an Encounter."""
+    kinds = [(each.get("code"), each.get("display")) for each in objects([members.get("class")])]
+    is_visit = members.get("resourceType") == "Encounter" and kinds == [("AMB", "Visit")]
+    return is_visit and re.fullmatch("[0-9a-f]{32}", plain(members.get("id"))) is not None
 
 
 def sent_to(members: Members) -> str | None:

@@ -79,3 +79,22 @@ async def test_all_lives_come_out_as_they_went_in(fhir: Any) -> None:
     assert len(LIVES) == 186
     for path in LIVES:
         await comes_back(fhir, path)
+
+
+async def test_an_encounter_that_is_closed_with_its_pregnancy_keeps_its_reason(fhir: Any) -> None:
+    """It is closed whole, where a visit that was recorded here would lose the reason."""
+    subject = {"reference": f"Patient/{await fhir.patient(gender='female')}"}
+    visit = {
+        "resourceType": "Encounter",
+        "status": "finished",
+        "class": {"code": "AMB"},
+        "subject": subject,
+        "period": {"start": "2020-01-05"},
+        "reasonCode": [{"coding": [{"system": "http://snomed.info/sct", "code": "72892002"}]}],
+    }
+    name = (await fhir.ask("POST", "Encounter", 201, json=visit))["id"]
+    end = {"resourceType": "Condition", "subject": subject, "code": {"text": "Miscarriage"}}
+    await fhir.ask("POST", "Condition", 201, json=end | {"onsetDateTime": "2020-02-05"})
+    back = await fhir.ask("GET", f"Encounter/{name}")
+    assert bare(as_written(back)) == visit
+    assert "security" in back["meta"]
