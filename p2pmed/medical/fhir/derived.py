@@ -23,12 +23,16 @@ _LINKED: Final = re.compile(rb'"(?:basedOn|derivedFrom|result|hasMember)"')
 
 
 def as_closed_as_sources(
-    resources: Sequence[Resource], find: Callable[[str, int], int | Category | None]
+    resources: Sequence[Resource],
+    find: Callable[[str, int], int | Category | None],
+    *,
+    with_members: bool = False,
 ) -> list[Resource]:
     """``resources``, of which those that derive from something closed are closed too.
 
     ``find`` is given a reference and the place of its resource. It answers with the place of what
-    is meant, or with the category of a stored record.
+    is meant, or with the category of a stored record. ``with_members``: a closed panel closes its
+    members whatever its name is.
     """
     found = list(resources)
     heirs: dict[int, list[int]] = {}
@@ -44,7 +48,7 @@ def as_closed_as_sources(
                 closing += [(at, source)] if source in KEPT else []
             elif source is not None:
                 heirs.setdefault(source, []).append(at)
-        if each.category in KEPT and secret_in({"code": members.get("code")}):
+        if each.category in KEPT and (with_members or secret_in({"code": members.get("code")})):
             for reference in _references(members, "result", "hasMember"):
                 part = find(reference, at)
                 if isinstance(part, int) and _is_unnamed_finding(resources[part]):

@@ -19,7 +19,7 @@ from p2pmed.functions.finding import own_place
 from p2pmed.functions.function import Says, act
 from p2pmed.medical.asked import CategoryName
 from p2pmed.medical.clinic_time import today
-from p2pmed.medical.fhir.categories import category_of
+from p2pmed.medical.fhir.categories import FINDINGS, category_of
 from p2pmed.medical.fhir.json import parse, spelled
 from p2pmed.medical.fhir.labels import NARROWEST, without_secrecy
 from p2pmed.medical.fhir.resources import Resource, reread_resource
@@ -44,6 +44,7 @@ from p2pmed.medical.patient.closing.copies import (
     sent_to,
     without_pregnancy,
 )
+from p2pmed.medical.patient.closing.findings import derived_from
 from p2pmed.medical.patient.closing.nameless import NamelessEntries
 from p2pmed.medical.record.access.case_texts import is_of_this_place
 from p2pmed.medical.record.access.medicine_names import open_keys
@@ -171,7 +172,9 @@ class Closing:
             only = {name for name in ours if self._is_open(name)}
             only |= self._nameless.left_open(each)
             items = await self._node.timelines.of(each, only=only, purpose=Purpose.UPKEEP)
-            for record, (item, secret) in (await self._exposed(items)).items():
+            named = await self._exposed(items)
+            named |= await self._exposed_findings(each, ours, items, named)
+            for record, (item, secret) in named.items():
                 newest = later_versions(self._node.state(), record)[-1]  # it may be a copy
                 why_not = self._why_not(newest) or self._lacks_key(each, secret)
                 closed = close and not why_not
@@ -261,6 +264,36 @@ class Closing:
                 found[newest] = item, secret
         return found
 
+    async def _exposed_findings(
+        self,
+        patient: bytes,
+        records: set[bytes],
+        items: list[TimelineItem],
+        named: dict[bytes, tuple[TimelineItem, Category]],
+    ) -> dict[bytes, tuple[TimelineItem, Category]]:
+        """Those of the open ``items`` that derive from a closed record, or from one ``named``."""
+        node, findings = self._node, {each.id: each for each in items if each.kind in FINDINGS}
+        if not findings:
+            return {}
+        sources = await self._closed_among(records)
+        sources |= {record: secret for record, (_, secret) in named.items()}
+        if not sources:
+            return {}
+        with node.reads.unseen():
+            every = await node.timelines.of(
+                patient, only=records, bundles=True, purpose=Purpose.UPKEEP
+            )
+        found = await derived_from(node, every, sources)
+        return {name: (findings[name], to) for name, to in found.items() if name in findings}
+
+    async def _closed_among(self, records: Iterable[bytes]) -> dict[bytes, Category]:
+        node, found = self._node, {}
+        async for record in node.desk.paced(records, 50):
+            category = node.patients.category_of(node.find(record))
+            if category is not None and category in SENSITIVE:
+                found[record] = category
+        return found
+
     def _lacks_key(self, patient: bytes, category: Category) -> str:
         held = any(open_keys(self._node, patient, category))
         return "" if held else "no key of this patient for that category"
@@ -294,8 +327,12 @@ class Closing:
         """Refile an entry, and then those that repeat it."""
         node, copies, told = self._node, 0, list[StillRead]()
         with node.reads.unseen():
-            items = await node.timelines.of(patient, person=True)
+            every = await node.timelines.of(patient, person=True, bundles=True)
+        items = [each for each in every if "/" not in each.kind]
         others = await self._repeating(items, record, raw, to)
+        if to in SENSITIVE:
+            heirs = await self._heirs(every, record, raw, to) - {each.id for each, _ in others}
+            others += [(e, [(e.resource, to)]) for e in items if e.resource and e.id in heirs]
         # A nameless entry beside one with the pseudonym, or beside another, would say whose it is.
         done = await self._refile(patient, record, raw, to, beside_others=bool(others))
         for item, steps in others:
@@ -311,6 +348,23 @@ class Closing:
         sent = [await self._sent(each) for each in items if each.id in closed]
         told += filter(None, sent)
         return replace(done, copies=copies, left_open=left_open, still_read=tuple(told))
+
+    async def _heirs(
+        self, items: list[TimelineItem], record: bytes, raw: bytes, to: Category
+    ) -> set[bytes]:
+        """The open findings that derive from ``record``.
+
+        A panel that is closed for no cause but somebody's choice is itself the secret, so its
+        members follow it. One that only lists a closed result leaves the others open.
+        """
+        node = self._node
+        is_panel = b'"result"' in raw or b'"hasMember"' in raw
+        is_chosen = is_panel and not await by_size(len(raw), _secret_of, raw)
+        if is_chosen:
+            closed = await self._closed_among(each.id for each in items if each.id != record)
+            is_chosen = record not in await derived_from(node, items, closed)
+        found = await derived_from(node, items, {record: to}, with_members=is_chosen)
+        return found.keys() - await self._closed_among(found)
 
     async def _repeating(
         self, items: list[TimelineItem], record: bytes, raw: bytes, to: Category

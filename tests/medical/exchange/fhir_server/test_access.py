@@ -15,6 +15,7 @@ from p2pmed.medical.exchange.fhir_server.searching import Searching
 from p2pmed.medical.exchange.fhir_server.store import Store
 from p2pmed.medical.exchange.fhir_server.writing import Writing
 from p2pmed.medical.exchange.resources import index_table
+from p2pmed.medical.record.access.refiled import kept_in
 from p2pmed.medical.record.keyring import Category
 from p2pmed.medical.record.records import record_row
 from p2pmed.node.node import Node
@@ -385,3 +386,43 @@ async def test_a_path_patch_names_its_limit(fhir: Any) -> None:
     patch = {"resourceType": "Parameters", "parameter": [{"name": "operation"}] * 1_001}
     told = await fhir.ask("PATCH", f"Patient/{await fhir.patient()}", 400, json=patch)
     assert "the limit is 1000" in str(told)
+
+
+async def test_findings_are_closed_with_a_source_that_is_closed_later(fhir: Any) -> None:
+    """By the names that they had in their Bundle, and through each other. A haemoglobin stays
+    open, and so does a result that only shares a report with a closed one.
+    """
+    patient, closing = await fhir.patient(), fhir.node.closing
+    whose = bytes.fromhex(patient)
+    names = [f"urn:uuid:0c3151bd-1cbf-4d64-b04d-cd9187a4c6e{n}" for n in range(9)]
+    to = [[{"reference": each}] for each in names]
+    blood = {"coding": [{"system": "http://loinc.org", "code": "718-7"}]}
+    sent: list[dict[str, Any]] = [
+        {"resourceType": "ServiceRequest", "status": "active", "intent": "order"},
+        {"basedOn": to[0]},
+        {"derivedFrom": to[1]},
+        {"resourceType": "DiagnosticReport", "result": to[2] + to[5]},
+        {"basedOn": to[0], "code": blood},
+        {},
+        {"hasMember": to[7] + to[4]},
+        {},
+    ]
+    entries = [_posting(patient, **e) | {"fullUrl": names[n]} for n, e in enumerate(sent)]
+    for each in entries:
+        each["request"]["url"] = each["resource"]["resourceType"]
+    told = await fhir.ask("POST", "", json=_batch(*entries) | {"type": "transaction"})
+    ids = [bytes.fromhex(each["response"]["location"].split("/")[1]) for each in told["entry"]]
+
+    def closed() -> list[int]:
+        return [n for n, each in enumerate(ids) if kept_in(fhir.node, each) is Category.HIV_STI]
+
+    assert (await closing.close(whose, ids[0], category=Category.HIV_STI)).copies == 3
+    assert closed() == [0, 1, 2, 3]
+    await closing.close(whose, ids[6], category=Category.HIV_STI)
+    assert closed() == [0, 1, 2, 3, 6, 7]
+    # A result that names the closed order as its Bundle did is not closed when it is written.
+    late = _posting(patient, resourceType="DiagnosticReport", basedOn=to[0], result=to[5])
+    raw = json.dumps(late["resource"]).encode()
+    ids.append((await fhir.node.patients.add(raw, patient=whose)).id)
+    assert [each.record for each in (await closing.exposed(close=True)).entries] == ids[-1:]
+    assert closed() == [0, 1, 2, 3, 6, 7, 8]

@@ -1,0 +1,77 @@
+"""Which stored findings derive from closed entries, by the rule of ``fhir/derived.py``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from p2pmed.medical.fhir.categories import FINDINGS
+from p2pmed.medical.fhir.category import Category
+from p2pmed.medical.fhir.derived import as_closed_as_sources
+from p2pmed.medical.fhir.display.references import Filed, References
+from p2pmed.medical.fhir.resources import Resource
+from p2pmed.medical.patient.timelines.wording import ALONE, came_with
+from p2pmed.medical.record.access.opening import parsed
+from p2pmed.medical.record.records import all_versions, first_version
+
+if TYPE_CHECKING:
+    from p2pmed.medical.patient.timelines.service import TimelineItem
+    from p2pmed.medical.ports import Records
+
+
+async def derived_from(
+    node: Records,
+    items: Sequence[TimelineItem],
+    sources: Mapping[bytes, Category],
+    *,
+    with_members: bool = False,
+) -> dict[bytes, Category]:
+    """The other findings that are as closed as ``sources``, each with its category.
+
+    ``items`` are a timeline's with its ``bundles``. With ``with_members``, a panel among the
+    sources closes its members even if its name tells no secret.
+    """
+    if not sources or not any(each.kind in FINDINGS for each in items):
+        return {}
+    origins, filed, resources = came_with(items), list[Filed](), list[Resource]()
+    by_id: dict[str, int] = {}
+    async for item in node.desk.paced(items, 50):
+        stands = not (item.superseded or item.retracted)
+        if item.resource and stands and (item.kind in FINDINGS or item.id in sources):
+            state = node.state()
+            by_id |= {each.hex(): len(filed) for each in all_versions(state, item.id)}
+            origin = origins.get(first_version(state, item.id), ALONE)
+            members = await parsed(item.resource)
+            filed.append(
+                Filed(record=item.id, members=members, url=origin.url, document=origin.document)
+            )
+            category = sources.get(item.id, Category.GENERAL)
+            resources.append(_resource(item.resource, item.kind, category))
+    size = sum(len(each.raw) for each in resources)
+    found = await node.desk.by_size(size, _closed, filed, resources, by_id, with_members)
+    return {record: category for record, category in found.items() if record not in sources}
+
+
+def _resource(raw: bytes, kind: str, category: Category) -> Resource:
+    return Resource(raw=raw, type=kind, id=None, category=category, occurred_ms=None, patient=None)
+
+
+def _closed(
+    filed: Sequence[Filed],
+    resources: Sequence[Resource],
+    by_id: Mapping[str, int],
+    with_members: bool,
+) -> dict[bytes, Category]:
+    references = References(filed)
+    places = {each.record: at for at, each in enumerate(filed)}
+
+    def find(reference: str, at: int) -> int | None:
+        name = reference.partition("/_history/")[0].rpartition("/")[2]
+        if name in by_id:
+            return by_id[name]
+        meant = references.lead(reference, filed[at])
+        return places[meant.record] if meant else None
+
+    now = as_closed_as_sources(resources, find, with_members=with_members)
+    pairs = zip(filed, now, strict=True)
+    return {one.record: e.category for one, e in pairs if e.category is not Category.GENERAL}
